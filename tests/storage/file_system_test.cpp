@@ -144,4 +144,13 @@ TEST_CASE("a folder that cannot be made is named", "[storage][files]") {
   CHECK_THAT(opened.error().detail, Catch::Contains(folder / "file"));
 }
 
+// Would catch a writer that pauses for the whole time of its bytes after it has written them, and
+// so reaches half of the rate; and one that makes up for a long pause in one burst.
+TEST_CASE("the time that a write took counts towards the rate at which files grow", "[storage]") {
+  using namespace std::chrono_literals;
+  const Instant begun{1h};
+  CHECK(storage::next_due(begun, storage::growth_per_second, begun + 700ms) == begun + 1s);
+  CHECK(storage::next_due(begun, storage::growth_per_second, begun + 60s) > begun + 59'900ms);
+}
+
 }  // namespace raft

@@ -2,6 +2,7 @@
 // power cuts in tests.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,12 @@ inline constexpr std::uint64_t growth_per_second = std::uint64_t{256} << 20;
 /// How long it takes to write so much into a file, at least.
 constexpr Duration time_to_grow(std::uint64_t bytes) {
   return std::chrono::microseconds(bytes * 1'000'000 / growth_per_second);
+}
+/// When a writer may go on that was `due` to begin with `bytes` and has written them by `now`. The
+/// time that they took counts. A late writer may catch up, but by a few MiB only.
+template <class Time>
+constexpr Time next_due(Time due, std::uint64_t bytes, Time now) {
+  return std::max(due + time_to_grow(bytes), now - time_to_grow(std::uint64_t{4} << 20));
 }
 
 /// Larger files are deleted in pieces of this size: a sync of the log waits while the file system

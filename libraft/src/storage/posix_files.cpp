@@ -48,15 +48,14 @@ class WriteBack {
   Result<void> grown(int file, const std::string& path, std::size_t bytes) {
     fresh_ += bytes;
     if (fresh_ < window_bytes) return {};
-    fresh_ = 0;
     // Waits for the previous window. An error counts as one of a sync, for the final sync would not
     // report it again. File systems without this call write the file at its final sync.
     const unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE;
     if (::sync_file_range(file, 0, 0, flags) != 0 && (errno == EIO || errno == ENOSPC)) {
       return sync_error(errno, path);
     }
-    next_ = std::max(next_, Clock::now()) + time_to_grow(window_bytes);
-    std::this_thread::sleep_until(next_);
+    due_ = next_due(due_, std::exchange(fresh_, 0), Clock::now());
+    std::this_thread::sleep_until(due_);
     return {};
   }
 
@@ -66,7 +65,7 @@ class WriteBack {
   static constexpr std::size_t window_bytes = std::size_t{1} << 20;
 
   std::size_t fresh_ = 0;  // Written, but not yet written back.
-  Clock::time_point next_;
+  Clock::time_point due_ = Clock::now();
 };
 
 class PosixWriter final : public FileSystem::Writer {
