@@ -122,10 +122,10 @@ class Cluster:
         return ticks / os.sysconf("SC_CLK_TCK")
 
     def memory_mib(self):
-        """Of the largest node."""
+        """The most that any node has had."""
         def resident(process):
             with open(f"/proc/{process.pid}/status") as file:
-                return int(re.search(r"VmRSS:\s+(\d+)", file.read())[1]) / 1024
+                return int(re.search(r"VmHWM:\s+(\d+)", file.read())[1]) / 1024
         return max(resident(process) for process in self.processes.values())
 
     def load(self, bench, rate=0, nodes=None, **flags):

@@ -10,6 +10,9 @@ take at most the times shown, before it comes and meanwhile.
 """
 import argparse
 import concurrent.futures
+import contextlib
+import glob
+import math
 import os
 import tempfile
 import time
@@ -26,6 +29,20 @@ def seconds_of(work):
     return time.monotonic() - begun
 
 
+def transfer_rate(folder, joining):
+    """MB a second at which a snapshot grows in `folder`, until the future `joining` is done."""
+    seen = {}
+    while not joining.done():
+        for path in glob.glob(f"{folder}/*[0-9].tmp"):
+            with contextlib.suppress(OSError):
+                seen.setdefault(os.path.getsize(path), time.monotonic())
+        time.sleep(0.05)
+    joining.result()
+    if len(seen) < 2:
+        return math.nan
+    return (max(seen) - min(seen)) / (seen[max(seen)] - seen[min(seen)]) / 1e6
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -37,7 +54,8 @@ def main():
     arguments = parser.parse_args()
     load = {**LOAD, "connections": arguments.clients}
 
-    print("store     filled in   back after a kill   new node   p99 before, meanwhile   MiB a node")
+    print("store     filled in   back after a kill   new node   MB/s   "
+          "p99 before, meanwhile   MiB a node")
     for store in ("memory", "rocksdb"):
         with tempfile.TemporaryDirectory(prefix="large_", dir=arguments.folder) as folder:
             with Cluster(arguments.binary, folder,
@@ -51,8 +69,9 @@ def main():
                 with concurrent.futures.ThreadPoolExecutor() as beside:
                     meanwhile = beside.submit(cluster.load, arguments.binary,
                                               **{**load, "seconds": arguments.seconds})
-                    new = seconds_of(lambda: cluster.add(4))
-                print(f"{store:8} {filled:8.1f} s {back:17.1f} s {new:8.1f} s "
+                    new = beside.submit(seconds_of, lambda: cluster.add(4))
+                    rate = transfer_rate(f"{folder}/4/snapshots", new)
+                print(f"{store:8} {filled:8.1f} s {back:17.1f} s {new.result():8.1f} s {rate:6.0f} "
                       f"{before['p99']:8.1f} ms {meanwhile.result()['p99']:8.1f} ms "
                       f"{cluster.memory_mib():12.0f}", flush=True)
 

@@ -52,7 +52,7 @@ def steps_of(calls, threads, leader, client, since, until):
         if not since < end < until or result < 0:
             continue
         node = next((node for node, own in threads.items() if thread in own), None)
-        role = "leader" if node == leader else f"follower {node}"
+        role = "leader" if node == leader else "first follower"
         if name == "sendto" and file == client and node == leader:
             steps["leader has answered"] = end - since
         elif name == "sendto" and node == leader:
@@ -96,13 +96,12 @@ def main():
             time.sleep(1)
             for _ in range(arguments.writes):
                 write()
-                time.sleep(0.005)
             perf.send_signal(signal.SIGINT)
         with open(trace) as lines:
             calls = list(calls_in(lines))
 
-    arrivals = [end for _, end, _, name, file, result in calls
-                if name == "recvfrom" and file == connection and result > 0]
+    arrivals = [end for _, end, thread, name, file, result in calls
+                if thread in threads[leader] and name == "recvfrom" and file == connection and result > 0]
     medians = {}
     for since, until in zip(arrivals, arrivals[1:]):
         for step, at in steps_of(calls, threads, leader, connection, since, until).items():
