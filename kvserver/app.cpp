@@ -212,6 +212,7 @@ class App {
     raft::GroupOptions options;
     options.founding = std::move(founding);
     options.attributes = http_address();
+    options.thrifty = !options_.send_to_all;
     options.timing.heartbeat = options_.heartbeat;
     options.timing.election_timeout = options_.election_timeout;
     options.limits.command_bytes_max =

@@ -29,6 +29,8 @@ set(LIBRAFT_SANITIZE "" CACHE STRING "Sanitizers: address,undefined or thread")
 add_library(libraft_flags INTERFACE)
 target_compile_options(libraft_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion
                        -fstack-protector-strong)
+# Else g++ inlines no exported function of position-independent code, not even within its file.
+target_compile_options(libraft_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-fno-semantic-interposition>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   target_compile_options(libraft_flags INTERFACE -Wthread-safety)
 endif()

@@ -6,6 +6,7 @@ raft_test(core_scenarios_test SOURCES
   scenarios_flow.cpp
   scenarios_pre_vote.cpp
   scenarios_replication.cpp
+  scenarios_thrift.cpp
   USES core_model)
 
 raft_test(core_operations_test SOURCES

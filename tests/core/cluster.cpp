@@ -47,6 +47,7 @@ void Cluster::add_node(NodeId id, const SnapshotMeta& base) {
   options.pre_vote = setup_.pre_vote && !setup_.without_pre_vote.contains(id);
   options.check_quorum = setup_.check_quorum;
   options.lease_reads = setup_.lease_reads;
+  options.thrifty = setup_.thrifty;
   Node& node = nodes_[id];
   node.options = options;
   node.disk = sim::DiskView(base);
@@ -152,6 +153,10 @@ Result<std::uint64_t> Cluster::read(NodeId id, bool lease) {
     if (result) live(id).reads[*result].push_back(checkers_.read_invoked());
   });
   return result;
+}
+
+void Cluster::peer_has_clients(NodeId id, NodeId peer) {
+  feed(live(id), [&](core::Core& core) { core.peer_has_clients(peer, now_); });
 }
 
 void Cluster::tell_commit(NodeId id, NodeId peer) {

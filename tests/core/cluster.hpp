@@ -38,6 +38,7 @@ struct Setup {
   std::set<NodeId> without_pre_vote;  ///< Off for these alone.
   bool check_quorum = true;
   bool lease_reads = false;
+  bool thrifty = false;
   Timing timing;
   Limits limits{.gathered_bytes_max = 0};  ///< Each entry travels on its own.
   std::uint64_t seed = 1;
@@ -82,6 +83,7 @@ class Cluster {
   Result<EntryId> propose(NodeId id, const std::string& command);
   Result<EntryId> change(NodeId id, const MembershipChange& change);
   Result<std::uint64_t> read(NodeId id, bool lease = false);
+  void peer_has_clients(NodeId id, NodeId peer);
   void tell_commit(NodeId id, NodeId peer);
   Result<NodeId> transfer(NodeId id, NodeId target);
   /// Both ends notice that their connection broke; what was on the way is lost, and so is what

@@ -42,7 +42,7 @@ TEST_CASE("a caller is found by what it waits for", "[replica][callers]") {
   CHECK_FALSE(callers.waiting_up_to({Awaited::entry, 6}));
   // The numbers of one kind of event say nothing about another's.
   CHECK_FALSE(callers.waiting_up_to({Awaited::machine, 8}));
-  callers.take(first);
+  callers.remove(first);
   CHECK(callers.find(first) == nullptr);
   CHECK_FALSE(callers.waiting_up_to({Awaited::entry, 8}));
 }
@@ -58,8 +58,8 @@ TEST_CASE("callers are due in the order of their deadlines", "[replica][callers]
   CHECK(callers.due(at(9)) == patient);
   callers.hurry(patient, at(30));  // Never later.
   CHECK(callers.due(at(9)) == patient);
-  callers.take(patient);
-  callers.take(early);
+  callers.remove(patient);
+  callers.remove(early);
   CHECK_FALSE(callers.due(at(10)));
   CHECK(callers.due(never) == late);
 }
@@ -79,7 +79,7 @@ TEST_CASE("commands outside of the log take a bounded room", "[replica][callers]
   CHECK(callers.has_room(unlogged_bytes_max + 1));
   const Ticket second = callers.add(proposal(10));
   CHECK_FALSE(callers.has_room(unlogged_bytes_max));
-  callers.take(second);
+  callers.remove(second);
   CHECK(callers.has_room(unlogged_bytes_max));
 }
 
@@ -98,7 +98,7 @@ TEST_CASE("whatever happens to callers, all indexes know the same ones", "[repli
     const std::size_t index = random.between(0, present.size());
     const Ticket ticket = present[index];
     if (drawn == 1) {
-      callers.take(ticket);
+      callers.remove(ticket);
       present.erase(present.begin() + static_cast<std::ptrdiff_t>(index));
     } else if (drawn == 2) {
       callers.hurry(ticket, at(static_cast<std::int64_t>(random.between(0, 50))));
@@ -110,7 +110,7 @@ TEST_CASE("whatever happens to callers, all indexes know the same ones", "[repli
     REQUIRE(found == present.size());
     REQUIRE(callers.reads() + callers.writes() == present.size());
   }
-  while (const auto ticket = callers.due(never)) callers.take(*ticket);
+  while (const auto ticket = callers.due(never)) callers.remove(*ticket);
   CHECK(callers.empty());
   CHECK(callers.has_room(unlogged_bytes_max));
 }

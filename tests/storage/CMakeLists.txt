@@ -38,6 +38,7 @@ if(NOT LIBRAFT_SANITIZE)
       disk_journal.cpp
       fault_file_system.cpp
       log_model.cpp
+      rocks_blobs_test.cpp
       rocks_crash_test.cpp
       rocks_failures_test.cpp
       rocks_rot_test.cpp

@@ -210,6 +210,7 @@ TEST_CASE("the run that is cut has some of everything", "[storage][rocks][crash]
   const TemporaryFolder folder;
   const DiskJournal journal = record_run(folder / "log");
   CHECK(count_of(journal, DiskChange::Kind::create, ".sst") >= 2);
+  CHECK(count_of(journal, DiskChange::Kind::create, ".blob") >= 2);
   CHECK(count_of(journal, DiskChange::Kind::create, ".log") >= 4);
   // A file that is deleted later gets another name first.
   CHECK(count_of(journal, DiskChange::Kind::remove, ".log") +

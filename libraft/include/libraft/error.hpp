@@ -105,7 +105,8 @@ namespace detail {
 template <class T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}
+  Result(const T& value) : state_(std::in_place_index<0>, value) {}
+  Result(T&& value) : state_(std::in_place_index<0>, std::move(value)) {}
   Result(Errc code) : state_(std::in_place_index<1>, Error{code, {}}) {}
   Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
 

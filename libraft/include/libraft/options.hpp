@@ -50,10 +50,10 @@ struct Limits {
   std::size_t inflight_appends_max = 256;                 ///< Messages, per peer.
   /// While a batch of entries is being written, new ones gather up to so much and are then written
   /// together. 0: each is written at once.
-  std::size_t gathered_bytes_max = std::size_t{64} << 10;
+  std::size_t gathered_bytes_max = std::size_t{256} << 10;
   std::size_t uncommitted_bytes_max = std::size_t{64} << 20;  ///< Beyond: `busy`.
   std::size_t apply_bytes_max = std::size_t{8} << 20;         ///< Handed out but not yet applied.
-  std::size_t log_cache_bytes = std::size_t{32} << 20;        ///< Tail of the log held in memory.
+  std::size_t log_cache_bytes = std::size_t{32} << 20;        ///< In memory for peers that lag.
   std::size_t pending_proposals_max = 65536;                  ///< Waiting callers; beyond: `busy`.
   std::size_t pending_reads_max = 65536;
   /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
@@ -121,6 +121,11 @@ struct GroupOptions {
   /// ReadLevel::lease asks no other node while the leader has heard from a majority lately. Trusts
   /// clocks to drift less than 10 %. Needs check_quorum, and the same on all nodes.
   bool lease_reads = false;
+  /// A busy leader sends at once only to the quickest majority, and to the other nodes once a tick,
+  /// which saves them most of their syncs. When a node of that majority stalls, requests wait up to
+  /// a tick longer; stale reads on the others are up to a tick older. Off: all nodes get everything
+  /// at once.
+  bool thrifty = true;
 };
 
 /// PEM files for TLS between nodes. Both sides of a connection must have a certificate signed

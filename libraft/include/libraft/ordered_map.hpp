@@ -113,8 +113,7 @@ class DurableMap : public OrderedMap {
 
 /// Memory in bytes. Most users should leave that alone.
 struct DiskMapOptions {
-  /// Changes collected in memory before they become a file. Up to three may exist at once. Keep it
-  /// below 48 MiB: then most log entries are dropped before the log's database writes any file.
+  /// Changes collected in memory before they become a file. Up to three may exist at once.
   std::size_t write_buffer_bytes = std::size_t{8} << 20;
   /// What was read lately.
   std::size_t block_cache_bytes = std::size_t{32} << 20;

@@ -60,6 +60,7 @@ void Core::tick(Instant now) {
   if (!is_leader()) return;
   hand_over_if_disk_is_bad();
   check_transfer();
+  recall_spares();
   heartbeat_if_due();
   repeat_offers();
   promote_learners();
@@ -244,6 +245,7 @@ void Core::peer_connected(NodeId id, Instant now) {
     const auto peer = leader->peers.find(id);
     if (peer == leader->peers.end()) return;
     peer->second.restart(fresh_session());  // This turn sends it a probe.
+    recall_spares();
   }
 }
 
@@ -259,6 +261,7 @@ void Core::peer_lost(NodeId id, Instant now) {
   if (Leader* leader = leading()) {
     const auto peer = leader->peers.find(id);
     if (peer != leader->peers.end()) peer->second.restart(fresh_session());
+    recall_spares();
   }
 }
 
@@ -292,7 +295,16 @@ Ready Core::take_ready(Instant now) {
 }
 
 void Core::shrink_log() {
-  log_.shrink(options_.limits.log_cache_bytes, std::min(log_.stable(), hard_.commit));
+  const Index safe = std::min(log_.stable(), hard_.commit);
+  log_.shrink(options_.limits.log_cache_bytes, safe);
+  // Of entries that neither the machine nor a peer waits for, only the newest stay, in case this
+  // node becomes leader. New entries then get memory that is still in the processor's cache.
+  constexpr std::size_t delivered_bytes_max = std::size_t{512} << 10;
+  Index delivered = std::min(safe, handed_out_);
+  if (const Leader* leader = leader_state()) {
+    for (const auto& [id, peer] : leader->peers) delivered = std::min(delivered, peer.match);
+  }
+  log_.shrink(delivered_bytes_max, delivered);
 }
 
 /// Sends a message as soon as all that it claims is on disk: now, or after a later persisted().

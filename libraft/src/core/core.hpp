@@ -33,6 +33,7 @@ struct Options {
   bool pre_vote = true;
   bool check_quorum = true;
   bool lease_reads = false;
+  bool thrifty = false;
 };
 
 /// What the disk and the state machine gave back at the start.
@@ -71,8 +72,9 @@ struct Leader {
   Index term_start;  ///< Of this term's no-op: nothing is served before it committed.
   std::deque<std::pair<Index, std::size_t>> uncommitted;  ///< Commands of this term, with sizes.
   std::size_t uncommitted_bytes = 0;
-  LogTime time_at_start;   ///< Log time continues from here ...
-  Instant clock_at_start;  ///< ... by what has passed since.
+  std::size_t bytes_since_recall = 0;  ///< Appended since spares were last sent their entries.
+  LogTime time_at_start;               ///< Log time continues from here ...
+  Instant clock_at_start;              ///< ... by what has passed since.
 };
 
 /// Inputs are methods, completions are inputs too, outputs are pulled with take_ready(). Time comes
@@ -100,6 +102,9 @@ class Core {
   /// On the leader: sends a peer the commit index now instead of with the next heartbeat, for it
   /// has readers that wait for it.
   void tell_commit(NodeId peer);
+  /// On the leader: the peer has forwarded a request. For an election timeout it is no spare, so
+  /// that its clients do not wait for deferred entries.
+  void peer_has_clients(NodeId peer, Instant now);
   /// Leader only. 0: the most up-to-date voter.
   Result<NodeId> transfer_leadership(NodeId target, Instant now);
 
@@ -232,7 +237,7 @@ class Core {
   void on(const Message& message, const Heartbeat& heartbeat);
   void on(const Message& message, const HeartbeatReply& reply);
   void reject_append(const Message& message, const AppendRequest& request, NoteKind why);
-  void append_as_leader(EntryBody body);
+  void append_as_leader(EntryBody&& body);
   void send_appends();
   void send_appends_to(NodeId id, Progress& peer);
   void send_append(NodeId id, Progress& peer, std::vector<EntryPtr> entries);
@@ -248,6 +253,13 @@ class Core {
   void begin_read_round();
   void confirm_read_round();
   void fail_reads();
+
+  // core_thrift.cpp
+  bool may_be_spare(const Progress& peer) const;
+  void choose_append_spares(Index commit);
+  void choose_read_spares(ReadRound round);
+  void recall_spares();
+  void recall(NodeId id, Progress& peer);
 
   // core_membership.cpp
   EntryId append_membership(Membership membership);

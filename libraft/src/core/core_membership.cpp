@@ -47,9 +47,8 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
     if (found == leader_state()->peers.end()) return false;
     const Progress& peer = found->second;
     if (now_ - peer.last_heard >= options_.timing.election_timeout) return false;
-    // A learner has caught up once all committed entries were sent to it.
     const bool is_learner = !membership().membership->is_voter(id);
-    if (peer.match.value > 0 && (!is_learner || peer.next > hard_.commit)) return true;
+    if (peer.match.value > 0 && (!is_learner || peer.has_caught_up(hard_.commit))) return true;
     if (is_learner) behind += (behind.empty() ? "" : ", ") + to_string(id);
     return false;
   };
@@ -89,6 +88,7 @@ void Core::membership_in_force_changed() {
         Progress::Departing{current.index, now_ + 10 * options_.timing.election_timeout};
   }
   if (leader->transfer && !current.membership->is_voter(leader->transfer->target)) abort_transfer();
+  recall_spares();
   // With fewer voters, entries may be committed without further acknowledgements.
   advance_commit();
   confirm_read_round();

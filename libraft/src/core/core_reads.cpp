@@ -34,18 +34,19 @@ bool Core::lease_serves() const {
   return options_.lease_reads && serves_reads() && leader_state()->lease.runs_at(now_);
 }
 
-// This turn's appends carry the number of the round. A peer that gets no append is sent a
-// heartbeat.
+// This turn's appends carry the number of the round. A voter that gets no append is sent a
+// heartbeat, unless it is a spare.
 void Core::begin_read_round() {
   Leader& leader = *leading();
   if (!leader.reads.has_waiting() || leader.reads.under_way() || !serves_reads()) return;
   leader.reads.begin(hard_.commit, now_);
   note(NoteKind::read_round_started, {}, hard_.commit);
   for (auto& [id, peer] : leader.peers) {
-    if (!membership().membership->is_voter(id)) continue;
-    const bool append_goes =
-        peer.state == Progress::State::replicate && !peer.fetching && !peer.inflight.is_full() &&
-        peer.next <= leader.group_commit.released() && peer.next >= log_.memory_first();
+    if (!membership().membership->is_voter(id) || peer.is_read_spare) continue;
+    const bool append_goes = peer.state == Progress::State::replicate && !peer.fetching &&
+                             !peer.inflight.is_full() &&
+                             peer.next <= leader.group_commit.released() &&
+                             peer.next >= log_.memory_first() && !peer.is_append_spare;
     if (!append_goes) send_heartbeat(id, peer);
   }
   confirm_read_round();
@@ -62,6 +63,7 @@ void Core::confirm_read_round() {
   };
   if (!has_quorum(*membership().membership, confirmed)) return;
   const ReadQueue::Round round = leader->reads.confirm();
+  choose_read_spares(number);
   note(NoteKind::read_round_confirmed, {}, round.index);
   if (options_.lease_reads) {
     leader->lease.extend(round.begun, options_.timing.election_timeout);

@@ -144,8 +144,7 @@ void Core::matched(NodeId id, Progress& peer, Index match) {
     // The snapshot was installed, but this log has been compacted beyond it: another must follow.
     peer.become_probe();
   }
-  const bool has_caught_up = peer.state == Progress::State::replicate && peer.next > hard_.commit;
-  if (has_caught_up) {
+  if (peer.state == Progress::State::replicate && peer.has_caught_up(hard_.commit)) {
     peer.kept_behind.reset();
   } else if (peer.kept_behind) {
     peer.kept_behind = std::max(*peer.kept_behind, peer.match);
@@ -196,7 +195,7 @@ void Core::on(const Message& message, const HeartbeatReply& reply) {
   send_append(message.from, *peer, {});
 }
 
-void Core::append_as_leader(EntryBody body) {
+void Core::append_as_leader(EntryBody&& body) {
   Leader& leader = *leading();
   const Duration passed = std::max(now_ - leader.clock_at_start, Duration{0});
   const LogTime time =
@@ -209,6 +208,7 @@ void Core::append_as_leader(EntryBody body) {
     leader.uncommitted_bytes += size_of(*entry);
   }
   leader.group_commit.appended(size_of(*entry));
+  leader.bytes_since_recall += size_of(*entry);
   log_.append(std::move(entry));
   // The end of the batch that it waits for brings the next turn.
   dirty_ = dirty_ || !leader.group_commit.gathers(log_.stable(), hard_.commit);
@@ -216,6 +216,8 @@ void Core::append_as_leader(EntryBody body) {
 }
 
 void Core::send_appends() {
+  // To defer more than one message holds would save nothing.
+  if (leading()->bytes_since_recall >= options_.limits.append_bytes_max) recall_spares();
   for (auto& [id, peer] : leading()->peers) send_appends_to(id, peer);
 }
 
@@ -223,7 +225,7 @@ void Core::send_appends_to(NodeId id, Progress& peer) {
   const Index released = leading()->group_commit.released();
   while (!peer.fetching && peer.state != Progress::State::snapshot && !peer.paused) {
     if (peer.state == Progress::State::replicate) {
-      if (peer.next > released) return;
+      if (peer.next > released || peer.is_append_spare) return;
       if (peer.inflight.is_full()) return note(NoteKind::inflight_full, id);
     }
     if (peer.next <= log_.base().last.index) return request_snapshot(id, peer);
@@ -306,6 +308,7 @@ void Core::advance_commit() {
     note(NoteKind::commit_waits_for_own_term, {}, reached);
     return;
   }
+  choose_append_spares(reached);
   raise_commit(reached);
 }
 

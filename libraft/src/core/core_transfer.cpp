@@ -19,6 +19,7 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   dirty_ = true;
   Leader* leader = leading();
   if (leader == nullptr) return Errc::not_leader;
+  recall_spares();  // Also without a successor: this node may be about to stop.
   if (!target) target = best_successor(true);
   if (!target) target = best_successor(false);
   if (target == options_.id) return target;

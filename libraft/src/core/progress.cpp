@@ -71,6 +71,7 @@ void Progress::become_probe() {
   if (state == State::snapshot || match.value > 0) next = match.next();
   state = State::probe;
   probed = Index{};
+  is_append_spare = false;
   paused = false;
   fetching = false;
   offered.reset();
@@ -88,6 +89,7 @@ void Progress::become_replicate() {
 
 void Progress::become_snapshot() {
   state = State::snapshot;
+  is_append_spare = false;
   paused = false;
   fetching = false;
   offered.reset();

@@ -78,6 +78,8 @@ struct Progress {
   void become_probe();
   void become_replicate();
   void become_snapshot();
+  /// All committed entries were sent to it, or are deferred on purpose.
+  bool has_caught_up(Index commit) const { return next > commit || is_append_spare; }
 
   PeerSession session;
   State state = State::probe;
@@ -107,6 +109,10 @@ struct Progress {
   ReadRound acked_round;                  ///< The newest round that it confirmed.
   std::optional<CatchUp> catch_up;
   std::optional<Departing> departing;
+
+  bool is_append_spare = false;  ///< The last commit did not need it; see core_thrift.cpp.
+  bool is_read_spare = false;    ///< The last read round did not need it.
+  Instant has_clients_until{};   ///< It has forwarded a request lately.
 };
 
 }  // namespace raft::core

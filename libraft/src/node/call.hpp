@@ -56,7 +56,7 @@ class Call {
   void complete(boost::system::error_code error, Args... args) {
     if (!elsewhere_ && strand_.running_in_this_thread()) {
       try {
-        return bind(error, std::move(args)...)();
+        return run(std::move(handler_), work_, error, std::move(args)...);
       } catch (...) {
         return boost::asio::post(
             strand_, [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
@@ -86,15 +86,20 @@ class Call {
   auto bind(boost::system::error_code error, Args... args) {
     return [handler = std::move(handler_), work = std::move(work_), error,
             arguments = std::make_tuple(std::move(args)...)]() mutable {
-      // The slot may hold a function of ours, which must not outlive the operation.
-      if (auto slot = boost::asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
-        slot.clear();
-      }
-      auto finished = std::move(handler);
-      work = {};
-      std::apply([&](auto&&... values) { std::move(finished)(error, std::move(values)...); },
-                 std::move(arguments));
+      std::apply(
+          [&](Args&... values) { run(std::move(handler), work, error, std::move(values)...); },
+          arguments);
     };
+  }
+
+  static void run(Handler handler, Executor& work, boost::system::error_code error,
+                  Args&&... args) {
+    // The slot may hold a function of ours, which must not outlive the operation.
+    if (auto slot = boost::asio::get_associated_cancellation_slot(handler); slot.is_connected()) {
+      slot.clear();
+    }
+    work = {};
+    std::move(handler)(error, std::move(args)...);
   }
 
   Handler handler_;

@@ -54,6 +54,11 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
       });
     });
   }
+  // The usual case needs none of the functions below, into which the request would be moved.
+  if (!ticket && strand().running_in_this_thread() && !alive_.expired() && replica()) {
+    start(std::move(call), ticket);
+    return;
+  }
   boost::asio::dispatch(node_.strand(), [this, alive = alive_, call = std::move(call), ticket,
                                          deadline, start = std::move(start)]() mutable {
     if (alive.expired()) return call.complete_later(Errc::stopped, Args{}...);
@@ -141,10 +146,10 @@ void Group::start_propose(Bytes command, ProposeOptions options, Handler<Applied
   const Instant until = deadline_after(options.deadline);
   impl_.initiate(node::Call<Applied>(std::move(handler), impl_.strand()), until,
                  [this, until, command = std::move(command), session = std::move(options.session)](
-                     node::Call<Applied> call, const Impl::Ticket&) mutable {
+                     node::Call<Applied>&& call, const Impl::Ticket&) mutable {
                    return impl_.replica()->propose(
                        Command{std::move(session.client), session.sequence, std::move(command)},
-                       until, [call = std::move(call)](Result<Applied> result) mutable {
+                       until, [call = std::move(call)](Result<Applied>&& result) mutable {
                          if (result) return call.complete({}, *std::move(result));
                          call.complete(make_error_code(result.code()), Applied{});
                        });

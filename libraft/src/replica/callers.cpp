@@ -8,41 +8,40 @@ bool is_write(const Request& request) {
   return std::holds_alternative<Proposal>(request) || std::holds_alternative<Change>(request);
 }
 
-Ticket Callers::add(Caller caller) {
-  const Ticket ticket = ++last_ticket_;
-  // Hints of where most belong.
-  by_event_.emplace_hint(by_event_.begin(), caller.event, ticket);
-  by_deadline_.emplace_hint(by_deadline_.end(), caller.deadline, ticket);
+Ticket Callers::add(Caller&& caller) {
   if (std::holds_alternative<Read>(caller.request)) ++reads_;
   if (is_write(caller.request)) ++writes_;
-  const auto added = callers_.emplace_hint(callers_.end(), ticket, std::move(caller));
-  count_bytes(added->second);
+  count_bytes(caller);
+  const Ticket ticket = ++last_ticket_;
+  // Hints of where most belong.
+  Row& row = callers_.emplace_hint(callers_.end(), ticket, std::move(caller))->second;
+  row.by_event = by_event_.emplace_hint(by_event_.begin(), row.caller.event, ticket);
+  row.by_deadline = by_deadline_.emplace_hint(by_deadline_.end(), row.caller.deadline, ticket);
   return ticket;
 }
 
 Caller* Callers::find(Ticket ticket) {
   const auto found = callers_.find(ticket);
-  return found == callers_.end() ? nullptr : &found->second;
+  return found == callers_.end() ? nullptr : &found->second.caller;
 }
 
-Caller Callers::take(Ticket ticket) {
+void Callers::remove(Ticket ticket) {
   const auto found = callers_.find(ticket);
-  Caller caller = std::move(found->second);
+  const Row& row = found->second;
+  by_event_.erase(row.by_event);
+  by_deadline_.erase(row.by_deadline);
+  if (std::holds_alternative<Read>(row.caller.request)) --reads_;
+  if (is_write(row.caller.request)) --writes_;
+  unlogged_bytes_ -= row.caller.bytes;
   callers_.erase(found);
-  by_event_.erase({caller.event, ticket});
-  by_deadline_.erase({caller.deadline, ticket});
-  if (std::holds_alternative<Read>(caller.request)) --reads_;
-  if (is_write(caller.request)) --writes_;
-  unlogged_bytes_ -= caller.bytes;
-  return caller;
 }
 
 void Callers::wait_for(Ticket ticket, Event event) {
-  Caller& caller = callers_.at(ticket);
-  auto place = by_event_.extract({caller.event, ticket});
-  place.value().first = caller.event = event;
-  by_event_.insert(by_event_.end(), std::move(place));
-  count_bytes(caller);
+  Row& row = callers_.at(ticket);
+  auto place = by_event_.extract(row.by_event);
+  place.value().first = row.caller.event = event;
+  row.by_event = by_event_.insert(by_event_.end(), std::move(place));
+  count_bytes(row.caller);
 }
 
 void Callers::count_bytes(Caller& caller) {
@@ -53,10 +52,10 @@ void Callers::count_bytes(Caller& caller) {
 }
 
 void Callers::hurry(Ticket ticket, Instant latest) {
-  Caller& caller = callers_.at(ticket);
-  by_deadline_.erase({caller.deadline, ticket});
-  caller.deadline = std::min(caller.deadline, latest);
-  by_deadline_.emplace(caller.deadline, ticket);
+  Row& row = callers_.at(ticket);
+  by_deadline_.erase(row.by_deadline);
+  row.caller.deadline = std::min(row.caller.deadline, latest);
+  row.by_deadline = by_deadline_.emplace(row.caller.deadline, ticket).first;
 }
 
 std::optional<Ticket> Callers::first(Event from, Event to) const {

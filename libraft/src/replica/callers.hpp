@@ -116,11 +116,11 @@ struct Caller {
 
 class Callers {
  public:
-  Ticket add(Caller caller);
+  Ticket add(Caller&& caller);
   /// Null: the request is completed.
   Caller* find(Ticket ticket);
-  Caller& at(Ticket ticket) { return callers_.at(ticket); }
-  Caller take(Ticket ticket);
+  Caller& at(Ticket ticket) { return callers_.at(ticket).caller; }
+  void remove(Ticket ticket);
 
   void wait_for(Ticket ticket, Event event);
   /// Moves the deadline to `latest` if it is later.
@@ -143,13 +143,25 @@ class Callers {
   }
 
  private:
+  using ByEvent = std::pmr::set<std::pair<Event, Ticket>>;
+  using ByDeadline = std::pmr::set<std::pair<Instant, Ticket>>;
+
+  /// A request, and its places in the two indexes.
+  struct Row {
+    explicit Row(Caller&& from) : caller(std::move(from)) {}
+
+    Caller caller;
+    ByEvent::iterator by_event;
+    ByDeadline::iterator by_deadline;
+  };
+
   std::optional<Ticket> first(Event from, Event to) const;
   void count_bytes(Caller& caller);
 
   std::pmr::unsynchronized_pool_resource memory_;  ///< Thousands of requests come and go.
-  std::pmr::map<Ticket, Caller> callers_{&memory_};
-  std::pmr::set<std::pair<Event, Ticket>> by_event_{&memory_};
-  std::pmr::set<std::pair<Instant, Ticket>> by_deadline_{&memory_};
+  std::pmr::map<Ticket, Row> callers_{&memory_};
+  ByEvent by_event_{&memory_};
+  ByDeadline by_deadline_{&memory_};
   std::size_t reads_ = 0;
   std::size_t writes_ = 0;
   std::size_t unlogged_bytes_ = 0;

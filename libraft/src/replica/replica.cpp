@@ -23,6 +23,7 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
   core.pre_vote = options.pre_vote;
   core.check_quorum = options.check_quorum;
   core.lease_reads = options.lease_reads;
+  core.thrifty = options.thrifty;
   return core;
 }
 

@@ -147,7 +147,7 @@ class Replica {
 
   // requests.cpp
   Instant default_deadline_from_now();
-  Ticket start(Caller caller);
+  Ticket start(Caller&& caller);
   std::optional<Error> reason_to_refuse(const Caller& caller) const;
   std::optional<Error> shortage() const;
   std::optional<Error> reason_to_refuse(const Command& command) const;
@@ -173,9 +173,9 @@ class Replica {
   void expire();
   void give_up_all(const Error& error);
   void give_up(Ticket ticket, Error error);
-  void answer(Ticket ticket, Result<Applied> result);
+  void answer(Ticket ticket, Result<Applied>&& result);
   void count(const Caller& caller, const Result<Applied>& result);
-  void complete(AnyDone done, Result<Applied> result);
+  void complete(AnyDone done, Result<Applied>&& result);
 
   // forwarding.cpp
   bool leads() const;

@@ -18,6 +18,8 @@ Error refusal_after(const Error& failure) {
     case Errc::storage_failed:
     case Errc::machine_failed:
       return failure;
+    case Errc::data_missing:
+      return {Errc::corrupt, failure.detail};
     default:
       return {Errc::stopped, failure.detail};
   }
@@ -75,10 +77,11 @@ void Replica::cancel(Ticket ticket) {
   if (callers_.find(ticket) != nullptr) give_up(ticket, {Errc::timed_out, "cancelled"});
 }
 
-Ticket Replica::start(Caller caller) {
+Ticket Replica::start(Caller&& caller) {
   std::optional<Error> refusal = reason_to_refuse(caller);
   const bool needs_leader = caller.event.what == Awaited::leader;
   caller.asked = now();
+  if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
   if (refusal) {
     answer(ticket, *std::move(refusal));
@@ -222,8 +225,9 @@ void Replica::granted(Ticket ticket, Index index) {
 }
 
 void Replica::serve(Ticket ticket) {
-  auto run = std::make_shared<Read>(std::exchange(std::get<Read>(callers_.at(ticket).request), {}));
-  if (!run->function) return answer(ticket, Applied{});
+  Read& read = std::get<Read>(callers_.at(ticket).request);
+  if (!read.function) return answer(ticket, Applied{});
+  auto run = std::make_shared<Read>(std::exchange(read, {}));
   callers_.wait_for(ticket, {Awaited::function});
   auto result = std::make_shared<Result<void>>();
   machine_queue_.run(
@@ -384,7 +388,7 @@ void Replica::give_up_all(const Error& error) {
     if (!caller.from) {
       give_up(*ticket, refusal_after(error));
     } else if (is_write(caller.request)) {
-      static_cast<void>(callers_.take(*ticket));
+      callers_.remove(*ticket);
     } else {
       answer(*ticket, not_leading());
     }
@@ -400,14 +404,15 @@ void Replica::give_up(Ticket ticket, Error error) {
   answer(ticket, std::move(error));
 }
 
-void Replica::answer(Ticket ticket, Result<Applied> result) {
-  Caller caller = callers_.take(ticket);
+void Replica::answer(Ticket ticket, Result<Applied>&& result) {
+  Caller& caller = callers_.at(ticket);
   // An earlier attempt may still be applied, even if the last one was refused.
   if (caller.may_be_applied && !result) {
     result = Error{Errc::unknown_outcome, result.error().detail};
   }
   if (std::holds_alternative<Proposal>(caller.request)) count(caller, result);
   complete(std::move(caller.done), std::move(result));
+  callers_.remove(ticket);
 }
 
 void Replica::count(const Caller& caller, const Result<Applied>& result) {
@@ -416,7 +421,7 @@ void Replica::count(const Caller& caller, const Result<Applied>& result) {
   counters_.propose_to_applied_us.record(microseconds(now() - caller.asked));
 }
 
-void Replica::complete(AnyDone done, Result<Applied> result) {
+void Replica::complete(AnyDone done, Result<Applied>&& result) {
   completions_.push_back({std::move(done), std::move(result)});
   untold_bytes_ += completions_.back().bytes();
   wake();

@@ -182,7 +182,10 @@ class DiskMap final : public DurableMap {
         : map_(map),
           generation_(storage::generations[map.generation_ == storage::generations[0] ? 1 : 0]),
           status_(map.database_->drop_files(generation_)) {
-      if (status_.ok()) status_ = erase_all(generation_, batch_);
+      // Only if need be: a file with that tombstone overlaps all new ones, which are then merged.
+      const MapScan left(*map.database_, generation_, {});
+      const bool is_empty = !left.valid() && left.status().ok();
+      if (status_.ok() && !is_empty) status_ = erase_all(generation_, batch_);
     }
 
     Result<void> add(BytesView key, BytesView value) override {

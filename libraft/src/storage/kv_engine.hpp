@@ -79,8 +79,8 @@ class KvEngine {
   /// from a sync is always storage_failed.
   virtual Result<void> write(const KvBatch& batch, bool sync) = 0;
 
-  /// Absent: no such key. Errors: corrupt (names key and file), storage_failed; storage_full:
-  /// reads also wait until resume() has found space.
+  /// Absent: no such key. Errors: corrupt (names the key), data_missing, storage_failed;
+  /// storage_full: reads also wait until resume() has found space.
   virtual Result<std::optional<Bytes>> get(BytesView key) const = 0;
 
   using Visit = std::function<bool(BytesView key, BytesView value)>;

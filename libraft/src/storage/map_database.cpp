@@ -93,13 +93,14 @@ bool has_tables(const std::string& path) {
 }
 
 rocksdb::Options make_options(const DiskMapOptions& options) {
-  rocksdb::BlockBasedTableOptions table;
-  table.block_cache = rocksdb::NewLRUCache(options.block_cache_bytes);
+  auto table = common_table_options(rocksdb::NewLRUCache(options.block_cache_bytes));
   table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   // In one piece, the filter of a large file has no room in the cache and is read for each key.
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
+  // Each look-up asks the filters of all files that have not been merged yet.
+  table.pin_l0_filter_and_index_blocks_in_cache = true;
 
   const util::Log log = util::Log(options.log, LogLevel::warning).named("store");
   rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(log));

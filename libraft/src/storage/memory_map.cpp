@@ -48,6 +48,15 @@ class Record : public intrusive::set_base_hook<intrusive::optimize_size<true>,
     return true;
   }
 
+  /// Starts to load the key, and all of a short value. Addresses beyond the record do no harm.
+  void prefetch() const {
+    constexpr std::uintptr_t line_bytes = 64;
+    const auto begin = reinterpret_cast<std::uintptr_t>(this);
+    for (std::uintptr_t at = begin; at < begin + 4 * line_bytes; at += line_bytes) {
+      __builtin_prefetch(reinterpret_cast<const void*>(at));
+    }
+  }
+
   BytesView key() const { return {bytes(), key_bytes_}; }
   BytesView value() const { return {bytes() + key_bytes_, value_bytes_}; }
   std::uint32_t epoch() const { return epoch_; }
@@ -92,6 +101,15 @@ class Recent {
     Record* const record = places_[place_of(key)].load(std::memory_order_relaxed);
     return record != nullptr && record->key() == key ? record : nullptr;
   }
+  /// Starts to load what find() will read, for all keys at once: first the places, then the
+  /// records.
+  void prefetch(std::span<const Bytes> keys) const {
+    for (const Bytes& key : keys) __builtin_prefetch(&places_[place_of(key)]);
+    for (const Bytes& key : keys) {
+      const Record* const record = places_[place_of(key)].load(std::memory_order_relaxed);
+      if (record != nullptr) record->prefetch();
+    }
+  }
   /// Takes the place of an earlier record with that key.
   void add(Record& record) {
     places_[place_of(record.key())].store(&record, std::memory_order_relaxed);
@@ -104,7 +122,9 @@ class Recent {
   /// Forgets everything when it grows: to find new places for all would take too long.
   void grow_for(std::size_t records) {
     constexpr std::size_t places_max = std::size_t{1} << 20;
-    if (records > places_.size() && records <= places_max) places_ = Places(2 * places_.size());
+    if (2 * records > places_.size() && places_.size() < places_max) {
+      places_ = Places(4 * places_.size());
+    }
   }
 
  private:
@@ -337,13 +357,17 @@ class MemoryMap final : public OrderedMap {
     std::shared_ptr<Content> content_ = std::make_shared<Content>();
   };
 
-  /// Follows the ways of all keys through the tree side by side: a single one waits for memory at
-  /// most of its levels.
+  /// Follows the ways of all keys that are not recent through the tree side by side: a single one
+  /// waits for memory at most of its levels.
   void fetch(std::span<const Bytes> keys) {
     using Tree = Records::node_traits;
     const Records& records = content_->records;
     std::array<Tree::const_node_ptr, at_once> ways;
-    ways.fill(Tree::get_parent(records.end().pointed_node()));
+    const Tree::const_node_ptr root = Tree::get_parent(records.end().pointed_node());
+    content_->recent.prefetch(keys);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      ways[i] = content_->recent.find(keys[i]) != nullptr ? nullptr : root;
+    }
     for (bool goes_on = true; std::exchange(goes_on, false);) {
       for (std::size_t i = 0; i < keys.size(); ++i) {
         Tree::const_node_ptr& at = ways[i];

@@ -2,7 +2,9 @@
 
 #include <array>
 #include <cstdarg>
+#include <cstdint>
 #include <cstdio>
+#include <utility>
 
 #include <rocksdb/rate_limiter.h>
 
@@ -26,12 +28,23 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   options.max_open_files = 256;
   options.bytes_per_sync = std::size_t{1} << 20;
   options.strict_bytes_per_sync = true;
-  options.rate_limiter.reset(rocksdb::NewGenericRateLimiter(growth_per_second));
+  // By default RocksDB writes the share of 100 ms in one burst, for which syncs of the log wait.
+  constexpr std::int64_t refill_microseconds = 10'000;
+  options.rate_limiter.reset(
+      rocksdb::NewGenericRateLimiter(growth_per_second, refill_microseconds));
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   options.info_log = warnings;
   options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   return options;
+}
+
+rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache) {
+  rocksdb::BlockBasedTableOptions table;
+  table.block_cache = std::move(cache);
+  // Distributions build RocksDB without the processor's instruction for CRC32C.
+  table.checksum = rocksdb::kXXH3;
+  return table;
 }
 
 bool is_lock_error(const rocksdb::Status& status, const std::string& folder) {

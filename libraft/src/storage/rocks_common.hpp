@@ -7,6 +7,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
+#include <rocksdb/table.h>
 
 #include <libraft/types.hpp>
 #include "util/log.hpp"
@@ -40,6 +41,7 @@ class RocksWarnings final : public rocksdb::Logger {
 /// them, here or on a node that shares the disk. Nothing is compressed: what commands hold often is
 /// already, or too small.
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
+rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
 
 /// Whether the database is open in another process, for which RocksDB has no code.
 bool is_lock_error(const rocksdb::Status& status, const std::string& folder);

@@ -29,11 +29,7 @@ namespace raft::storage {
 namespace {
 
 constexpr std::size_t own_cache_bytes = std::size_t{8} << 20;
-/// So many memtables are flushed to one file together. By then a snapshot has usually erased most
-/// of their entries, and entries erased in memory are never written.
-constexpr int write_buffers_merged = 6;
-constexpr int write_buffers_max = write_buffers_merged + 3;  ///< The rest fill during a flush.
-/// Files are merged late for the same reason: most of their entries are erased by then.
+constexpr int write_buffers_max = 5;  ///< One is being flushed, and the others fill meanwhile.
 constexpr int files_merged = 8;
 constexpr int background_jobs = 2;
 constexpr int file_opening_threads = 1;  // There are few files; RocksDB would start 16 threads.
@@ -71,9 +67,10 @@ class ErrorWatch final : public rocksdb::EventListener {
 class FilePace final : public rocksdb::EventListener {
  public:
   explicit FilePace(rocksdb::Env* env)
-      // However much is to be deleted, none of it is at once.
+      // The limit on trash is in grown(), not a share of the database.
       : deleting_(rocksdb::NewSstFileManager(env, nullptr, {}, growth_per_second, true, nullptr,
-                                             std::numeric_limits<double>::max(), freed_at_once)) {}
+                                             std::numeric_limits<double>::max(), deleted_at_once)) {
+  }
 
   void set_options(rocksdb::Options& options) {
     writing_ = options.rate_limiter;
@@ -100,7 +97,9 @@ class FilePace final : public rocksdb::EventListener {
     const auto pace = static_cast<std::int64_t>(
         std::clamp(times_growth * rate, growth_per_second / 16, growth_per_second));
     writing_->SetBytesPerSecond(pace);
-    deleting_->SetDeleteRateBytesPerSecond(pace);
+    // At rate 0 files are deleted whole and at once.
+    const bool keeps_up = deleting_->GetTotalTrashSize() < trash_bytes_max;
+    deleting_->SetDeleteRateBytesPerSecond(keeps_up ? pace : 0);
     measured_ = now;
     grown_ = 0;
   }
@@ -108,8 +107,11 @@ class FilePace final : public rocksdb::EventListener {
  private:
   using Clock = std::chrono::steady_clock;
 
-  /// Each byte is flushed once and merged once: twice the growth would just do.
+  /// Each byte is flushed once and deleted twice: twice the growth would just do.
   static constexpr std::uint64_t times_growth = 4;
+  /// Less than freed_at_once, since all nodes delete these files at the same moment.
+  static constexpr std::uint64_t deleted_at_once = std::uint64_t{2} << 20;
+  static constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
   static constexpr auto measured_every = std::chrono::milliseconds(250);
 
   const std::shared_ptr<rocksdb::SstFileManager> deleting_;
@@ -120,9 +122,17 @@ class FilePace final : public rocksdb::EventListener {
 };
 
 void set_table_options(const RocksOptions& from, rocksdb::Options& options) {
-  rocksdb::BlockBasedTableOptions table;
-  table.block_cache = from.block_cache ? from.block_cache : rocksdb::NewLRUCache(own_cache_bytes);
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  const auto cache = from.block_cache ? from.block_cache : rocksdb::NewLRUCache(own_cache_bytes);
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(common_table_options(cache)));
+}
+
+// Entries leave the log in the order in which they came, so merging them is wasted work. They are
+// written once, to blob files, which RocksDB deletes when all their entries are erased; it merges
+// only the keys.
+void set_blob_options(rocksdb::Options& options) {
+  options.enable_blob_files = true;
+  options.min_blob_size = 512;
+  options.blob_garbage_collection_age_cutoff = 0.5;  // See collect_garbage_if_due().
 }
 
 void set_durability_options(rocksdb::Options& options) {
@@ -140,7 +150,6 @@ rocksdb::Options make_options(const RocksOptions& from,
                               const std::shared_ptr<RocksWarnings>& warnings) {
   rocksdb::Options options = common_options(warnings);
   options.create_if_missing = true;
-  options.min_write_buffer_number_to_merge = write_buffers_merged;
   options.max_write_buffer_number = write_buffers_max;
   options.level0_file_num_compaction_trigger = files_merged;
   options.write_buffer_manager = from.write_buffer_manager;
@@ -156,6 +165,7 @@ rocksdb::Options make_options(const RocksOptions& from,
   options.enable_write_thread_adaptive_yield = false;
   options.wal_bytes_per_sync = options.bytes_per_sync;
   set_table_options(from, options);
+  set_blob_options(options);
   set_durability_options(options);
   return options;
 }
@@ -217,6 +227,7 @@ class RocksEngine::Impl {
     batch.for_each([&](const KvBatch::Operation& operation) {
       if (added.ok()) added = add_to(out, operation);
     });
+    if (added.ok()) added = collect_garbage_if_due(out.GetDataSize());
     if (!added.ok()) return written(added);
     // Always, as mend_wal() requires. Batches that need no sync are few, and nearly all of them are
     // written together with one that does.
@@ -284,6 +295,21 @@ class RocksEngine::Impl {
     return set.ok() ? db_->Flush(flush) : set;
   }
 
+  /// A few entries of a quiet group keep a whole blob file. RocksDB's garbage collection copies the
+  /// entries of the oldest files, needed or not, so it is on only while most of all bytes are
+  /// erased.
+  rocksdb::Status collect_garbage_if_due(std::size_t written) {
+    since_garbage_check_ += written;
+    if (since_garbage_check_ < options_.write_buffer_bytes) return {};
+    since_garbage_check_ = 0;
+    const std::uint64_t all = number_of(rocksdb::DB::Properties::kLiveBlobFileSize);
+    const std::uint64_t erased = number_of(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
+    const bool is_due =
+        erased > std::max<std::uint64_t>(all / 2, files_merged * options_.write_buffer_bytes);
+    if (is_due == db_->GetOptions().enable_blob_garbage_collection) return {};
+    return db_->SetOptions({{"enable_blob_garbage_collection", is_due ? "true" : "false"}});
+  }
+
   // What the write-ahead log holds is written to a sorted file soon after opening.
   std::uint64_t count_bytes_to_open() const {
     constexpr std::uint64_t small_files_bytes = std::uint64_t{1} << 20;
@@ -315,8 +341,11 @@ class RocksEngine::Impl {
     if (is_lock_error(status, folder_)) {
       return {Errc::busy, "log database " + folder_ + " is in use by another process"};
     }
-    Error error = error_of(status, "cannot open log database " + folder_);
-    // RocksDB also reports a missing file as a corruption.
+    return with_missing_file(error_of(status, "cannot open log database " + folder_));
+  }
+
+  // RocksDB reports a missing table as a corruption, and misses a blob file only when it is read.
+  static Error with_missing_file(Error error) {
     if (error.detail.find("No such file") != std::string::npos) {
       error.code = Errc::data_missing;
       error.detail +=
@@ -354,7 +383,8 @@ class RocksEngine::Impl {
   }
 
   Error read_error(const rocksdb::Status& status, BytesView key) const {
-    return error_of(status, "log database " + folder_ + ", at " + describe_key(key));
+    return with_missing_file(
+        error_of(status, "log database " + folder_ + ", at " + describe_key(key)));
   }
 
   Error refusal() const {
@@ -374,10 +404,11 @@ class RocksEngine::Impl {
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
   /// Held by readers, and by resume() alone while it exchanges the database.
   mutable std::shared_mutex reopening_;
-  std::unique_ptr<rocksdb::DB> db_;  ///< Null: the last resume() found no space.
-  std::uint64_t bytes_to_open_ = 0;  ///< When it was closed.
-  bool is_waiting_ = false;          ///< The last try to open it found no space.
-  std::string shortage_;             ///< What the last write lacked.
+  std::unique_ptr<rocksdb::DB> db_;      ///< Null: the last resume() found no space.
+  std::uint64_t bytes_to_open_ = 0;      ///< When it was closed.
+  bool is_waiting_ = false;              ///< The last try to open it found no space.
+  std::string shortage_;                 ///< What the last write lacked.
+  std::size_t since_garbage_check_ = 0;  ///< Bytes written.
   std::atomic<bool> failed_{false};
 };
 

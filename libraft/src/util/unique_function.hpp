@@ -25,12 +25,13 @@ class UniqueFunction<R(Args...)> {
  private:
   struct Callable {
     virtual ~Callable() = default;
-    virtual R call(Args... args) = 0;
+    virtual R call(Args&&... args) = 0;
   };
   template <class F>
   struct Holder final : Callable {
-    explicit Holder(F f) : function(std::move(f)) {}
-    R call(Args... args) override { return function(std::forward<Args>(args)...); }
+    explicit Holder(const F& f) : function(f) {}
+    explicit Holder(F&& f) : function(std::move(f)) {}
+    R call(Args&&... args) override { return function(std::forward<Args>(args)...); }
     F function;
   };
 
