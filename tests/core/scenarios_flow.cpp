@@ -148,6 +148,31 @@ TEST_CASE("FC-06 a slow machine is handed entries up to a limit of bytes", "[FC-
   });
 }
 
+// Would catch a restart in which the disk and the machine wait for each other in turns.
+TEST_CASE("the next entries are read while the last ones are applied", "[flow]") {
+  RecoveredLog log;
+  log.base.membership.membership = std::make_shared<const Membership>();
+  log.hard_state.term = Term{1};
+  log.hard_state.commit = log.last = index(100);
+  log.term_runs = {{index(1), Term{1}}};
+  core::Options options;
+  options.id = n1;
+  options.limits.apply_bytes_max = 10 * size_of(Entry{});
+  core::Core core(options, {log, Index{}}, Instant{});
+
+  const core::LogFetch fetch = core.take_ready({}).fetch.at(0);
+  std::vector<EntryPtr> entries;
+  for (std::uint64_t at = 1; at * size_of(Entry{}) <= fetch.bytes_max; ++at) {
+    entries.push_back(std::make_shared<const Entry>(Entry{Term{1}, index(at), {}, Noop{}}));
+  }
+  core.fetched(fetch, entries, {});
+
+  const core::Ready ready = core.take_ready({});
+  CHECK(ready.apply == entries);
+  REQUIRE(ready.fetch.size() == 1);
+  CHECK(ready.fetch[0].first == entries.back()->index.next());
+}
+
 // Would catch one slow disk that slows down all.
 TEST_CASE("FC-07 a follower's disk hangs for 30 s and the others commit at once", "[FC-07][flow]") {
   Cluster cluster;

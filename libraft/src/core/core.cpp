@@ -379,7 +379,9 @@ void Core::hand_out_entries() {
     const std::size_t room = options_.limits.apply_bytes_max - unapplied_bytes_;
     const Index first = handed_out_.next();
     if (first < log_.memory_first()) {
-      ready_.fetch.push_back({NodeId{}, first, std::min(end, log_.memory_first().prev()), room,
+      // One half is read while the other one is applied. Never 0 bytes.
+      const std::size_t bytes = std::min(room, options_.limits.apply_bytes_max / 2 + 1);
+      ready_.fetch.push_back({NodeId{}, first, std::min(end, log_.memory_first().prev()), bytes,
                               hard_.term, PeerSession{}});
       fetching_to_apply_ = true;
       return;

@@ -113,12 +113,7 @@ void Log::compact(const SnapshotMeta& base) {
   if (base.last.index <= base_.last.index) return;
   RAFT_ASSERT(matches(base.last));
   RAFT_ASSERT(base.last.index <= stable_);
-  while (!tail_.empty() && tail_.front()->index <= base.last.index) {
-    tail_bytes_ -= size_of(*tail_.front());
-    time_before_tail_ = tail_.front()->time;
-    tail_.pop_front();
-    tail_first_ = tail_first_.next();
-  }
+  shrink(0, base.last.index);  // No entry has size 0.
   std::erase_if(memberships_,
                 [&](const LoggedMembership& logged) { return logged.index <= base.last.index; });
   const Index first = base.last.index.next();
@@ -141,24 +136,25 @@ const EntryPtr& Log::entry(Index index) const {
 
 std::vector<EntryPtr> Log::slice(Index first, Index last, std::size_t bytes_max) const {
   RAFT_ASSERT(first >= tail_first_);
-  std::vector<EntryPtr> entries;
-  std::size_t bytes = 0;
-  for (Index at = first; at <= std::min(last, last_); at = at.next()) {
-    const EntryPtr& entry = tail_[distance(tail_first_, at)];
-    bytes += size_of(*entry);
-    if (bytes > bytes_max && !entries.empty()) break;
-    entries.push_back(entry);
+  if (first > std::min(last, last_)) return {};
+  const auto begin = tail_.begin() + static_cast<std::ptrdiff_t>(distance(tail_first_, first));
+  auto end = begin;
+  for (std::size_t bytes = 0; end != tail_.end() && (*end)->index <= last; ++end) {
+    bytes += size_of(**end);
+    if (bytes > bytes_max && end != begin) break;
   }
-  return entries;
+  return {begin, end};
 }
 
+// Frees the entries after it has read them all: the cache misses then overlap.
 void Log::shrink(std::size_t bytes_max, Index upto) {
-  while (tail_bytes_ > bytes_max && !tail_.empty() && tail_.front()->index <= upto) {
-    tail_bytes_ -= size_of(*tail_.front());
-    time_before_tail_ = tail_.front()->time;
-    tail_.pop_front();
+  auto kept = tail_.begin();
+  for (; tail_bytes_ > bytes_max && kept != tail_.end() && tail_first_ <= upto; ++kept) {
+    tail_bytes_ -= size_of(**kept);
+    time_before_tail_ = (*kept)->time;
     tail_first_ = tail_first_.next();
   }
+  tail_.erase(tail_.begin(), kept);
 }
 
 void Log::stage(PersistWork& work) {

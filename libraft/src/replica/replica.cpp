@@ -232,9 +232,10 @@ void Replica::carry_out(core::Ready& ready) {
   if (ready.persist) persist(*ready.persist);
   if (failure_) return;
   if (ready.restore) restore(*ready.restore);
+  // Before applying, so that a worker reads meanwhile.
+  for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
   if (!ready.apply.empty()) apply(std::move(ready.apply));
   for (const core::ReadGrant& grant : ready.reads) granted(grant);
-  for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
     if (!sender_.send(wanted)) start_snapshot();
   }
