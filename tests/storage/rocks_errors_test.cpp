@@ -1,4 +1,5 @@
 // What RocksEngine makes of errors from below, given by a file system that fails on demand.
+#include <filesystem>
 #include <memory>
 
 #include <sys/wait.h>
@@ -6,6 +7,8 @@
 
 #include "fault_file_system.hpp"
 #include "log_samples.hpp"
+#include "storage/map_database.hpp"
+#include "storage/rocks_common.hpp"
 #include "storage/rocks_engine.hpp"
 #include "support/no_descriptors.hpp"
 #include "temporary_folder.hpp"
@@ -41,6 +44,34 @@ struct World {
 };
 
 }  // namespace
+
+TEST_CASE("RocksDB's repeated warnings are held back, its errors are not", "[storage][rocks]") {
+  std::vector<std::string> lines;
+  const auto keep = [&](LogLevel, std::string_view, std::string_view line) {
+    lines.emplace_back(line);
+  };
+  storage::RocksWarnings warnings(util::Log(keep, LogLevel::warning));
+  for (int i = 0; i < 2; ++i) rocksdb::Warn(&warnings, "stall %d", i);
+  rocksdb::Warn(&warnings, "another");
+  for (int i = 0; i < 2; ++i) rocksdb::Error(&warnings, "error %d", i);
+  CHECK(lines == std::vector<std::string>{"stall 0", "another", "error 0", "error 1"});
+}
+
+// Would catch a restore that finds no space, since what the last one left is deleted slowly.
+TEST_CASE("dropped files of a map are gone at once", "[storage][rocks]") {
+  const TemporaryFolder folder;
+  {
+    const auto database = value_of(storage::MapDatabase::open(folder / "map", {}));
+    rocksdb::WriteBatch batch;
+    REQUIRE(batch.Put("b1", Bytes(std::size_t{16} << 20, 'x')).ok());
+    check_done(database->write(batch));
+    REQUIRE((*database)->CompactRange({}, nullptr, nullptr).ok());
+    REQUIRE(database->drop_files("b").ok());
+  }  // Closing does not wait for files that are deleted slowly.
+  for (const auto& file : std::filesystem::directory_iterator(folder / "map")) {
+    CHECK(file.file_size() < std::size_t{1} << 20);
+  }
+}
 
 // Would catch: a full disk that ends the node, or one after which a write is there in part (DU-14).
 TEST_CASE("no space is a pause", "[storage][rocks][errors][DU-14]") {

@@ -84,6 +84,24 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
   }
 };
 
+// Sets the rate at which the files that were just merged are deleted: at once where space is short.
+class MergeListener final : public rocksdb::EventListener {
+ public:
+  MergeListener(std::string path, PacedDeletion& deleting)
+      : path_(std::move(path)), deleting_(deleting) {}
+
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    deleting_.set_rate(free_bytes(path_) >= plenty_of_space ? deleted_per_second : 0);
+  }
+
+ private:
+  static constexpr std::uint64_t plenty_of_space = std::uint64_t{2} << 30;
+  static constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
+
+  const std::string path_;
+  PacedDeletion& deleting_;
+};
+
 bool has_tables(const std::string& path) {
   std::error_code ignored;
   for (const auto& file : std::filesystem::directory_iterator(path, ignored)) {
@@ -106,12 +124,17 @@ rocksdb::Options make_options(const DiskMapOptions& options) {
   rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(log));
   out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   out.write_buffer_size = options.write_buffer_bytes;
+  // Most keys are in no memtable, which a filter tells without a search.
+  out.memtable_whole_key_filtering = true;
+  out.memtable_prefix_bloom_size_ratio = 0.02;
   // One is written, one flushed; the third keeps writes going when a requested flush comes between.
   out.max_write_buffer_number = 3;
   // All databases of a process share RocksDB's threads. The log's writes its files slowly, with one
   // thread of each kind, so there must be another.
   out.max_background_flushes = 2;
   out.max_background_compactions = 2;
+  // Half as often as by default: each merge of new files rewrites the whole level below them.
+  out.level0_file_num_compaction_trigger = 8;
   // Merging waits for clients, not they for it, until it is some 300 MB behind.
   out.level0_slowdown_writes_trigger = 40;
   out.level0_stop_writes_trigger = 60;
@@ -134,6 +157,8 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(const std::string& path,
   const std::shared_ptr<MapDatabase> database(new MapDatabase(path));
   rocksdb::Options opened = make_options(options);
   opened.env = database->env_.get();
+  database->deleting_.set_options(opened);
+  opened.listeners.push_back(std::make_shared<MergeListener>(path, database->deleting_));
   opened.listeners.push_back(database->listener_);
   opened.create_if_missing = !has_tables(path);  // Else what they hold would be lost.
   rocksdb::DB* db = nullptr;
@@ -176,12 +201,13 @@ Result<void> MapDatabase::check_space() const {
   return Error{Errc::storage_full, path_ + ": the rest of the disk is the log's"};
 }
 
-rocksdb::Status MapDatabase::drop_files(BytesView prefix) const {
+rocksdb::Status MapDatabase::drop_files(BytesView prefix) {
   std::uint64_t snapshots = 0;
   if (!db_->GetIntProperty("rocksdb.num-snapshots", &snapshots) || snapshots != 0) return {};
   const rocksdb::Slice begin = to_slice(prefix);
   const Bytes last = end_of(prefix);
   const rocksdb::Slice end = to_slice(last);
+  deleting_.set_rate(0);  // The caller needs the space now.
   return rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &begin, &end,
                                      /*include_end=*/false);
 }

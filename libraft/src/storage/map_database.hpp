@@ -49,7 +49,7 @@ class MapDatabase {
   Result<void> check_space() const;
   /// Deletes the files that hold nothing but keys with this prefix; other such keys stay. Does
   /// nothing while there are snapshots, which might show the keys.
-  rocksdb::Status drop_files(BytesView prefix) const;
+  rocksdb::Status drop_files(BytesView prefix);
 
   Index durable() const;
 
@@ -66,6 +66,7 @@ class MapDatabase {
   const std::string path_;
   const std::shared_ptr<FlushListener> listener_;
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
+  PacedDeletion deleting_{env_.get()};
   std::unique_ptr<rocksdb::DB> db_;
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.

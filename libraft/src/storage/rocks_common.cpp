@@ -4,13 +4,22 @@
 #include <cstdarg>
 #include <cstdint>
 #include <cstdio>
+#include <limits>
 #include <utility>
 
 #include <rocksdb/rate_limiter.h>
+#include <rocksdb/sst_file_manager.h>
 
 #include "storage/file_system.hpp"
 
 namespace raft::storage {
+namespace {
+
+/// Less than freed_at_once, since all nodes delete these files at the same moment.
+constexpr std::uint64_t deleted_at_once = std::uint64_t{2} << 20;
+constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
+
+}  // namespace
 
 void RocksWarnings::Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) {
   const bool is_warning =
@@ -18,7 +27,15 @@ void RocksWarnings::Logv(rocksdb::InfoLogLevel level, const char* format, va_lis
   if (!is_warning || is_muted_) return;
   std::array<char, 1024> line{};
   std::vsnprintf(line.data(), line.size(), format, arguments);
-  RAFT_LOG(log_, warning, line.data());
+  if (level > rocksdb::InfoLogLevel::WARN_LEVEL) {  // Errors are never held back.
+    RAFT_LOG(log_, warning, line.data());
+    return;
+  }
+  const Duration now = std::chrono::steady_clock::now().time_since_epoch();
+  const util::MutexLock lock(mutex_);
+  if (const auto passed = throttle_.pass(format, line.data(), now)) {
+    RAFT_LOG(log_, warning, *passed);
+  }
 }
 
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) {
@@ -45,6 +62,16 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
   // Distributions build RocksDB without the processor's instruction for CRC32C.
   table.checksum = rocksdb::kXXH3;
   return table;
+}
+
+// The limit on trash is in set_rate(), not a share of the database.
+PacedDeletion::PacedDeletion(rocksdb::Env* env)
+    : files_(rocksdb::NewSstFileManager(env, nullptr, {}, growth_per_second, true, nullptr,
+                                        std::numeric_limits<double>::max(), deleted_at_once)) {}
+
+void PacedDeletion::set_rate(std::uint64_t bytes_per_second) {
+  const bool keeps_up = files_->GetTotalTrashSize() < trash_bytes_max;
+  files_->SetDeleteRateBytesPerSecond(keeps_up ? static_cast<std::int64_t>(bytes_per_second) : 0);
 }
 
 bool is_lock_error(const rocksdb::Status& status, const std::string& folder) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 
 #include <rocksdb/env.h>
@@ -11,6 +12,8 @@
 
 #include <libraft/types.hpp>
 #include "util/log.hpp"
+#include "util/log_throttle.hpp"
+#include "util/mutex.hpp"
 
 namespace raft::storage {
 
@@ -35,6 +38,9 @@ class RocksWarnings final : public rocksdb::Logger {
  private:
   const util::Log log_;
   std::atomic<bool> is_muted_;
+  util::Mutex mutex_;
+  /// RocksDB warns whenever a write waits for a flush: dozens of times a second during a restore.
+  util::LogThrottle throttle_ RAFT_GUARDED_BY(mutex_){std::chrono::seconds(10)};
 };
 
 /// Files are written back as they grow and at a limited rate, so that no sync of a log waits for
@@ -42,6 +48,20 @@ class RocksWarnings final : public rocksdb::Logger {
 /// already, or too small.
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
+
+/// Deletes a database's files in pieces and at a limited rate: every sync on the disk waits while
+/// the file system frees one.
+class PacedDeletion {
+ public:
+  explicit PacedDeletion(rocksdb::Env* env);
+
+  void set_options(rocksdb::Options& options) const { options.sst_file_manager = files_; }
+  /// Any thread. At rate 0, or if much is waiting already, files are deleted whole and at once.
+  void set_rate(std::uint64_t bytes_per_second);
+
+ private:
+  const std::shared_ptr<rocksdb::SstFileManager> files_;
+};
 
 /// Whether the database is open in another process, for which RocksDB has no code.
 bool is_lock_error(const rocksdb::Status& status, const std::string& folder);

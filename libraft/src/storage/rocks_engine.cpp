@@ -4,7 +4,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <limits>
 #include <mutex>
 #include <random>
 #include <shared_mutex>
@@ -14,7 +13,6 @@
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/rate_limiter.h>
-#include <rocksdb/sst_file_manager.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
@@ -66,15 +64,11 @@ class ErrorWatch final : public rocksdb::EventListener {
 /// a sync waits for both. All logs grow alike, so that else all nodes would be slow at once.
 class FilePace final : public rocksdb::EventListener {
  public:
-  explicit FilePace(rocksdb::Env* env)
-      // The limit on trash is in grown(), not a share of the database.
-      : deleting_(rocksdb::NewSstFileManager(env, nullptr, {}, growth_per_second, true, nullptr,
-                                             std::numeric_limits<double>::max(), deleted_at_once)) {
-  }
+  explicit FilePace(rocksdb::Env* env) : deleting_(env) {}
 
   void set_options(rocksdb::Options& options) {
     writing_ = options.rate_limiter;
-    options.sst_file_manager = deleting_;
+    deleting_.set_options(options);
   }
 
   /// RocksDB holds up writes until it has written its memtables, or has just done so. A log that
@@ -94,12 +88,9 @@ class FilePace final : public rocksdb::EventListener {
     if (now < measured_ + measured_every) return;
     const std::chrono::duration<double> time = now - measured_;
     const auto rate = static_cast<std::uint64_t>(static_cast<double>(grown_) / time.count());
-    const auto pace = static_cast<std::int64_t>(
-        std::clamp(times_growth * rate, growth_per_second / 16, growth_per_second));
-    writing_->SetBytesPerSecond(pace);
-    // At rate 0 files are deleted whole and at once.
-    const bool keeps_up = deleting_->GetTotalTrashSize() < trash_bytes_max;
-    deleting_->SetDeleteRateBytesPerSecond(keeps_up ? pace : 0);
+    const auto pace = std::clamp(times_growth * rate, growth_per_second / 16, growth_per_second);
+    writing_->SetBytesPerSecond(static_cast<std::int64_t>(pace));
+    deleting_.set_rate(pace);
     measured_ = now;
     grown_ = 0;
   }
@@ -109,12 +100,9 @@ class FilePace final : public rocksdb::EventListener {
 
   /// Each byte is flushed once and deleted twice: twice the growth would just do.
   static constexpr std::uint64_t times_growth = 4;
-  /// Less than freed_at_once, since all nodes delete these files at the same moment.
-  static constexpr std::uint64_t deleted_at_once = std::uint64_t{2} << 20;
-  static constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
   static constexpr auto measured_every = std::chrono::milliseconds(250);
 
-  const std::shared_ptr<rocksdb::SstFileManager> deleting_;
+  PacedDeletion deleting_;
   std::shared_ptr<rocksdb::RateLimiter> writing_;
   Clock::time_point measured_ = Clock::now();
   std::size_t grown_ = 0;  ///< Since then.
