@@ -73,15 +73,22 @@ std::optional<Bytes> take_bytes(const json::object& object, const std::string& n
   return text != nullptr ? Bytes(bytes) : from_base64(bytes);
 }
 
+// The quote that closes the one at `at`, or the end of the body.
+std::size_t end_of_string(std::string_view body, std::size_t at) {
+  while ((at = body.find('"', at + 1)) != body.npos) {
+    const std::size_t backslashes = at - 1 - body.find_last_not_of('\\', at - 1);
+    if (backslashes % 2 == 0) return at;
+  }
+  return body.size();
+}
+
 // Outside of strings. More than a request can have would only cost time: the names of an object may
 // be chosen so that each is compared with all others.
 std::size_t count_commas(std::string_view body) {
   std::size_t count = 0;
-  bool is_in_string = false;
   for (std::size_t at = 0; at < body.size(); ++at) {
-    if (body[at] == '"') is_in_string = !is_in_string;
-    if (is_in_string && body[at] == '\\') ++at;
-    if (!is_in_string && body[at] == ',') ++count;
+    if (body[at] == ',') ++count;
+    if (body[at] == '"') at = end_of_string(body, at);
   }
   return count;
 }

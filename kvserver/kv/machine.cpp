@@ -47,6 +47,11 @@ bool holds(const Condition& condition, const std::optional<ItemView>& item) {
   return std::holds_alternative<Always>(condition) || item.has_value();
 }
 
+bool is_blind_write(const Operation& operation) {
+  const bool only_writes = operation.kind == Kind::put || operation.kind == Kind::erase;
+  return only_writes && std::holds_alternative<Always>(operation.condition);
+}
+
 }  // namespace
 
 Result<void> Machine::load(std::optional<Index> applied) {
@@ -98,8 +103,11 @@ Replies Machine::execute(const Command& command) {
   Replies replies;
   Found item;
   std::size_t read = 0;
+  const bool is_nothing_due = state_.time < state_.next_deadline;
   for (const Operation& operation : command) {
-    item = find(operation.key);
+    // The second loop looks each key up again. Here it matters only for checks and expiry.
+    const bool is_found_later = command.size() > 1 && is_nothing_due && is_blind_write(operation);
+    item = is_found_later ? std::nullopt : find(operation.key);
     if (item && state_.is_over(item->expires)) {
       remove(operation.key, *item, Event::expire);
       item = find(operation.key);

@@ -260,6 +260,16 @@ TEST_CASE("a body with more values than any request has is not even read", "[htt
   CHECK(refused.body.find("too many values") != std::string::npos);
 }
 
+TEST_CASE("commas count only behind the quote that ends a string", "[http][routes]") {
+  Routes f;
+  const auto is_too_many = [&](const std::string& beginning) {
+    const Response refused = f.serve(Method::post, "/v1/batch", beginning + std::string(1100, ','));
+    return refused.body.find("too many values") != std::string::npos;
+  };
+  for (const char* ended : {R"("")", R"("\\")", R"("\"")", R"("a\\\\")"}) CHECK(is_too_many(ended));
+  for (const char* open : {R"(")", R"("\")", R"("\\\")", R"(""")"}) CHECK_FALSE(is_too_many(open));
+}
+
 TEST_CASE("Idempotency-Key is a client and a number from one", "[http][routes]") {
   Routes f;
   Request put{Method::put, "/v1/kv/k", {}, "v"};

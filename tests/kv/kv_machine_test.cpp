@@ -132,6 +132,22 @@ TEST_CASE("a key expires with the first entry at its deadline", "[kv][machine][t
   CHECK(driver.store().state().expiring == 1);
 }
 
+TEST_CASE("a batch without conditions finds due keys gone", "[kv][machine][ttl]") {
+  const TemporaryFolder folder;
+  Driver driver(make_store(GENERATE(false, true), folder));
+  driver.apply(with_ttl(Kind::put, "a", "1", second), {1}, second);
+  driver.apply(with_ttl(Kind::put, "b", "1", second), {2}, second);
+  const Command batch{{Kind::put, "a", "2"}, {Kind::erase, "b"}};
+  SECTION("at their deadline") {
+    CHECK(driver.apply_all(batch, {3}, 2 * second) ==
+          Replies{{Outcome::created, {3}}, {Outcome::not_found}});
+  }
+  SECTION("not before") {
+    CHECK(driver.apply_all(batch, {3}, 2 * second - raft::Duration(1)) ==
+          Replies{{Outcome::replaced, {3}}, {Outcome::deleted, {3}}});
+  }
+}
+
 TEST_CASE("a write without a time to live clears it, an increment keeps it", "[kv][machine][ttl]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
