@@ -2,7 +2,6 @@
 
 #include <netinet/tcp.h>
 
-#include <algorithm>
 #include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -18,6 +17,7 @@
 #include <optional>
 #include <utility>
 
+#include "kvserver/http/pace.hpp"
 #include "kvserver/http/silence.hpp"
 
 namespace kv {
@@ -171,7 +171,7 @@ class Session final : public HttpSession,
   }
 
   void check_deadline() override {
-    if (sending_ && is_slow(sending_pace_, limits_.write_grace, sent_)) {
+    if (sending_ && sending_pace_.is_slow(shared_->now, sent_)) {
       ++counters_.connections_slow;
       return close();
     }
@@ -218,12 +218,6 @@ class Session final : public HttpSession,
     closed,
   };
 
-  // How a body or a reply moves: since when, and from which byte on, it is looked at.
-  struct Pace {
-    Clock::time_point since;
-    std::uint64_t bytes = 0;
-  };
-
   // --- the request ---
 
   // Takes what has come. False: more is needed.
@@ -247,7 +241,7 @@ class Session final : public HttpSession,
     }
     if (reader_.is_complete()) return true;
     if (is_new) {
-      body_pace_ = {shared_->now};
+      body_pace_.begin(shared_->now, 0);
       if (reader_.expects_continue() && !is_http_1_0_) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
     }
     return false;
@@ -264,7 +258,7 @@ class Session final : public HttpSession,
       if (age <= (is_draining ? limits_.sweep : limits_.idle)) return;
       ++counters_.connections_idle;
       phase_ = Phase::ending;
-    } else if (reader_.has_head() ? is_slow(body_pace_, limits_.body_grace, body_bytes())
+    } else if (reader_.has_head() ? body_pace_.is_slow(shared_->now, body_bytes())
                                   : !sending_ && age > limits_.head_deadline) {
       ++counters_.connections_slow;
       fail({ProblemCode::request_timeout, "the request arrives too slowly"});
@@ -474,7 +468,7 @@ class Session final : public HttpSession,
     if (sent_ == sending_bytes_.size()) return all_sent();
     count_unsent();
     sending_ = true;
-    sending_pace_ = {shared_->now, sent_};
+    sending_pace_.begin(shared_->now, sent_);
     send_rest();
   }
 
@@ -544,19 +538,6 @@ class Session final : public HttpSession,
     return is_open && !reader_.has_head() && in_.size() == 0 && out_.empty() && !sending_;
   }
 
-  // Each grace needs its own minimum of bytes; earlier ones do not count: a body but for its last
-  // bytes, sent at once, would earn a quarter of an hour of silence.
-  bool is_slow(Pace& pace, raft::Duration grace, std::uint64_t bytes) const {
-    const auto milliseconds = std::chrono::duration_cast<std::chrono::milliseconds>(grace).count();
-    const std::uint64_t demanded =
-        limits_.bytes_per_second_min * static_cast<std::uint64_t>(milliseconds) / 1000;
-    if (bytes - pace.bytes >= std::max<std::uint64_t>(demanded, 1)) {
-      pace = {shared_->now, bytes};
-      return false;
-    }
-    return shared_->now - pace.since > grace;
-  }
-
   tcp::socket socket_;
   const std::shared_ptr<HttpShared> shared_;
   const HttpLimits& limits_ = shared_->limits;
@@ -593,9 +574,9 @@ class Session final : public HttpSession,
   Clock::time_point since_;
   Clock::time_point ended_;  // When lingering began.
   Clock::time_point turn_began_;
-  // Of the present body, and of the writing that the kernel did not take at once.
-  Pace body_pace_;
-  Pace sending_pace_;
+  Pace body_pace_{limits_.bytes_per_second_min, limits_.body_grace};
+  // Of the writing that the kernel did not take at once.
+  Pace sending_pace_{limits_.bytes_per_second_min, limits_.write_grace};
 };
 
 }  // namespace
