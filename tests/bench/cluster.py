@@ -1,5 +1,6 @@
 """Nodes of kvserver on this machine, and the load of `kvserver bench`, for the benches."""
 import concurrent.futures
+import contextlib
 import http.client
 import json
 import os
@@ -24,6 +25,20 @@ def free_ports(count):
         except OSError:
             pass
     return ports
+
+
+def cpu_seconds(processes):
+    ticks = 0
+    for process in list(processes):
+        with open(f"/proc/{process.pid}/stat") as file:
+            fields = file.read().rsplit(")", 1)[1].split()
+        ticks += int(fields[11]) + int(fields[12])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def figures_of(line):
+    """Of `kvserver bench`. Times are in milliseconds."""
+    return dict(zip(("rate", "failed", "p50", "p99", "p999", "max"), map(float, line.split()[1:])))
 
 
 class Cluster:
@@ -109,17 +124,18 @@ class Cluster:
                     return
             except OSError:
                 pass
-            time.sleep(0.05)
+            time.sleep(0.02)
         raise SystemExit("the cluster does not start: " + open(self.log(1)).read()[-1000:])
 
     def cpu_seconds(self):
         """Of all nodes, since they were started."""
-        ticks = 0
-        for process in list(self.processes.values()):
-            with open(f"/proc/{process.pid}/stat") as file:
-                fields = file.read().rsplit(")", 1)[1].split()
-            ticks += int(fields[11]) + int(fields[12])
-        return ticks / os.sysconf("SC_CLK_TCK")
+        return cpu_seconds(self.processes.values())
+
+    def roles(self):
+        """By the ids of the processes."""
+        leader = self.state()["leader"]
+        return {process.pid: "leader" if node == leader else "followers"
+                for node, process in self.processes.items()}
 
     def memory_mib(self):
         """The most that any node has had."""
@@ -128,17 +144,30 @@ class Cluster:
                 return int(re.search(r"VmHWM:\s+(\d+)", file.read())[1]) / 1024
         return max(resident(process) for process in self.processes.values())
 
-    def load(self, bench, rate=0, nodes=None, **flags):
-        """Loads the leader, or `nodes`, by default with as much as they take. Times are in
-        milliseconds."""
+    def bench_command(self, bench, rate=0, nodes=None, **flags):
+        """To load the leader, or `nodes`, by default with as much as they take."""
         servers = ",".join(f"127.0.0.1:{self.http[node]}" for node in nodes or [self.state()["leader"]])
+        return [bench, "bench", servers, f"--rate={rate}",
+                *(f"--{name.replace('_', '-')}={value}" for name, value in flags.items())]
+
+    @contextlib.contextmanager
+    def loading(self, bench, **flags):
+        """Loads until the end of `with`, and gives the figures of each second once it is over. The
+        keys stay."""
+        command = self.bench_command(bench, seconds=3600, **flags)
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                next(process.stdout)  # The heading.
+                yield map(figures_of, process.stdout)
+            finally:
+                process.kill()
+
+    def load(self, bench, **flags):
+        """Loads for `seconds`, deletes the keys, and gives the figures of the whole time."""
+        command = self.bench_command(bench, **flags)
         before = self.cpu_seconds()
-        output = subprocess.run(
-            [bench, "bench", servers, f"--rate={rate}",
-             *(f"--{name.replace('_', '-')}={value}" for name, value in flags.items())],
-            stdout=subprocess.PIPE, text=True).stdout
-        total = re.search(r"^ +all +(.*)$", output, re.M)[1].split()
-        result = dict(zip(("rate", "failed", "p50", "p99", "p999", "max"), map(float, total)))
+        output = subprocess.run(command, stdout=subprocess.PIPE, text=True).stdout
+        result = figures_of(re.search(r"^ +all .*$", output, re.M)[0])
         result["gap"] = float(re.search(r"without a success: (\d+) ms", output)[1])
         answers = max(1, result["rate"] * flags["seconds"])
         result["cpu_us"] = (self.cpu_seconds() - before) * 1e6 / answers

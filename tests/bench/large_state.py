@@ -4,9 +4,10 @@
     tests/bench/large_state.py build/bench/kvserver/kvserver                # 500 MB
     tests/bench/large_state.py --megabytes 1000 build/bench/kvserver/kvserver
 
-Three nodes on this machine, values of 2 KiB, both stores. The killed node missed a second of writes.
-While the new one gets the data, others write at a quarter of the highest rate: 99 % of their writes
-take at most the times shown, before it comes and meanwhile.
+Three nodes on this machine, values of 2 KiB, both stores. A node is killed under load and misses a
+second of writes, three times. Then clients write at a quarter of the highest rate that they have
+reached, for ten seconds and on until a new node is ready. Each second has its p99; shown are their
+median and the highest. The clients add up to 200 MB.
 """
 import argparse
 import concurrent.futures
@@ -14,13 +15,15 @@ import contextlib
 import glob
 import math
 import os
+import statistics
 import tempfile
 import time
+from itertools import islice
 
 from cluster import Cluster
+from sampling import sampled
 
 VALUE_BYTES = 2048
-LOAD = {"rate": 2500, "seconds": 5, "value_bytes": VALUE_BYTES}
 
 
 def seconds_of(work):
@@ -43,37 +46,71 @@ def transfer_rate(folder, joining):
     return (max(seen) - min(seen)) / (seen[max(seen)] - seen[min(seen)]) / 1e6
 
 
+def profile(arguments, title, cluster, node):
+    if not arguments.profile:
+        return contextlib.nullcontext()
+    return sampled(title, lambda: {**cluster.roles(), cluster.processes[node].pid: "that node"})
+
+
+def restart(cluster, arguments):
+    """Seconds until a killed node is ready."""
+    with cluster.loading(arguments.binary, connections=16, value_bytes=VALUE_BYTES) as seconds:
+        next(seconds)
+        cluster.kill(3)
+        next(seconds)
+    with profile(arguments, "a restart", cluster, 3):
+        return seconds_of(lambda: cluster.start(3))
+
+
+def join(cluster, arguments):
+    """Seconds until a new node is ready, and the rate of the transfer."""
+    with profile(arguments, "a node joins", cluster, 4), \
+            concurrent.futures.ThreadPoolExecutor() as beside:
+        new = beside.submit(seconds_of, lambda: cluster.add(4))
+        rate = transfer_rate(f"{cluster.folder}/4/snapshots", new)
+        return new.result(), rate
+
+
+def p99_of(seconds):
+    each = [second["p99"] for second in seconds]
+    return f"{statistics.median(each):5.0f} {max(each):4.0f} ms"
+
+
+def measure(store, cluster, arguments):
+    load = {"connections": arguments.clients, "value_bytes": VALUE_BYTES}
+    keys = arguments.megabytes * 1_000_000 // VALUE_BYTES
+    filled = seconds_of(lambda: cluster.fill(keys, VALUE_BYTES))
+    back = " ".join(f"{restart(cluster, arguments):4.2f}" for _ in range(3))
+    with cluster.loading(arguments.binary, **load) as seconds:
+        quarter = int(statistics.mean(second["rate"] for second in islice(seconds, 5)) / 4)
+    time.sleep(5)  # The disk is still busy with that.
+    with cluster.loading(arguments.binary, rate=quarter, **load) as seconds:
+        before = list(islice(seconds, 10))
+        new, transfer = join(cluster, arguments)
+        meanwhile = list(islice(seconds, math.ceil(new)))
+    failed = sum(second["failed"] for second in before + meanwhile)
+    print(f"{store:8} {filled:8.1f} s {back:>17} s {new:8.1f} s {transfer:6.0f} {quarter:10} "
+          f"{failed:7.0f} {p99_of(before)} {p99_of(meanwhile)} {cluster.memory_mib():12.0f}",
+          flush=True)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", help="kvserver")
     parser.add_argument("--megabytes", type=int, default=500)
-    parser.add_argument("--seconds", type=int, default=20, help="for which they write then")
     parser.add_argument("--clients", type=int, default=64, help="that write beside the new node")
     parser.add_argument("--folder", default=os.getcwd(), help="on the disk to be tried")
+    parser.add_argument("--profile", action="store_true", help="sample with perf meanwhile")
     arguments = parser.parse_args()
-    load = {**LOAD, "connections": arguments.clients}
 
-    print("store     filled in   back after a kill   new node   MB/s   "
-          "p99 before, meanwhile   MiB a node")
+    print("store     filled in   back after a kill   new node   MB/s   writes/s  failed    "
+          "p99 before     meanwhile   MiB a node")
     for store in ("memory", "rocksdb"):
         with tempfile.TemporaryDirectory(prefix="large_", dir=arguments.folder) as folder:
             with Cluster(arguments.binary, folder,
                          flags=[f"--store={store}", "--max-data=0"]) as cluster:
-                keys = arguments.megabytes * 1_000_000 // VALUE_BYTES
-                filled = seconds_of(lambda: cluster.fill(keys, VALUE_BYTES))
-                cluster.kill(3)
-                cluster.load(arguments.binary, connections=16, seconds=1, value_bytes=VALUE_BYTES)
-                back = seconds_of(lambda: cluster.start(3))
-                before = cluster.load(arguments.binary, **load)
-                with concurrent.futures.ThreadPoolExecutor() as beside:
-                    meanwhile = beside.submit(cluster.load, arguments.binary,
-                                              **{**load, "seconds": arguments.seconds})
-                    new = beside.submit(seconds_of, lambda: cluster.add(4))
-                    rate = transfer_rate(f"{folder}/4/snapshots", new)
-                print(f"{store:8} {filled:8.1f} s {back:17.1f} s {new.result():8.1f} s {rate:6.0f} "
-                      f"{before['p99']:8.1f} ms {meanwhile.result()['p99']:8.1f} ms "
-                      f"{cluster.memory_mib():12.0f}", flush=True)
+                measure(store, cluster, arguments)
 
 
 if __name__ == "__main__":
