@@ -1,5 +1,5 @@
 // The least that an HTTP server can do: one `recv` and one `send` for each request, without a look
-// at it. What a load generator gets from this is the ceiling for any server on the same machine.
+// at it. What a load generator gets from this is about the most it gets with such replies.
 //
 //     bare-server PORT REPLY
 #include <netinet/in.h>
