@@ -1,4 +1,4 @@
-# ThreadSanitizer is for the storage thread alone: the schema has no threads, and it does not see how
+# ThreadSanitizer is for our own threads alone: the schema has no threads, and it does not see how
 # RocksDB's own threads synchronise, and takes what they hand over for races.
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
   # The schema, over the simulated disk only.
@@ -51,6 +51,7 @@ endif()
 # Apart, so that it can run under ThreadSanitizer without waiting for the others.
 raft_test(storage_thread_test
   SOURCES
+    large_files_test.cpp
     storage_thread_test.cpp
     storage_thread_space_test.cpp
   USES raft_rocks raft_storage raft_protocol raft_util)

@@ -123,18 +123,6 @@ TEST_CASE("files and folders are private", "[storage][files][S07]") {
   CHECK((status.st_mode & 0777) == 0600);
 }
 
-// Would catch: pieces cut off a copy that a user has made by linking.
-TEST_CASE("a large file is deleted, but not a copy under another name", "[storage][files]") {
-  const TemporaryFolder folder;
-  const auto files = value_of(storage::PosixFiles::open(folder / "files"));
-  const std::size_t bytes = 2 * storage::freed_at_once + 1;
-  for (const char* name : {"linked", "alone"}) write(*files, name, Bytes(bytes, 'x'));
-  std::filesystem::create_hard_link(folder / "files/linked", folder / "files/copy");
-  for (const char* name : {"linked", "alone"}) check_done(files->remove(name));
-  CHECK(value_of(files->list()) == std::vector<std::string>{"copy"});
-  CHECK(value_of(files->size("copy")) == bytes);
-}
-
 TEST_CASE("a folder that cannot be made is named", "[storage][files]") {
   TemporaryFolder folder;
   const auto files = value_of(storage::PosixFiles::open(folder.path()));

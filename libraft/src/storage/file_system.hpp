@@ -31,7 +31,7 @@ constexpr Time next_due(Time due, std::uint64_t bytes, Time now) {
 
 /// Larger files are deleted in pieces of this size: a sync of the log waits while the file system
 /// frees a piece.
-inline constexpr std::uint64_t freed_at_once = std::uint64_t{16} << 20;
+inline constexpr std::uint64_t freed_at_once = std::uint64_t{2} << 20;
 
 /// The files of one folder. Names are relative to it and never contain a slash. Written
 /// bytes survive a power cut once the writer was synced, and new, changed or removed names once the

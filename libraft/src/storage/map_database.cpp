@@ -91,11 +91,10 @@ class MergeListener final : public rocksdb::EventListener {
       : path_(std::move(path)), deleting_(deleting) {}
 
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    deleting_.set_rate(free_bytes(path_) >= plenty_of_space ? deleted_per_second : 0);
+    deleting_.set_rate(free_bytes(path_) >= ample_space_bytes ? deleted_per_second : 0);
   }
 
  private:
-  static constexpr std::uint64_t plenty_of_space = std::uint64_t{2} << 30;
   static constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
 
   const std::string path_;

@@ -20,6 +20,8 @@
 namespace raft::storage {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
 constexpr mode_t private_file = 0600;
 
 // Repeats a call that a signal has interrupted.
@@ -60,8 +62,6 @@ class WriteBack {
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
-
   static constexpr std::size_t window_bytes = std::size_t{1} << 20;
 
   std::size_t fresh_ = 0;  // Written, but not yet written back.
@@ -96,13 +96,15 @@ class PosixWriter final : public FileSystem::Writer {
   WriteBack write_back_;
 };
 
-/// Frees a file that has no name any more. One with another name is a copy and stays.
-void free_in_pieces(const FileDescriptor& file) {
-  struct stat status {};
-  if (::fstat(file.get(), &status) != 0 || status.st_nlink != 0) return;
-  constexpr auto piece = static_cast<off_t>(freed_at_once);
-  for (off_t size = status.st_size - piece; size > 0; size -= piece) {
-    if (::ftruncate(file.get(), size) != 0 || ::fsync(file.get()) != 0) return;
+/// Leaves the disk to others for three quarters of the time, until it is told to hurry.
+void free_in_pieces(const std::stop_token& hurry, FileDescriptor file, std::uint64_t bytes) {
+  constexpr Clock::duration pause_max = std::chrono::milliseconds(100);
+  while (bytes > freed_at_once) {
+    bytes -= freed_at_once;
+    const Clock::time_point begun = Clock::now();
+    if (::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0 || ::fsync(file.get()) != 0) return;
+    if (hurry.stop_requested()) continue;
+    std::this_thread::sleep_for(std::min(3 * (Clock::now() - begun), pause_max));
   }
 }
 
@@ -203,14 +205,30 @@ Result<void> PosixFiles::rename(const std::string& from, const std::string& to) 
 
 Result<void> PosixFiles::remove(const std::string& name) {
   RAFT_ASSERT(is_plain(name), name);
-  const FileDescriptor file(
-      ::openat(folder_.get(), name.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
+  FileDescriptor file(::openat(folder_.get(), name.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
   if (::unlinkat(folder_.get(), name.c_str(), 0) != 0) {
     if (errno == ENOENT) return {};
     return posix_error(errno, "remove", path_of(name));
   }
-  if (file) free_in_pieces(file);
+  if (file) free_space_of(std::move(file));
   return {};
+}
+
+void PosixFiles::free_space_of(FileDescriptor removed) {
+  struct stat status {};
+  // A file with another name is somebody's copy and stays.
+  if (::fstat(removed.get(), &status) != 0 || status.st_nlink != 0) return;
+  const auto bytes = static_cast<std::uint64_t>(status.st_size);
+  if (bytes <= freed_at_once) return;
+  const util::MutexLock lock(mutex_);
+  freeing_ = {};  // Hurries the last one and waits for it, so that removed files do not pile up.
+  try {
+    freeing_ = std::jthread(free_in_pieces, std::move(removed), bytes);
+  } catch (const std::system_error&) {
+    return;  // Without a thread the file was closed, which frees all of it.
+  }
+  // The caller may be about to receive such a snapshot, and to restore it to the same disk.
+  if (free_bytes() < ample_space_bytes + 2 * bytes) freeing_ = {};
 }
 
 Result<void> PosixFiles::sync_folder() {

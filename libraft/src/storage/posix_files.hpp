@@ -3,14 +3,17 @@
 
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "storage/file_system.hpp"
 #include "storage/posix.hpp"
+#include "util/mutex.hpp"
 
 namespace raft::storage {
 
 /// Files are made with mode 0600. The folder is opened once: renaming or replacing it later does
-/// not affect this object.
+/// not affect this object. Where space is ample, a thread frees a large file after remove() has
+/// returned; the destructor waits for it.
 class PosixFiles final : public FileSystem {
  public:
   /// Makes the folder, mode 0700, if it is missing.
@@ -35,9 +38,13 @@ class PosixFiles final : public FileSystem {
 
  private:
   Result<std::unique_ptr<Writer>> open_writer(const std::string& name, int flags);
+  void free_space_of(FileDescriptor removed) RAFT_EXCLUDES(mutex_);
 
   const FileDescriptor folder_;
   const std::string path_;
+
+  util::Mutex mutex_;
+  std::jthread freeing_ RAFT_GUARDED_BY(mutex_);
 };
 
 }  // namespace raft::storage

@@ -15,8 +15,6 @@
 namespace raft::storage {
 namespace {
 
-/// Less than freed_at_once, since all nodes delete these files at the same moment.
-constexpr std::uint64_t deleted_at_once = std::uint64_t{2} << 20;
 constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
 
 }  // namespace
@@ -49,6 +47,8 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   constexpr std::int64_t refill_microseconds = 10'000;
   options.rate_limiter.reset(
       rocksdb::NewGenericRateLimiter(growth_per_second, refill_microseconds));
+  // By default a merge reads each block of 4 KiB with a call of its own.
+  options.compaction_readahead_size = std::size_t{256} << 10;
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   options.info_log = warnings;
@@ -67,7 +67,7 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 // The limit on trash is in set_rate(), not a share of the database.
 PacedDeletion::PacedDeletion(rocksdb::Env* env)
     : files_(rocksdb::NewSstFileManager(env, nullptr, {}, growth_per_second, true, nullptr,
-                                        std::numeric_limits<double>::max(), deleted_at_once)) {}
+                                        std::numeric_limits<double>::max(), freed_at_once)) {}
 
 void PacedDeletion::set_rate(std::uint64_t bytes_per_second) {
   const bool keeps_up = files_->GetTotalTrashSize() < trash_bytes_max;
