@@ -100,10 +100,10 @@ class ScriptedEngine final : public storage::KvEngine {
 
   static std::string keys_of(const storage::KvBatch& batch) {
     std::string keys;
-    batch.for_each([&](const storage::KvBatch::Operation& operation) {
-      if (operation.kind != storage::KvBatch::Kind::put) return;
+    for (const storage::KvBatch::Operation& operation : batch.operations) {
+      if (operation.kind != storage::KvBatch::Kind::put) continue;
       keys.append(keys.empty() ? "" : " ").append(operation.key);
-    });
+    }
     return keys;
   }
 

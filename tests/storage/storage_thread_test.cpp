@@ -31,6 +31,22 @@ TEST_CASE("what is queued during a write goes out as one batch with one sync",
   CHECK(world.completed_on() != std::this_thread::get_id());
 }
 
+// Would catch: one write of all that a slow disk has let pile up, and a large batch that is stuck.
+TEST_CASE("a long queue is written in parts, each with its sync", "[storage][thread]") {
+  StorageThreadOptions options = test_options();
+  options.write_bytes = batch_of("a").bytes();
+  StorageWorld world(options);
+  world.engine.hold();
+  world.submit("a");
+  world.engine.wait_for_writes(1);
+  for (const char* key : {"b", "c", "large", "d"}) world.submit(key);
+  world.engine.release();
+  world.wait_for_completions(5);
+  CHECK(world.completions() == Strings{"a:1", "b:2", "c:2", "large:1", "d:1"});
+  CHECK(world.written_keys() == Strings{"a", "b c", "large", "d"});
+  for (const auto& write : world.engine.writes()) CHECK(write.sync);
+}
+
 TEST_CASE("a sync is done only if some job asks for it", "[storage][thread]") {
   StorageWorld world;
   world.submit("a", false);

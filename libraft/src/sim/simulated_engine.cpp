@@ -119,16 +119,15 @@ void SimulatedEngine::rot(BytesView key, std::size_t bit) {
 
 void SimulatedEngine::apply(const storage::KvBatch& batch, Map& map) {
   using Kind = storage::KvBatch::Kind;
-  batch.for_each([&map](const storage::KvBatch::Operation& operation) {
-    const auto& [kind, key, value] = operation;
+  for (const auto& [kind, key, value] : batch.operations) {
     if (kind == Kind::put) {
-      map.insert_or_assign(Bytes(key), Bytes(value));
+      map.insert_or_assign(key, value);
     } else if (kind == Kind::erase) {
-      map.erase(Bytes(key));
+      map.erase(key);
     } else if (key < value) {  // A reversed range reaches no key.
       map.erase(map.lower_bound(key), map.lower_bound(value));
     }
-  });
+  }
 }
 
 }  // namespace raft::sim

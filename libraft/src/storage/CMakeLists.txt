@@ -4,7 +4,6 @@ raft_layer(storage TOGETHER
     boot_mark.cpp
     identity.cpp
     keys.cpp
-    kv_engine.cpp
     log_records.cpp
     log_store.cpp
     map_snapshot.cpp

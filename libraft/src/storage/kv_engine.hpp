@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include <libraft/error.hpp>
@@ -12,51 +13,38 @@
 
 namespace raft::storage {
 
-/// Operations that take effect together, in order. One buffer holds the bytes of all.
-class KvBatch {
- public:
+/// Operations that take effect together, in order. Values are moved, never copied: a batch may have
+/// many megabytes.
+struct KvBatch {
   enum class Kind : std::uint8_t { put, erase, erase_range };
-  /// Views into the batch.
   struct Operation {
     Kind kind = Kind::put;
-    BytesView key;
-    BytesView value;  ///< Of a put. The end of a range, which is [key, value).
+    Bytes key;
+    Bytes value;  ///< Of a put. The end of a range, which is [key, value).
   };
 
-  void put(BytesView key, BytesView value) { add(Kind::put, key, value); }
-  void erase(BytesView key) { add(Kind::erase, key, {}); }
+  void put(Bytes key, Bytes value) {
+    operations.push_back({Kind::put, std::move(key), std::move(value)});
+  }
+  void erase(Bytes key) { operations.push_back({Kind::erase, std::move(key), {}}); }
   /// All keys in [first, last).
-  void erase_range(BytesView first, BytesView last) { add(Kind::erase_range, first, last); }
-  /// Appends all operations of `other`.
-  void append(KvBatch other);
-
-  /// Calls `visit` with each operation, in order.
-  template <class Visit>
-  void for_each(Visit visit) const {
-    BytesView rest = bytes_;
-    for (const Place& place : places_) {
-      visit(Operation{place.kind, rest.substr(0, place.key_bytes),
-                      rest.substr(place.key_bytes, place.value_bytes)});
-      rest.remove_prefix(place.key_bytes + place.value_bytes);
-    }
+  void erase_range(Bytes first, Bytes last) {
+    operations.push_back({Kind::erase_range, std::move(first), std::move(last)});
+  }
+  void append(KvBatch other) {
+    for (Operation& operation : other.operations) operations.push_back(std::move(operation));
   }
 
-  std::size_t size() const { return places_.size(); }
-  bool empty() const { return places_.empty(); }
+  std::size_t size() const { return operations.size(); }
+  bool empty() const { return operations.empty(); }
   /// Bytes of all keys and values.
-  std::size_t bytes() const { return bytes_.size(); }
+  std::size_t bytes() const {
+    std::size_t sum = 0;
+    for (const auto& [kind, key, value] : operations) sum += key.size() + value.size();
+    return sum;
+  }
 
- private:
-  struct Place {
-    Kind kind;
-    std::size_t key_bytes;
-    std::size_t value_bytes;
-  };
-
-  void add(Kind kind, BytesView key, BytesView value);
-
-  std::vector<Place> places_;
-  Bytes bytes_;
+  std::vector<Operation> operations;
 };
 
 /// The keys in [first, last), in ascending order.

@@ -212,9 +212,9 @@ class RocksEngine::Impl {
     constexpr std::size_t overhead_max = 16;  // Of an operation.
     rocksdb::WriteBatch out(batch.bytes() + (batch.size() + 2) * overhead_max);
     rocksdb::Status added = out.PutLogData(to_slice(mark_));
-    batch.for_each([&](const KvBatch::Operation& operation) {
+    for (const KvBatch::Operation& operation : batch.operations) {
       if (added.ok()) added = add_to(out, operation);
-    });
+    }
     if (added.ok()) added = collect_garbage_if_due(out.GetDataSize());
     if (!added.ok()) return written(added);
     // Always, as mend_wal() requires. Batches that need no sync are few, and nearly all of them are

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -49,7 +50,7 @@ class StorageThread::Impl {
 
   mutable util::Mutex mutex_;
   util::Condition work_;  ///< There may be a task for the thread.
-  std::vector<Job> queue_ RAFT_GUARDED_BY(mutex_);
+  std::deque<Job> queue_ RAFT_GUARDED_BY(mutex_);
   bool stopping_ RAFT_GUARDED_BY(mutex_) = false;
   bool waits_ RAFT_GUARDED_BY(mutex_) = true;
   Error waits_because_ RAFT_GUARDED_BY(mutex_){Errc::storage_full, {}};
@@ -122,10 +123,12 @@ StorageThread::Impl::Task StorageThread::Impl::next_task(std::vector<Job>& jobs)
   // it is full no client may write, so no write would find out that there is space again.
   const Clock::time_point look_at = Clock::now() + look_at_space_every;
   for (;;) {
-    if (!queue_.empty()) {
-      jobs.swap(queue_);
-      return Task::write;
+    for (std::size_t bytes = 0; !queue_.empty() && bytes <= options_.write_bytes;) {
+      bytes += queue_.front().batch.bytes();
+      jobs.push_back(std::move(queue_.front()));
+      queue_.pop_front();
     }
+    if (!jobs.empty()) return Task::write;
     if (stopping_) return Task::end;
     if (Clock::now() >= look_at) return Task::look_at_space;
     work_.wait_until(mutex_, look_at);

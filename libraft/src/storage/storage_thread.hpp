@@ -1,4 +1,4 @@
-// One thread per node writes for all groups: everything queued, in one batch with one sync.
+// One thread per node writes for all groups: what is queued, in one batch with one sync.
 #pragma once
 
 #include <cstddef>
@@ -29,6 +29,8 @@ struct StorageThreadOptions {
   std::uint64_t low_bytes = low_space_bytes;
   /// The size of the file `reserve`, which is deleted when a write finds no space. 0: no reserve.
   std::uint64_t reserve_bytes = std::uint64_t{64} << 20;
+  /// A write takes no further batch once it has more bytes than this: the engine copies them all.
+  std::size_t write_bytes = std::size_t{4} << 20;
   /// How long a write that found no space waits before the next try.
   Duration retry_after = std::chrono::milliseconds(250);
 };
