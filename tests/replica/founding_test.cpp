@@ -386,6 +386,26 @@ TEST_CASE("who waits for a founder waits on while that one joins", "[replica][ga
         "node 1 at n1: node 1 joins a cluster and founds none; node 3 at n3: refused");
 }
 
+// A large snapshot takes minutes, in which an operator would look for a fault of the network.
+TEST_CASE("a newcomer that the leader has reached waits for data", "[replica][founding]") {
+  Three nodes;
+  GroupOptions waits;
+  waits.founding.wait_to_be_added = true;
+  const auto log = nodes.two.begin(waits);
+  REQUIRE((log && *log));
+  core::Options options;
+  options.id = NodeId{2};
+  options.instance = {2, 1};
+  core::Core core(options, core::Recovered{**log, {}}, nodes.two.driver.time);
+  Beginning& beginning = *nodes.two.beginning;
+  beginning.tick(&core, {});
+  CHECK(beginning.waiting_for() == "a member to add this node and to reach it at n2");
+
+  core.receive({NodeId{1}, NodeId{2}, Term{2}, Heartbeat{}}, nodes.two.driver.time);
+  beginning.tick(&core, {});
+  CHECK(beginning.waiting_for() == "node 1, the leader, to send the cluster's data");
+}
+
 // A member that was cut off while the others moved, and had moved itself before: nobody finds it.
 TEST_CASE("a member looks for whoever is missing, beside a leader too", "[replica][moving]") {
   Three nodes;

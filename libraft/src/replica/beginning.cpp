@@ -241,6 +241,7 @@ void Beginning::tick(const core::Core* core, const Directories& connected) {
   if (has_failed_) return;
   if (const auto error = ports_.identity.final_error()) return fail(*error);
   if (core != nullptr) {
+    leader_ = core->leader();
     finish_joining_if_decided(*core);
     look_for_members(*core, connected);
   }
@@ -499,6 +500,7 @@ std::string Beginning::waiting_for() const {
   if (gathering_) {
     return "node " + to_string(gathering_->members().front().id) + " to found the cluster";
   }
+  if (leader_) return "node " + to_string(leader_) + ", the leader, to send the cluster's data";
   if (joiner_) return "a member to take this node in: " + joiner_->last_answer();
   return "a member to add this node and to reach it at " + home_.address;
 }

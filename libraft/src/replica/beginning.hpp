@@ -115,6 +115,7 @@ class Beginning {
   Instant no_founding_before_{};
   std::optional<RecoveredLog> founded_;
   bool is_outside_ = false;  ///< Neither a founder nor a member yet.
+  NodeId leader_;            ///< As of the last tick.
   bool is_writing_ = false;  ///< A worker writes the founding, or the end of joining.
   bool has_failed_ = false;  ///< The driver knows, and nothing more is tried.
 
