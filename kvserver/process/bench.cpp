@@ -48,6 +48,7 @@ struct Load {
   unsigned seconds = 0;
   unsigned connections = 0;
   std::size_t value_bytes = 0;
+  bool mixes_sizes = false;
   std::uint64_t keys = 0;
   unsigned reads = 0;
 };
@@ -168,6 +169,11 @@ class Bench {
     return begin_ + std::chrono::duration_cast<Clock::duration>(since_begin);
   }
 
+  std::size_t next_size() {
+    if (!load_.mixes_sizes) return load_.value_bytes;
+    return std::uniform_int_distribution<std::size_t>(0, load_.value_bytes)(random_);
+  }
+
   static std::string path_of(std::uint64_t key) {
     return "/v1/kv/" + own_prefix + std::to_string(key);
   }
@@ -178,7 +184,7 @@ class Bench {
   asio::awaitable<void> write_what_is_read(std::size_t first) {
     HttpClient client(context_.get_executor(), servers_[first % servers_.size()], tls_, token_);
     for (std::uint64_t key = first; key < keys_read(); key += load_.connections) {
-      const std::string value(load_.value_bytes, 'x');
+      const std::string value(next_size(), 'x');
       static_cast<void>(co_await client.ask("PUT", path_of(key), value));
     }
   }
@@ -199,7 +205,7 @@ class Bench {
       }
       const bool reads = random_() % 100 < load_.reads;
       const std::string target = path_of(random_() % (reads ? keys_read() : load_.keys));
-      const std::string value(reads ? 0 : load_.value_bytes, 'x');
+      const std::string value(reads ? 0 : next_size(), 'x');
       ++asked_;
       raft::Result<HttpAnswer> answer = raft::Errc::timed_out;
       // When a node goes, its clients ask the next one.
@@ -283,6 +289,7 @@ po::options_description describe(Load& load) {
       "reads", po::value(&load.reads)->default_value(0),
       "percent of the requests; the rest writes")(
       "value-bytes", po::value(&load.value_bytes)->default_value(128), "of each value")(
+      "mixed-sizes", po::bool_switch(&load.mixes_sizes), "values of any size up to that")(
       "keys", po::value(&load.keys)->default_value(100'000), "how many different ones")(
       "token-file", po::value(&load.token_file), "file with a token that may write")(
       "tls", po::bool_switch(&load.uses_tls), "the nodes want TLS")(

@@ -148,7 +148,8 @@ class Cluster:
         """To load the leader, or `nodes`, by default with as much as they take."""
         servers = ",".join(f"127.0.0.1:{self.http[node]}" for node in nodes or [self.state()["leader"]])
         return [bench, "bench", servers, f"--rate={rate}",
-                *(f"--{name.replace('_', '-')}={value}" for name, value in flags.items())]
+                *(f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
+                  for name, value in flags.items() if value is not False)]
 
     @contextlib.contextmanager
     def loading(self, bench, **flags):

@@ -33,7 +33,8 @@ def measure(binary, arguments):
                 cluster.kill(3)
             result = cluster.load(
                 arguments.binaries[0], rate=arguments.rate, connections=arguments.clients,
-                seconds=arguments.seconds, value_bytes=arguments.value_bytes, keys=arguments.keys)
+                seconds=arguments.seconds, value_bytes=arguments.value_bytes, keys=arguments.keys,
+                mixed_sizes=arguments.mixed_sizes)
             result["memory"] = cluster.memory_mib()
             result["elections"] = cluster.state()["term"] - before
             if arguments.logs:
@@ -51,6 +52,7 @@ def main():
     parser.add_argument("--rate", type=int, default=0, help="writes a second, if not all they can")
     parser.add_argument("--clients", type=int, default=128)
     parser.add_argument("--value-bytes", type=int, default=2048)
+    parser.add_argument("--mixed-sizes", action="store_true", help="of any size up to that")
     parser.add_argument("--down", action="store_true", help="a follower is dead meanwhile")
     parser.add_argument("--keys", type=int, default=100_000)
     parser.add_argument("--folder", default=os.getcwd(), help="on the disk to be tried")
