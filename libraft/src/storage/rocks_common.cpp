@@ -47,8 +47,6 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   constexpr std::int64_t refill_microseconds = 10'000;
   options.rate_limiter.reset(
       rocksdb::NewGenericRateLimiter(growth_per_second, refill_microseconds));
-  // By default a merge reads each block of 4 KiB with a call of its own.
-  options.compaction_readahead_size = std::size_t{256} << 10;
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   options.info_log = warnings;
