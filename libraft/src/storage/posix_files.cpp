@@ -216,7 +216,7 @@ Result<void> PosixFiles::remove(const std::string& name) {
 
 void PosixFiles::free_space_of(FileDescriptor removed) {
   struct stat status {};
-  // A file with another name is somebody's copy and stays.
+  // Truncating a file with another hard link would destroy that copy.
   if (::fstat(removed.get(), &status) != 0 || status.st_nlink != 0) return;
   const auto bytes = static_cast<std::uint64_t>(status.st_size);
   if (bytes <= freed_at_once) return;
