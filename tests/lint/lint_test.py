@@ -1,0 +1,81 @@
+"""Runs the linters on a small project without history, with unity builds and a precompiled header.
+
+Catches a linter that passes because it checks nothing, and a clean result that outlives a change.
+"""
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+SOURCE = Path(__file__).resolve().parents[2]
+
+PROJECT = """
+cmake_minimum_required(VERSION 3.25)
+project(sample LANGUAGES CXX)
+add_library(sample kvserver/old.cpp kvserver/new.cpp)
+target_compile_definitions(sample PRIVATE ANSWER=42)
+target_precompile_headers(sample PRIVATE <cstddef>)
+set_target_properties(sample PROPERTIES UNITY_BUILD ON)
+"""
+
+
+def half(name):
+    return f"inline double {name}(int n) {{ return n / 2 * 1.0; }}\n"
+
+
+class Lint(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(tempfile.mkdtemp(prefix="lint test "))
+        self.addCleanup(shutil.rmtree, self.root)
+        for name in (".clang-tidy", ".flake8", "tests/lint/run"):
+            self.write(name, (SOURCE / name).read_text())
+        self.write("tests/lint/exempt", "tests/lint/run\nkvserver/old.*\n")
+        self.write("CMakeLists.txt", PROJECT)
+        self.write("kvserver/old.hpp", half("in_old_header") + "using Number = double;\n")
+        self.write("kvserver/old.cpp", half("in_old_source"))
+        self.write("kvserver/old.sh", "echo $1\n")
+        self.write("kvserver/new.cpp",
+                   '#include "old.hpp"\ndouble part(Number n) { return n / ANSWER * 1.0; }\n')
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def lint(self, exit_code, *files):
+        result = subprocess.run(["python3", "tests/lint/run", *files], cwd=self.root,
+                                text=True, capture_output=True)
+        self.assertEqual(result.returncode, exit_code, result.stdout + result.stderr)
+        return result.stdout
+
+    def test_a_clean_result_holds_until_an_included_file_changes(self):
+        self.assertIn("1 files checked", self.lint(0))
+        self.assertEqual(len(list((self.root / "build/lint/clean").iterdir())), 1)
+        self.write("kvserver/old.hpp", "using Number = int;\n")
+        for _ in range(2):
+            self.assertRegex(self.lint(1), "new.cpp:2:.*bugprone-integer-division")
+
+    def test_each_linter_reports_new_files_only(self):
+        expected = {
+            "kvserver/alone.hpp": (half("in_new_header"), "bugprone-integer-division"),
+            "tests/null.cpp": ("int f() { int* p = nullptr; return *p; }\n", "NullDereference"),
+            "tests/copy.cpp": ("struct S { S(S&&); };\nS::S(S&&) {}\n", "performance-noexcept"),
+            "tests/broken.cpp": ("int f() { return missing; }\n", "undeclared identifier"),
+            "tests/long.py": (f"# {'x ' * 50}x\n", "E501"),
+            "kvserver/untyped.py": ("def f(x):\n    return x\n", "no-untyped-def"),
+            "kvserver/script": ("#!/bin/sh\necho $1\n", "SC2086"),
+        }
+        for name, (text, _) in expected.items():
+            self.write(name, text)
+        output = self.lint(1)
+        reports = dict(part.split("\n", 1) for part in ("\n" + output).split("\n== ")[1:])
+        self.assertEqual(reports.keys(), expected.keys())
+        for name, (_, finding) in expected.items():
+            self.assertIn(finding, reports[name])
+
+    def test_a_mistyped_name_is_an_error(self):
+        self.lint(2, "kvserver/nwe.cpp")
+
+
+if __name__ == "__main__":
+    unittest.main()
