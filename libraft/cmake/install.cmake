@@ -18,9 +18,9 @@ endforeach()
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-config.cmake.in
   ${PROJECT_BINARY_DIR}/libraft-config.cmake INSTALL_DESTINATION ${package_dir})
-# Before 1.0 a minor version may change the interface.
+# A program that asks for an earlier release works with this one.
 write_basic_package_version_file(
-  ${PROJECT_BINARY_DIR}/libraft-config-version.cmake COMPATIBILITY SameMinorVersion)
+  ${PROJECT_BINARY_DIR}/libraft-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/libraft-config.cmake
               ${PROJECT_BINARY_DIR}/libraft-config-version.cmake
         DESTINATION ${package_dir} COMPONENT libraft)
