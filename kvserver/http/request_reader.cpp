@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/version.hpp>
 #include <list>
 #include <string>
 
@@ -156,6 +157,10 @@ struct RequestReader::Parser final : http::basic_parser<true> {
   void on_body_init_impl(const boost::optional<std::uint64_t>&, beast::error_code&) override {}
   void on_chunk_header_impl(std::uint64_t, beast::string_view, beast::error_code&) override {}
   void on_finish_impl(beast::error_code&) override {}
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(http::field, beast::string_view, beast::string_view,
+                             beast::error_code&) override {}
+#endif
 
   std::size_t fields = 0;
   std::size_t hosts = 0;

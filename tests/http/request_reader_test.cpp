@@ -170,8 +170,12 @@ TEST_CASE("malformed chunks are refused", "[http][request][H06]") {
     CHECK(read(head + bytes + "\r\n\r\n").status == 400);
   }
   CHECK(read(head + "1;" + std::string(5000, 'x'), 100).status == 400);
+  CHECK(read(head + "0\r\nT: " + std::string(5000, 'x'), 100).status == 400);
+  // Newer versions of Beast consume each complete trailer, and count it towards the head's limit.
   std::string trailers = "0\r\n";
-  for (int i = 0; i < 10; ++i) trailers += "T: " + std::string(900, 'x') + "\r\n";
+  while (trailers.size() <= ReadLimits().head_bytes_max) {
+    trailers += "T: " + std::string(900, 'x') + "\r\n";
+  }
   CHECK(read(head + trailers, 100).status == 400);
 }
 
