@@ -1,6 +1,7 @@
 #include "kvserver/api/call.hpp"
 
 #include <algorithm>
+#include <boost/beast/core/string.hpp>
 #include <limits>
 #include <utility>
 
@@ -12,6 +13,9 @@ namespace {
 // The log's sequences end here. There is no end to reach: a new client's name begins anew.
 constexpr auto sequence_max = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
 constexpr raft::Duration ttl_max = std::chrono::hours(24 * 365 * 100);
+
+// In the order of raft::ReadLevel. Leases are off in this server, so a lease read is linearizable.
+constexpr std::string_view level_names[] = {"linearizable", "lease", "stale"};
 
 std::string_view trim(std::string_view text) {
   const std::size_t first = text.find_first_not_of(" \t");
@@ -37,6 +41,17 @@ std::vector<Index> parse_tags(std::string_view list) {
     list.remove_prefix(std::min(list.size(), comma + 1));
   }
   return tags;
+}
+
+// RFC 7240 2: preferences are separated by commas, and each may have a value and parameters.
+bool prefers(std::string_view list, std::string_view wanted) {
+  while (!list.empty()) {
+    const std::string_view preference = list.substr(0, list.find(','));
+    const std::string_view name = trim(preference.substr(0, preference.find_first_of("=;")));
+    if (boost::beast::iequals(name, wanted)) return true;
+    list.remove_prefix(std::min(list.size(), preference.size() + 1));
+  }
+  return false;
 }
 
 // People read the plain routes and health, programs the others.
@@ -109,8 +124,7 @@ raft::Duration left_until(LogTime expires, LogTime now) {
 }
 
 void add_freshness(Response& response, raft::ReadLevel level, Index applied) {
-  const bool is_stale = level == raft::ReadLevel::stale;
-  response.add("X-KV-Consistency", is_stale ? "stale" : "linearizable");
+  response.add("X-KV-Consistency", level_names[static_cast<std::size_t>(level)]);
   response.add("X-KV-Applied-Index", applied.value);
 }
 
@@ -124,11 +138,19 @@ const Route& Call::find_route() {
   rest = target.path.substr(fixed_part(route).size());
   group = route.group;
   style = style_of(group);
+  // Probes and links add queries of their own, and no parameter changes what a public route says.
+  if (route.right == Right::none) return route;
   auto parsed = Query::parse(target.query);
   if (!parsed) throw bad_request(parsed.error().detail);
   query = *std::move(parsed);
   check_parameters(query, route.parameters);
   return route;
+}
+
+bool Call::redirects(const Route& route) const {
+  if (text("forward") != nullptr && !flag("forward")) return true;
+  return request.headers.prefer && prefers(*request.headers.prefer, "redirect") &&
+         !entry_of("forward", route.parameters).empty();
 }
 
 bool Call::flag(std::string_view name) const {
@@ -181,8 +203,9 @@ raft::Duration Call::ttl() const {
 
 raft::ReadLevel Call::level() const {
   const std::string* value = text("consistency");
-  if (value == nullptr || *value == "linearizable") return raft::ReadLevel::linearizable;
-  if (*value == "stale") return raft::ReadLevel::stale;
+  if (value == nullptr) return raft::ReadLevel::linearizable;
+  const auto* const name = std::find(std::begin(level_names), std::end(level_names), *value);
+  if (name != std::end(level_names)) return static_cast<raft::ReadLevel>(name - level_names);
   throw bad_request("consistency is linearizable or stale, for example consistency=stale");
 }
 

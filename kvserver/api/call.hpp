@@ -75,8 +75,8 @@ class Call {
   /// Absent if the parameter is.
   std::optional<Index> index(std::string_view name) const;
   raft::Duration ttl() const;
-  /// Whether the leader is to be asked directly.
-  bool redirects() const { return text("forward") != nullptr && !flag("forward"); }
+  /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
+  bool redirects(const Route& route) const;
   raft::ReadLevel level() const;
 
   raft::Duration timeout() const { return duration("timeout", default_timeout); }

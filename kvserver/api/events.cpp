@@ -64,7 +64,8 @@ void append_overflow(std::string& out, const ChangeHistory& history, EventFormat
 
 void append_progress(std::string& out, Index index, EventFormat format) {
   append_id(out, index, format);
-  out.append(format == EventFormat::sse ? "\n" : text_of("progress", {}, format));
+  out.append(format == EventFormat::sse ? "\n"
+                                        : text_of("progress", {{"index", index.value}}, format));
 }
 
 void EventWriter::append(std::string& out, const ChangeHistory::EntryPtr& entry,

@@ -185,10 +185,8 @@ Response to_response(const Problem& problem, Style style) {
   response.add("X-KV-Applied", to_string(problem.applied));
   if (!problem.allow.empty()) response.add("Allow", problem.allow);
   if (status == 401) response.add("WWW-Authenticate", "Bearer");
-  // RFC 9110 10.2.3 counts in whole seconds: too long for who has waited for a leader already.
-  if (kind.status == 503 && kind.retry_after_ms >= 1000) {
-    response.add("Retry-After", "1");
-  }
+  // RFC 9110 10.2.3 counts in whole seconds; the body has the exact advice.
+  if (kind.status == 503 && kind.retry_after_ms != 0) response.add("Retry-After", "1");
   response.close = problem.ends_connection || problem.code == ProblemCode::draining;
   return response;
 }

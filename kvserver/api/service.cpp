@@ -22,9 +22,9 @@ namespace asio = boost::asio;
 // To the same target at the leader, with the scheme of this request: all nodes have the same.
 Response redirect_to(const std::string& leader, const Call& call) {
   // The parser let no control bytes through; what is not ASCII has no place in a header either.
-  // There is a query: it says that the client wants no forwarding.
-  std::string location = "//" + leader;
-  for (const char c : Bytes(call.target.path) + '?' + Bytes(call.target.query)) {
+  std::string location = (call.request.is_encrypted ? "https://" : "http://") + leader;
+  const auto& [path, query] = call.target;
+  for (const char c : Bytes(path) + (query.empty() ? "" : "?") + Bytes(query)) {
     if (c > 0x20 && c < 0x7f) {
       location.push_back(c);
     } else {
@@ -84,7 +84,7 @@ Answer Service::serve(Call& call) {
   check_page(call.request, route.right, limits_.host_names);
   if (tokens_) tokens_->demand(route.right, call.request.headers.authorization.value_or(""));
   // Every node may give a stale answer, so there is no better one to redirect to.
-  const bool may_redirect = call.redirects() && call.level() != raft::ReadLevel::stale;
+  const bool may_redirect = call.redirects(route) && call.level() != raft::ReadLevel::stale;
   return may_redirect ? serve_or_redirect(call, route) : route.handle(*this, call);
 }
 

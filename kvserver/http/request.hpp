@@ -39,6 +39,7 @@ struct Request {
   std::string_view target;  ///< As received, still percent-encoded.
   RequestHeaders headers;
   std::string body;
+  bool is_encrypted = false;  ///< It came over TLS.
 };
 
 /// The connection that a request came from, as a handler sees it that waits for long.

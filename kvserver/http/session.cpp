@@ -231,6 +231,7 @@ class Session final : public HttpSession,
     if (reader_.problem()) return fail(*reader_.problem());
     if (!reader_.has_head()) return false;
     if (is_spare_ && !asks_for_health(reader_.request().target)) return refuse();
+    reader_.request().is_encrypted = tls_.has_value();
     keeps_alive_ = reader_.keeps_alive() && !is_spare_;
     charged_ += body_bytes() - before;
     counters_.body_bytes_inflight += body_bytes() - before;

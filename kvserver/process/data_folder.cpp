@@ -88,10 +88,10 @@ Failure prepare_data_folder(const std::string& path) {
     return {exit_code::permission,
             "every user may write to " + path + "; take that away with chmod o-w, or " + advice};
   }
-  if (content_of(path) == FolderContent::other_files) {
-    return {exit_code::permission, path + " holds files that are not a node's; " + advice};
-  }
   if (Failure failure = check_owner(path)) return failure;
+  if (content_of(path) == FolderContent::other_files) {
+    return {exit_code::success, path + " holds files that are not a node's; better " + advice};
+  }
   return {exit_code::success,
           is_open ? "the file system of " + path +
                         " has no modes: make sure that no other user can write there"

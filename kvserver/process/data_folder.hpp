@@ -22,8 +22,8 @@ struct Failure {
 enum class FolderContent { nothing, data, other_files };
 FolderContent content_of(const std::string& path);
 
-/// Checks that a node can use the directory, or make it, that no other user may write there and
-/// that it was not in use for something else.
+/// Checks that a node can use the directory, or make it, and that no other user may write there.
+/// Warns if it is in use for something else.
 Failure prepare_data_folder(const std::string& path);
 
 /// What may still be written to the file system around a folder. Absent: it cannot be told.

@@ -21,7 +21,7 @@ TEST_CASE("a data directory that can be made is not made yet", "[http][data]") {
   CHECK_FALSE(fs::exists((*temporary)->path() + "/a"));
 }
 
-TEST_CASE("a directory that was in use for something else is refused", "[http][data][S08]") {
+TEST_CASE("a directory that was in use for something else gets a warning", "[http][data][S08]") {
   const auto temporary = TemporaryFolder::make();
   REQUIRE(temporary);
   const std::string path = (*temporary)->path();
@@ -32,7 +32,8 @@ TEST_CASE("a directory that was in use for something else is refused", "[http][d
   CHECK(content_of(path) == FolderContent::nothing);
   CHECK_FALSE(prepare_data_folder(path));
   std::ofstream(path + "/holiday.jpg") << "x";
-  CHECK(prepare_data_folder(path).exit_code == exit_code::permission);
+  CHECK_FALSE(prepare_data_folder(path));
+  CHECK_THAT(prepare_data_folder(path).text, Catch::Contains("files that are not a node's"));
   // Beside data it is none of our business.
   fs::create_directory(path + "/log");
   CHECK(content_of(path) == FolderContent::data);

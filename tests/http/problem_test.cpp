@@ -93,9 +93,8 @@ TEST_CASE("who may try again is told when", "[http][problem]") {
   };
   CHECK(retry_after(raft::Errc::busy) == "1");
   CHECK(retry_after(raft::Errc::stopped) == "1");
-  // These have waited for as long as they could.
-  CHECK(retry_after(raft::Errc::no_leader).empty());
-  CHECK(retry_after(raft::Errc::unknown_outcome).empty());
+  CHECK(retry_after(raft::Errc::no_leader) == "1");
+  CHECK(retry_after(raft::Errc::unknown_outcome) == "1");
   CHECK(retry_after(raft::Errc::removed).empty());
   CHECK(retry_after(raft::Errc::conflict).empty());
 }

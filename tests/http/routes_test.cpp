@@ -307,7 +307,6 @@ TEST_CASE("unknown, repeated and malformed parameters are refused", "[http][rout
   Routes f;
   for (const char* target : {"/v1/kv/k?consistancy=stale",
                              "/v1/kv/k?consistency=strong",
-                             "/v1/kv/k?consistency=lease",
                              "/v1/kv/k?timeout=5",
                              "/v1/kv/k?timeout=0s",
                              "/v1/kv/k?timeout=9h",

@@ -250,6 +250,9 @@ TEST_CASE("each level of reading asks for its barrier", "[http][service]") {
   // A stale read needs no other node.
   CHECK(f.serve(Method::get, "/v1/kv/k?consistency=stale").body == "v");
   CHECK(f.backend.barriers == 2);
+  f.backend.failure.reset();
+  CHECK(header(f.serve(Method::get, "/v1/kv/k?consistency=lease"), "X-KV-Consistency") == "lease");
+  CHECK(f.backend.barriers == 3);
 }
 
 // A node that has no room for the leader's entries does not apply them: to say that time is over
@@ -314,7 +317,7 @@ TEST_CASE("a redirect leads to the same target at the leader", "[http][service]"
   f.backend.where.leader = {2};
   const Response moved = f.serve(Method::put, "http://me/v1/kv/a%20b\xff?forward=false", "v");
   CHECK(moved.status == 307);
-  CHECK(header(moved, "Location") == "//127.0.0.1:6001/v1/kv/a%20b%FF?forward=false");
+  CHECK(header(moved, "Location") == "http://127.0.0.1:6001/v1/kv/a%20b%FF?forward=false");
   CHECK(f.backend.commands.empty());
   // No node has a better claim to a stale answer.
   CHECK(f.serve(Method::get, "/v1/kv/k?consistency=stale&forward=false").status == 404);
@@ -325,6 +328,31 @@ TEST_CASE("a redirect leads to the same target at the leader", "[http][service]"
   // During an election it waits, as any other request does.
   f.backend.at_barrier = [&] { f.backend.where.leader = {1}; };
   CHECK(f.serve(Method::put, "/v1/kv/k?forward=false", "v").status == 201);
+}
+
+TEST_CASE("Prefer: redirect is heeded where a request would be forwarded", "[http][service]") {
+  Fixture f;
+  f.backend.where.leader = {2};
+  const auto ask = [&](Method method, std::string_view target, std::string_view prefer) {
+    Request request{method, target, {}, {}, true};
+    request.headers.prefer = prefer;
+    return f.serve(request);
+  };
+  CHECK(header(ask(Method::put, "/v1/kv/k", "redirect"), "Location") ==
+        "https://127.0.0.1:6001/v1/kv/k");
+  CHECK(ask(Method::get, "/get?key=k", "wait=5, Redirect; x").status == 307);
+  CHECK(f.backend.commands.empty());
+  CHECK(ask(Method::get, "/v1/kv/k", "no-redirect").status == 404);
+  CHECK(ask(Method::get, "/v1/kv/k?consistency=stale", "redirect").status == 404);
+  CHECK(ask(Method::get, "/v1/status", "redirect").status == 200);
+}
+
+TEST_CASE("public routes ignore their query", "[http][service]") {
+  Fixture f;
+  for (const char* target : {"/version?probe=1", "/?a=%zz", "/livez?verbose", "/ui?utm_source=x"}) {
+    INFO(target);
+    CHECK(f.serve(Method::get, target).status == 200);
+  }
 }
 
 TEST_CASE("any one of several ETags is enough for a write", "[http][service]") {

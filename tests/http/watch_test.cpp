@@ -248,8 +248,8 @@ TEST_CASE("a watch in which nothing happens shows that it lives", "[http][watch]
   RawClient client = f.client();
   const bool is_sse = GENERATE(true, false);
   client.send(get(is_sse ? "/v1/watch" : "/v1/watch?format=ndjson"));
-  const std::string beat =
-      is_sse ? "8\r\nid: 40\n\n\r\n" : "1d\r\n{\"id\":40,\"event\":\"progress\"}\n\r\n";
+  const std::string beat = is_sse ? "8\r\nid: 40\n\n\r\n"
+                                  : "28\r\n{\"id\":40,\"index\":40,\"event\":\"progress\"}\n\r\n";
   // Longer than an idle connection lives.
   read_until(f, client, beat + beat + beat + beat + beat);
 }
