@@ -141,7 +141,8 @@ class App {
     HttpTls tls;
     std::shared_ptr<const Tokens> tokens;
     if (options_.tls) {
-      auto read = read_server_tls(options_.tls->certificate, options_.tls->key);
+      auto read =
+          read_server_tls(options_.tls->certificate, options_.tls->key, options_.tls->authority);
       if (!read) return read.error();
       tls = *std::move(read);
     }

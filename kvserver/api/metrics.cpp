@@ -191,8 +191,9 @@ void http_state(Page& page, const HttpCounters& http) {
   page.sample(http.connections_slow, label("reason", "slow"));
   page.gauge("kv_http_body_bytes_inflight", "Request bodies held in memory.",
              http.body_bytes_inflight);
-  page.gauge("kv_certificate_end_seconds", "When this node's certificate ends; 0: it has none.",
-             http.certificate_end);
+  page.gauge("kv_certificate_end_seconds",
+             "When the first certificate in this node's chain expires; 0: it has none.",
+             http.certificate.time);
   page.counter("kv_http_bytes_received_total", "Bytes received from clients.", http.bytes_received);
   page.counter("kv_http_bytes_sent_total", "Bytes sent to clients.", http.bytes_sent);
 }

@@ -84,7 +84,9 @@ class HttpClient::Connection {
     socket_.set_option(tcp::no_delay(true), error);
     if (!tls_.context) co_return "";
     encrypted_.emplace(socket_, *tls_.context);
-    ::SSL_set_tlsext_host_name(encrypted_->native_handle(), server_.host.c_str());
+    // RFC 6066 3: an IP address is not sent as the server's name.
+    asio::ip::make_address(server_.host, error);
+    if (error) ::SSL_set_tlsext_host_name(encrypted_->native_handle(), server_.host.c_str());
     if (tls_.checks_names) {
       encrypted_->set_verify_callback(asio::ssl::host_name_verification(server_.host), error);
     }

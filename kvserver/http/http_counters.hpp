@@ -7,6 +7,8 @@
 #include <map>
 #include <string_view>
 
+#include "kvserver/http/tls.hpp"
+
 namespace kv {
 
 /// What replies are counted by. Few and fixed, whatever clients ask for.
@@ -28,7 +30,7 @@ struct HttpCounters {
   std::uint64_t reply_bytes_unsent = 0;   ///< Replies that clients have not taken yet.
   std::uint64_t bytes_received = 0;
   std::uint64_t bytes_sent = 0;
-  std::uint64_t certificate_end = 0;  ///< In seconds since 1970; 0: plain HTTP.
+  CertificateExpiry certificate;
 
   void count(RouteClass route, unsigned status) {
     ++replies[static_cast<std::size_t>(route)][status];

@@ -222,7 +222,7 @@ HttpServer::HttpServer(Acceptors acceptors, Service& service, HttpCounters& coun
 HttpServer::~HttpServer() { close(); }
 
 void HttpServer::set_tls(HttpTls tls) {
-  impl_->shared().counters.certificate_end = end_of_certificate(tls);
+  impl_->shared().counters.certificate = first_expiry(tls);
   impl_->shared().tls = std::move(tls);
 }
 void HttpServer::start() { impl_->start(); }

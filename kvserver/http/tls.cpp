@@ -1,7 +1,9 @@
 #include "kvserver/http/tls.hpp"
 
+#include <array>
 #include <boost/asio/ssl/context.hpp>
 #include <ctime>
+#include <new>
 
 namespace kv {
 namespace {
@@ -13,9 +15,22 @@ raft::Error unusable(const char* what, const std::string& file, boost::system::e
           std::string("cannot use the ") + what + " '" + file + "': " + error.message()};
 }
 
+std::uint64_t expiry_of(const X509* certificate) {
+  std::tm time{};
+  if (::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &time) != 1) return 0;
+  return static_cast<std::uint64_t>(::timegm(&time));
+}
+
+std::string subject_of(const X509* certificate) {
+  std::array<char, 256> text{};
+  ::X509_NAME_oneline(::X509_get_subject_name(certificate), text.data(), int{text.size()});
+  return text.data() + 1;  // After the slash of "/CN=ca".
+}
+
 }  // namespace
 
-raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std::string& key) {
+raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std::string& key,
+                                      const std::string& authority) {
   const auto tls = std::make_shared<context>(context::tls_server);
   tls->set_options(context::default_workarounds | context::no_tlsv1 | context::no_tlsv1_1);
   boost::system::error_code error;
@@ -25,14 +40,44 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
     return unusable("certificate", certificate, error);
   }
   if (tls->use_private_key_file(key, context::pem, error)) return unusable("key", key, error);
+  // Loading compares a key only with a certificate of the same type.
+  if (::SSL_CTX_check_private_key(tls->native_handle()) != 1) {
+    ::ERR_clear_error();
+    return raft::Error{raft::Errc::invalid_argument,
+                       "cannot use the key '" + key + "': the certificate has another type of key"};
+  }
+  if (!authority.empty() && tls->load_verify_file(authority, error)) {
+    return unusable("authority", authority, error);
+  }
+  // Clients get the certificates of the first file only.
+  ::SSL_CTX_set_mode(tls->native_handle(), SSL_MODE_NO_AUTO_CHAIN);
   return tls;
 }
 
-std::uint64_t end_of_certificate(const HttpTls& tls) {
-  const X509* const own = tls ? ::SSL_CTX_get0_certificate(tls->native_handle()) : nullptr;
-  std::tm time{};
-  if (own == nullptr || ::ASN1_TIME_to_tm(::X509_get0_notAfter(own), &time) != 1) return 0;
-  return static_cast<std::uint64_t>(::timegm(&time));
+// The files may hold certificates of other chains too, such as a CA that has been replaced.
+CertificateExpiry first_expiry(const HttpTls& tls) {
+  if (!tls) return {};
+  SSL_CTX* const server = tls->native_handle();
+  X509* const own = ::SSL_CTX_get0_certificate(server);
+  STACK_OF(X509)* intermediates = nullptr;
+  ::SSL_CTX_get0_chain_certs(server, &intermediates);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&::X509_STORE_CTX_free)> search(
+      ::X509_STORE_CTX_new(), &::X509_STORE_CTX_free);
+  if (!search) throw std::bad_alloc();
+  ::X509_STORE_CTX_init(search.get(), ::SSL_CTX_get_cert_store(server), own, intermediates);
+  // A verification that fails still builds as much of the chain as there is.
+  ::X509_verify_cert(search.get());
+  ::ERR_clear_error();
+
+  CertificateExpiry first{expiry_of(own), "this node's certificate"};
+  const STACK_OF(X509)* const chain = ::X509_STORE_CTX_get0_chain(search.get());
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    const X509* const issuer = sk_X509_value(chain, i);
+    if (expiry_of(issuer) < first.time) {
+      first = {expiry_of(issuer), "the CA certificate '" + subject_of(issuer) + "'"};
+    }
+  }
+  return first;
 }
 
 raft::Result<ClientTls> read_client_tls(const std::string& authority) {
@@ -43,6 +88,10 @@ raft::Result<ClientTls> read_client_tls(const std::string& authority) {
     tls->set_default_verify_paths(error);
   } else if (tls->load_verify_file(authority, error)) {
     return unusable("authority", authority, error);
+  } else {
+    // The cluster's authority may be an intermediate one, whose issuer is not trusted.
+    ::X509_STORE_set_flags(::SSL_CTX_get_cert_store(tls->native_handle()),
+                           X509_V_FLAG_PARTIAL_CHAIN);
   }
   return ClientTls{tls, authority.empty()};
 }

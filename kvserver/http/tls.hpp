@@ -17,11 +17,18 @@ namespace kv {
 using HttpTls = std::shared_ptr<boost::asio::ssl::context>;
 
 /// Reads PEM files: the certificate with those between it and its authority, and its private key.
+/// `authority`, if given, only completes the chain for first_expiry().
 /// Errors: invalid_argument, naming the file and what is wrong with it.
-raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std::string& key);
+raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std::string& key,
+                                      const std::string& authority = {});
 
-/// When the certificate ends, in seconds since 1970. 0: there is none.
-std::uint64_t end_of_certificate(const HttpTls& tls);
+struct CertificateExpiry {
+  std::uint64_t time = 0;  ///< In seconds since 1970. 0: there is no certificate.
+  std::string name{};      ///< "this node's certificate" or "the CA certificate 'CN=ca'".
+};
+
+/// The certificate that expires first in the chain from this node's own to its root.
+CertificateExpiry first_expiry(const HttpTls& tls);
 
 /// For asking servers. Without a context: plain HTTP.
 struct ClientTls {

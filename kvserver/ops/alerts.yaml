@@ -21,6 +21,9 @@ groups:
         expr: sum by (job) (rate(kv_http_requests_total{status="507"}[5m])) > 0
         for: 1m
         annotations: {summary: "Writes are refused: nothing may be evicted, or the disks of a majority are full"}
+      - alert: KvserverCertificateExpires
+        expr: (kv_certificate_end_seconds > 0) - time() < 14 * 86400
+        annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within two weeks; its log says which"}
       - alert: KvserverPeerLags
         expr: raft_peer_lag_entries > 10000
         for: 5m

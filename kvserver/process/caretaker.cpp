@@ -108,12 +108,13 @@ void Caretaker::tell_space(const raft::Status& status) {
 void Caretaker::tell_certificate() {
   constexpr std::uint64_t day = 24 * 60 * 60;
   const auto now = static_cast<std::uint64_t>(std::time(nullptr));
-  const std::uint64_t end = http_.certificate_end;
+  const std::uint64_t end = http_.certificate.time;
   if (end == 0 || now + 30 * day < end || now < certificate_told_ + day) return;
   certificate_told_ = now;
   const std::string when =
       now < end ? "ends in " + std::to_string((end - now) / day) + " days" : "has expired";
-  log_.warning("this node's certificate " + when + "; put a new one in its place and send SIGHUP");
+  log_.warning(http_.certificate.name + " " + when +
+               "; put a new one in its place and send SIGHUP");
 }
 
 void Caretaker::wait_for_tick(raft::Duration interval) {

@@ -9,6 +9,8 @@
 #include <boost/asio/write.hpp>
 #include <catch2/catch.hpp>
 #include <cstdlib>
+#include <ctime>
+#include <fstream>
 #include <optional>
 
 #include "http/server_fixture.hpp"
@@ -65,6 +67,22 @@ class TlsClient {
   asio::ssl::stream<asio::ip::tcp::socket> stream_;
 };
 
+// Whether the program's own client gets an answer.
+bool is_answered(ServerFixture& f, const std::string& host, const kv::ClientTls& tls) {
+  std::optional<raft::Result<kv::HttpAnswer>> answer;
+  kv::HttpClient client(f.context.get_executor(), {host, f.port}, tls, "secret");
+  const auto run = [&]() -> asio::awaitable<void> {
+    answer.emplace(co_await client.ask("GET", "/livez"));
+  };
+  asio::co_spawn(f.context, run, asio::detached);
+  REQUIRE(f.run_until([&] { return answer.has_value(); }));
+  return answer->has_value();
+}
+
+void append_file(const std::string& to, const std::string& from) {
+  std::ofstream(to, std::ios::app) << std::ifstream(from).rdbuf();
+}
+
 }  // namespace
 
 TEST_CASE("a server with TLS answers whole replies and nothing else", "[http][tls][S01]") {
@@ -119,18 +137,72 @@ TEST_CASE("a client without an authority of its own wants the server's name in t
   const raft::TlsFiles files = authority.issue(is_right ? "localhost" : "another");
   ServerFixture f;
   f.server->set_tls(*kv::read_server_tls(files.certificate, files.key));
-  const auto ask = [&](const kv::ClientTls& with) {
-    std::optional<raft::Result<kv::HttpAnswer>> answer;
-    kv::HttpClient client(f.context.get_executor(), {"localhost", f.port}, with, "secret");
-    const auto run = [&]() -> asio::awaitable<void> {
-      answer.emplace(co_await client.ask("GET", "/livez"));
-    };
-    asio::co_spawn(f.context, run, asio::detached);
-    REQUIRE(f.run_until([&] { return answer.has_value(); }));
-    return answer->has_value();
+  CHECK(is_answered(f, "localhost", tls) == is_right);
+  CHECK(is_answered(f, "localhost", *kv::read_client_tls(authority.file())));
+}
+
+// Catches a node that cannot join, since it alone asks for the root.
+TEST_CASE("a client trusts an intermediate authority, and no other one of its root",
+          "[http][tls]") {
+  const test::Authority root;
+  const test::Authority ours(std::chrono::hours(24), &root);
+  const test::Authority another(std::chrono::hours(24), &root);
+  const raft::TlsFiles files = ours.issue("node");
+  ServerFixture f;
+  f.server->set_tls(*kv::read_server_tls(files.certificate, files.key, files.authority));
+  CHECK(is_answered(f, "127.0.0.1", *kv::read_client_tls(ours.file())));
+  CHECK_FALSE(is_answered(f, "127.0.0.1", *kv::read_client_tls(another.file())));
+}
+
+TEST_CASE("a client sends a host name as the server's name, and no address", "[http][tls]") {
+  const test::Authority authority;
+  const raft::TlsFiles files = authority.issue("node");
+  const kv::HttpTls server = *kv::read_server_tls(files.certificate, files.key);
+  std::string sent;
+  const auto note_name = +[](SSL* session, void* name) {
+    const char* const text = ::SSL_get_servername(session, TLSEXT_NAMETYPE_host_name);
+    *static_cast<std::string*>(name) = text == nullptr ? "none" : text;
+    return 1;
   };
-  CHECK(ask(tls) == is_right);
-  CHECK(ask(*kv::read_client_tls(authority.file())));
+  ::SSL_CTX_set_cert_cb(server->native_handle(), note_name, &sent);
+  ServerFixture f;
+  f.server->set_tls(server);
+  REQUIRE(is_answered(f, "localhost", *kv::read_client_tls(files.authority)));
+  CHECK(sent == "localhost");
+  REQUIRE(is_answered(f, "127.0.0.1", *kv::read_client_tls(files.authority)));
+  CHECK(sent == "none");
+}
+
+// Catches a reload that succeeds, after which every handshake fails.
+TEST_CASE("a key of another type than the certificate's is refused", "[http][tls]") {
+  const test::Authority authority;
+  const std::string key = authority.key_of_another_type();
+  const auto read = kv::read_server_tls(authority.issue("node").certificate, key);
+  REQUIRE_FALSE(read);
+  CHECK(read.error().detail ==
+        "cannot use the key '" + key + "': the certificate has another type of key");
+}
+
+TEST_CASE("the certificate that expires first is found anywhere in the chain", "[http][tls]") {
+  using std::chrono::days;
+  const int first = GENERATE(0, 1, 2);
+  const days left(GENERATE(3, -3));
+  const auto validity = [&](int depth) { return depth == first ? left : days(365); };
+  const test::Authority root(validity(2));
+  const test::Authority intermediate(validity(1), &root);
+  const raft::TlsFiles files = intermediate.issue("node", validity(0));
+  // An authority that has been replaced is in no chain.
+  const test::Authority replaced(days(-30));
+  append_file(replaced.file(), root.file());
+  append_file(GENERATE(true, false) ? files.certificate : replaced.file(), intermediate.file());
+
+  const auto expiry =
+      kv::first_expiry(*kv::read_server_tls(files.certificate, files.key, replaced.file()));
+  const auto expected = std::time(nullptr) + std::chrono::seconds(left).count();
+  CHECK(std::abs(static_cast<std::time_t>(expiry.time) - expected) < 3600);
+  const std::string& issuer = (first == 1 ? intermediate : root).name();
+  CHECK(expiry.name ==
+        (first == 0 ? "this node's certificate" : "the CA certificate 'CN=" + issuer + "'"));
 }
 
 }  // namespace http_test

@@ -217,6 +217,9 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
   files = good;
   files.key = ours.issue("other").key;
   CHECK(why_unreadable(files) == "cannot use the key '" + files.key + "': key values mismatch");
+  files.key = ours.key_of_another_type();
+  CHECK(why_unreadable(files) ==
+        "cannot use the key '" + files.key + "': the certificate has another type of key");
   files = good;
   files.authority = good.key;
   CHECK(why_unreadable(files).find("cannot use the authority '" + good.key) == 0);

@@ -23,7 +23,8 @@ long next_number() {
 }
 
 // Signed by itself without an issuer.
-Certificate make(const std::string& name, long valid_for, const Certificate* issuer) {
+Certificate make(const std::string& name, long valid_for, const Certificate* issuer,
+                 bool may_sign) {
   const Certificate made{{EVP_EC_gen("P-256"), &EVP_PKEY_free}, {X509_new(), &X509_free}};
   const Certificate& signer = issuer == nullptr ? made : *issuer;
   X509* const certificate = made.x509.get();
@@ -35,7 +36,7 @@ Certificate make(const std::string& name, long valid_for, const Certificate* iss
                              reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0);
   X509_set_issuer_name(certificate, X509_get_subject_name(signer.x509.get()));
   X509_set_pubkey(certificate, made.key.get());
-  if (issuer == nullptr) {
+  if (may_sign) {
     X509_EXTENSION* const is_authority =
         X509V3_EXT_conf_nid(nullptr, nullptr, NID_basic_constraints, "critical,CA:TRUE");
     X509_add_ext(certificate, is_authority, -1);
@@ -57,10 +58,19 @@ void write_certificate(const std::string& path, const Certificate& certificate) 
   write_file(path, [&](std::FILE* file) { return PEM_write_X509(file, certificate.x509.get()); });
 }
 
+void write_key(const std::string& path, const EVP_PKEY* key) {
+  write_file(path, [&](std::FILE* file) {
+    return PEM_write_PrivateKey(file, key, nullptr, nullptr, 0, nullptr, nullptr);
+  });
+}
+
 }  // namespace
 
 // OpenSSL tells authorities apart by their names.
-Authority::Authority() : self_(make("authority " + std::to_string(next_number()), day, nullptr)) {
+Authority::Authority(std::chrono::seconds validity, const Authority* issuer)
+    : name_("authority " + std::to_string(next_number())),
+      self_(make(name_, static_cast<long>(validity.count()), issuer ? &issuer->self_ : nullptr,
+                 true)) {
   std::string name = std::filesystem::temp_directory_path() / "raft-certificates-XXXXXX";
   REQUIRE(::mkdtemp(name.data()) != nullptr);
   folder_ = name;
@@ -73,13 +83,19 @@ Authority::~Authority() {
 }
 
 raft::TlsFiles Authority::issue(const std::string& name, std::chrono::seconds validity) const {
-  const Certificate made = make(name, static_cast<long>(validity.count()), &self_);
+  const Certificate made = make(name, static_cast<long>(validity.count()), &self_, false);
   raft::TlsFiles files{folder_ / (name + ".pem"), folder_ / (name + ".key"), file()};
   write_certificate(files.certificate, made);
-  write_file(files.key, [&](std::FILE* file) {
-    return PEM_write_PrivateKey(file, made.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
-  });
+  write_key(files.key, made.key.get());
   return files;
+}
+
+std::string Authority::key_of_another_type() const {
+  const std::shared_ptr<EVP_PKEY> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"),
+                                      &EVP_PKEY_free);
+  std::string path = folder_ / "another-type.key";
+  write_key(path, key.get());
+  return path;
 }
 
 }  // namespace test

@@ -20,7 +20,9 @@ class Authority {
     std::shared_ptr<X509> x509;
   };
 
-  Authority();
+  /// An intermediate one if it has an issuer.
+  explicit Authority(std::chrono::seconds validity = std::chrono::hours(24),
+                     const Authority* issuer = nullptr);
   ~Authority();
   Authority(const Authority&) = delete;
   Authority& operator=(const Authority&) = delete;
@@ -30,11 +32,18 @@ class Authority {
   raft::TlsFiles issue(const std::string& name,
                        std::chrono::seconds validity = std::chrono::hours(24)) const;
 
+  /// The file of a new key, of another type than those of issue().
+  std::string key_of_another_type() const;
+
+  /// The common name in its own certificate.
+  const std::string& name() const { return name_; }
+
   /// Its own certificate.
   std::string file() const { return folder_ / "authority.pem"; }
 
  private:
   std::filesystem::path folder_;
+  std::string name_;
   Certificate self_;
 };
 

@@ -96,6 +96,12 @@ Result<TlsCredentials> TlsCredentials::read(const TlsFiles& files) {
   if (SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
     return unusable("key", files.key);
   }
+  // Loading compares a key only with a certificate of the same type.
+  if (SSL_CTX_check_private_key(context) != 1) {
+    ERR_clear_error();
+    return Error{Errc::invalid_argument,
+                 "cannot use the key '" + files.key + "': the certificate has another type of key"};
+  }
   return TlsCredentials(shared);
 }
 
