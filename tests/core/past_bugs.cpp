@@ -4,7 +4,7 @@
 // applied twice.
 //
 // Those that are not here are shown by scenarios, or concern files, connections or threads:
-// docs/scenarios.md tells which test shows which.
+// tests/scenarios/scenarios.md tells which test shows which.
 #include "core/changes.hpp"
 #include "core/scenario.hpp"
 

@@ -54,7 +54,7 @@ void print_table(std::ostream& out, const std::vector<Mutant>& mutants, const Ki
       << "Bugs that were put in on purpose, the first seed of the simulator that noticed each, "
          "and\n"
       << "the invariant that it broke. Written by `raft-mutants --table`;\n"
-      << "[tests/mutants](../tests/mutants/README.md) says how.\n\n"
+      << "[the README](README.md) says how.\n\n"
       << "| # | seeded bug | killed | seeds | noticed by | expected |\n"
       << "|---|---|---|---|---|---|\n";
   std::size_t killed = 0;

@@ -28,7 +28,7 @@ using Killers = std::map<std::string, Kill>;
 Killers load_killers(const std::string& path);
 void save_killers(const std::string& path, const Killers& killers);
 
-/// The table of docs/testing.md.
+/// The table of mutants.md.
 void print_table(std::ostream& out, const std::vector<Mutant>& mutants, const Killers& killers);
 
 }  // namespace mutants

@@ -1,6 +1,6 @@
-// The coroutines of README.md, which the build copies from there, and what users make of them next.
+// The coroutines of docs/library.md, which the build copies from there, and variations of them.
 // Compiled with AddressSanitizer, for g++ 12 destroys twice what some natural forms create. What is
-// missing here on purpose is what the README warns of.
+// missing here on purpose is what that page warns of.
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>

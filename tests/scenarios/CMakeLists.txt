@@ -1,4 +1,4 @@
-# Which test shows which scenario. scenario_table --write brings docs/scenarios.md up to date.
+# Which test shows which scenario. scenario_table --write brings scenarios.md up to date.
 raft_test(scenario_table_test SOURCES demands.cpp table.cpp table_test.cpp test_cases.cpp)
 target_include_directories(scenario_table_test PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 

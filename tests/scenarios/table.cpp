@@ -51,8 +51,9 @@ std::string escaped(const std::string& text) {
 std::string row(const std::string& id, const TestCase& test) {
   const std::string file = test.file.generic_string();
   return "| " + id + " | " + escaped(without_ids(test.name)) + " | [" +
-         file.substr(std::string("tests/").size()) + "](../" + file + ") | " +
-         (test.in_variants ? "4" : "") + " |\n";
+         file.substr(std::string("tests/").size()) + "](../" +
+         file.substr(std::string("tests/").size()) + ") | " + (test.in_variants ? "4" : "") +
+         " |\n";
 }
 
 std::string section(const Family& family, const Tests& tests) {

@@ -83,10 +83,8 @@ TEST_CASE("the table has a row for each id of each test", "[scenarios]") {
   std::vector<TestCase> tests = complete();
   tests.push_back({"PV-17 RD-16 either|or", {"PV-17", "RD-16", "read"}, "tests/a/b.cpp", true});
   const std::string table = table_of(tests);
-  CHECK(table.find("| PV-17 | either\\|or | [a/b.cpp](../tests/a/b.cpp) | 4 |\n") !=
-        std::string::npos);
-  CHECK(table.find("| RD-16 | either\\|or | [a/b.cpp](../tests/a/b.cpp) | 4 |\n") !=
-        std::string::npos);
+  CHECK(table.find("| PV-17 | either\\|or | [a/b.cpp](../a/b.cpp) | 4 |\n") != std::string::npos);
+  CHECK(table.find("| RD-16 | either\\|or | [a/b.cpp](../a/b.cpp) | 4 |\n") != std::string::npos);
 }
 
 TEST_CASE("a document that names a test that is none is found out", "[scenarios]") {

@@ -2,6 +2,7 @@
 // command that does not work, or not any more.
 #include <catch2/catch.hpp>
 #include <regex>
+#include <set>
 #include <sstream>
 
 #include "system/binaries.hpp"
@@ -22,9 +23,21 @@ kvserver --http=127.0.0.1:6001 --raft=127.0.0.1:7001 --node=2 --join=127.0.0.1:6
 kvserver --http=127.0.0.1:6002 --raft=127.0.0.1:7002 --node=3 --join=127.0.0.1:6000
 )";
 
+// The README and every page of the manual but clients.md, which clients_test.cpp runs.
+std::set<fs::path> pages() {
+  std::set<fs::path> found{"README.md"};
+  for (const auto& entry : fs::directory_iterator(fs::path(repository()) / "docs")) {
+    const fs::path name = entry.path().filename();
+    if (name.extension() == ".md" && name != "clients.md") found.insert("docs" / name);
+  }
+  return found;
+}
+
+// A page that installs machines is one section: each of its tasks needs the ones before.
 std::vector<std::string> sections_of(const fs::path& document) {
   std::vector<std::string> sections;
   std::string text = read_all(repository() / document);
+  if (text.find("systemctl enable") != std::string::npos) return {text};
   for (auto end = text.find("\n## "); end != std::string::npos; end = text.find("\n## ")) {
     sections.push_back(text.substr(0, end + 1));
     text.erase(0, end + 1);
@@ -82,8 +95,7 @@ void run(const fs::path& folder, const std::string& commands) {
 }  // namespace
 
 TEST_CASE("the commands of the documents work", "[system][documents]") {
-  const std::string document =
-      GENERATE("README.md", "docs/http-api.md", "docs/operations.md", "docs/testing.md");
+  const fs::path document = GENERATE(from_range(pages()));
   bool has_commands = false;
   for (const std::string& section : sections_of(document)) {
     std::string commands;
@@ -99,7 +111,8 @@ TEST_CASE("the commands of the documents work", "[system][documents]") {
     const TemporaryFolder folder;
     run(folder.path(), on_this_machine(commands, folder.path()));
   }
-  CHECK(has_commands);
+  INFO(document);
+  CHECK(has_commands == (read_all(repository() / document).find("```sh") != std::string::npos));
 }
 
 TEST_CASE("the files for operators name what exists", "[system][documents]") {

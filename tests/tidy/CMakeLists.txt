@@ -8,6 +8,7 @@ raft_test(tidy_test SOURCES
   layer_rules.cpp
   layers_test.cpp
   source_tree.cpp
+  tables_test.cpp
   text_test.cpp)
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")

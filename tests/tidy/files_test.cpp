@@ -2,6 +2,7 @@
 // it is, a link to nowhere, a stray name at the top.
 #include <algorithm>
 #include <catch2/catch.hpp>
+#include <cctype>
 #include <regex>
 #include <set>
 
@@ -48,6 +49,20 @@ std::set<fs::path> folders_to_explain() {
   return folders;
 }
 
+// Whether a heading of the document has this anchor: its words in lower case, joined by hyphens.
+bool has_anchor(const fs::path& document, const std::string& wanted) {
+  return std::ranges::any_of(lines_of(document), [&](const Line& line) {
+    if (!line.text.starts_with('#')) return false;
+    std::string anchor;
+    for (const char c : line.text.substr(line.text.find(' ') + 1)) {
+      const auto byte = static_cast<unsigned char>(c);
+      if (c == ' ' || c == '-') anchor += '-';
+      if (c == '_' || std::isalnum(byte) != 0) anchor += static_cast<char>(std::tolower(byte));
+    }
+    return anchor == wanted;
+  });
+}
+
 }  // namespace
 
 // Were the walk to find nothing, every other test here would pass.
@@ -77,15 +92,17 @@ TEST_CASE("every folder says in a README what lives there", "[tidy][files]") {
 }
 
 TEST_CASE("relative links in documents lead somewhere", "[tidy][files]") {
-  static const std::regex pattern(R"(\]\(([^)#\s]+)[^)]*\))");
+  static const std::regex pattern(R"(\]\(([^)#\s]*)#?([^)]*)\))");
   for (const fs::path& file : with_extension(files_below(""), {".md"})) {
     for (const Line& line : lines_of(file)) {
       for (std::sregex_iterator link(line.text.begin(), line.text.end(), pattern), end; link != end;
            ++link) {
         const std::string target = (*link)[1].str();
         if (target.find(':') != std::string::npos) continue;  // http:, https:, mailto:
-        if (!fs::exists(root() / file.parent_path() / target)) {
-          FAIL_CHECK(file.native() << ":" << line.number << ": nothing at " << target);
+        const fs::path path = target.empty() ? file : file.parent_path() / target;
+        const std::string anchor = (*link)[2].str();
+        if (!fs::exists(root() / path) || (!anchor.empty() && !has_anchor(path, anchor))) {
+          FAIL_CHECK(file.native() << ":" << line.number << ": nothing at " << link->str());
         }
       }
     }

@@ -142,7 +142,7 @@ struct Summary {
 
   struct Violation {
     std::uint64_t seed = 0;
-    std::string invariant{};  ///< As in docs/testing.md: "C2".
+    std::string invariant{};  ///< As in docs/simulator.md: "C2".
     std::string what{};
     /// Where machines differ (D8, P3): the command, the replies, and how what they save differs, in
     /// some lines. Found by a second run of the same seed.

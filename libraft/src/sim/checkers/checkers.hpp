@@ -1,5 +1,5 @@
 // All invariants of the protocol that can be observed from outside, checked after every step
-// against the state of all nodes. Their ids are those of docs/testing.md.
+// against the state of all nodes. Their ids are those of docs/simulator.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The checks, by the file that contains them. The ids are those of docs/testing.md.
+// The checks, by the file that contains them. The ids are those of docs/simulator.md.
 #pragma once
 
 #include "protocol/message.hpp"

@@ -1,0 +1,69 @@
+// The manual's reference tables against the sources. Catches a flag, metric, exit code or invariant
+// that has no row, and a row for one that does not exist.
+#include <catch2/catch.hpp>
+#include <regex>
+#include <set>
+
+#include "tidy/source_tree.hpp"
+
+namespace tidy {
+
+namespace {
+
+using Rows = std::set<std::string>;
+
+// The first group of each match, followed by the second one if it is not empty.
+Rows matches_in(const std::string& text, const char* expression) {
+  const std::regex pattern(expression);
+  Rows names;
+  for (std::sregex_iterator match(text.begin(), text.end(), pattern), end; match != end; ++match) {
+    std::string name = (*match)[1].str();
+    if (match->length(2) > 0) name.append(" ").append(match->str(2));
+    names.insert(name);
+  }
+  return names;
+}
+
+std::string sources_below(const fs::path& folder) {
+  std::string text;
+  for (const fs::path& file : with_extension(files_below(folder), {".cpp", ".hpp"})) {
+    text += text_of(file);
+  }
+  return text;
+}
+
+void expect_rows(const fs::path& page, const char* row, const Rows& in_code) {
+  const Rows in_page = matches_in(text_of(page), row);
+  REQUIRE_FALSE(in_code.empty());
+  for (const std::string& name : in_code) {
+    if (!in_page.contains(name)) FAIL_CHECK(page.native() << " has no row for " << name);
+  }
+  for (const std::string& name : in_page) {
+    if (!in_code.contains(name)) FAIL_CHECK(page.native() << " has a stale row for " << name);
+  }
+}
+
+}  // namespace
+
+TEST_CASE("the manual lists every flag with its default", "[tidy][tables]") {
+  expect_rows("docs/configuration.md", R"(\n\| `--([a-z-]+)` \| (?:`([^`]*)` )?\|)",
+              matches_in(text_of("kvserver/process/options.cpp"),
+                         R"re(\n    \{"([a-z-]+)(?:,\w)?",\s+"([^"]*)",)re"));
+}
+
+TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
+  expect_rows("docs/configuration.md", R"(\n\| (\d+) \|)",
+              matches_in(text_of("kvserver/process/exit_code.hpp"), R"(int \w+ = (\d+);)"));
+}
+
+TEST_CASE("the manual lists every metric", "[tidy][tables]") {
+  expect_rows("docs/monitoring.md", R"(\n\| `((?:kv|raft)_\w+)` \|)",
+              matches_in(sources_below("kvserver/api"), R"re("((?:kv|raft)_\w+)",\s+")re"));
+}
+
+TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
+  expect_rows("docs/simulator.md", R"(\n\| ([A-Z]\d+) \|)",
+              matches_in(sources_below("libraft/src"), R"re("([A-Z]\d+)[":])re"));
+}
+
+}  // namespace tidy
