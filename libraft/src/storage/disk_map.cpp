@@ -287,16 +287,20 @@ class DiskMap final : public DurableMap {
 
 }  // namespace
 
+Result<std::unique_ptr<DurableMap>> storage::map_over(
+    const std::shared_ptr<MapDatabase>& database) {
+  Bytes generation;
+  const Status status = (*database)->Get({}, to_slice(present_key), &generation);
+  if (!status.ok() && !status.IsNotFound()) return database->error_of(status);
+  const std::size_t present = generation == generations[1] ? 1 : 0;
+  return std::unique_ptr<DurableMap>(std::make_unique<DiskMap>(database, generations[present]));
+}
+
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options) {
   const auto database = MapDatabase::open(folder, options);
   if (!database) return database.error();
-  Bytes generation;
-  const Status status = (**database)->Get({}, to_slice(storage::present_key), &generation);
-  if (!status.ok() && !status.IsNotFound()) return (*database)->error_of(status);
-  const std::size_t present = generation == storage::generations[1] ? 1 : 0;
-  return std::unique_ptr<DurableMap>(
-      std::make_unique<DiskMap>(*database, storage::generations[present]));
+  return storage::map_over(*database);
 }
 
 }  // namespace raft

@@ -6,7 +6,6 @@
 
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
-#include <rocksdb/file_system.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
@@ -61,7 +60,7 @@ namespace {
 // that this makes sense. It does where descriptors are short: their limit is no broken disk.
 class PatientFiles final : public rocksdb::FileSystemWrapper {
  public:
-  PatientFiles() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "PatientFiles"; }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
@@ -150,20 +149,19 @@ Bytes end_of(BytesView prefix) {
   return end;
 }
 
-Result<std::shared_ptr<MapDatabase>> MapDatabase::open(const std::string& path,
-                                                       const DiskMapOptions& options) {
+Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
+    const std::string& path, const DiskMapOptions& options,
+    const std::shared_ptr<rocksdb::FileSystem>& files) {
   if (const auto made = make_private_folder(path); !made) return made.error();
-  const std::shared_ptr<MapDatabase> database(new MapDatabase(path));
+  const std::shared_ptr<MapDatabase> database(new MapDatabase(path, files));
   rocksdb::Options opened = make_options(options);
   opened.env = database->env_.get();
   database->deleting_.set_options(opened);
   opened.listeners.push_back(std::make_shared<MergeListener>(path, database->deleting_));
   opened.listeners.push_back(database->listener_);
   opened.create_if_missing = !has_tables(path);  // Else what they hold would be lost.
-  rocksdb::DB* db = nullptr;
-  rocksdb::Status status = rocksdb::DB::Open(opened, path, &db);
-  database->db_.reset(db);
-  if (status.ok()) status = database->listener_->read(*db);
+  rocksdb::Status status = open_database(opened, path, false, database->db_);
+  if (status.ok()) status = database->listener_->read(*database->db_);
   if (status.ok() || status.IsNotFound()) return database;
   Error error = database->error_of(status);
   // There are files, but not the one that names the others.
@@ -172,10 +170,10 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(const std::string& path,
   return error;
 }
 
-MapDatabase::MapDatabase(std::string path)
+MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files)
     : path_(std::move(path)),
       listener_(std::make_shared<FlushListener>()),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>())) {
+      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))) {
   // Merging files takes seconds of a core, which the threads that serve clients would lack.
   env_->LowerThreadPoolCPUPriority(rocksdb::Env::Priority::LOW, rocksdb::CpuPriority::kLow)
       .PermitUncheckedError();

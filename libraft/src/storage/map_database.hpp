@@ -8,6 +8,7 @@
 #include <string>
 
 #include <rocksdb/db.h>
+#include <rocksdb/file_system.h>
 #include <rocksdb/iterator.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 
@@ -33,8 +34,9 @@ class FlushListener;
 class MapDatabase {
  public:
   /// Errors as open_disk_map().
-  static Result<std::shared_ptr<MapDatabase>> open(const std::string& path,
-                                                   const DiskMapOptions& options);
+  static Result<std::shared_ptr<MapDatabase>> open(
+      const std::string& path, const DiskMapOptions& options,
+      const std::shared_ptr<rocksdb::FileSystem>& files = rocksdb::FileSystem::Default());
   ~MapDatabase();
 
   rocksdb::DB* operator->() const { return db_.get(); }
@@ -61,7 +63,7 @@ class MapDatabase {
   Result<void> flush() const;
 
  private:
-  explicit MapDatabase(std::string path);
+  MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files);
 
   const std::string path_;
   const std::shared_ptr<FlushListener> listener_;
@@ -71,6 +73,9 @@ class MapDatabase {
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.
 };
+
+/// The map that a database holds. Errors as open_disk_map().
+Result<std::unique_ptr<DurableMap>> map_over(const std::shared_ptr<MapDatabase>& database);
 
 /// What the writer has staged, and the gaps that its scans have found. RocksDB keeps a record of
 /// each deleted key until it merges files, and a scan reads them one by one. A state machine that

@@ -59,7 +59,22 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
   table.block_cache = std::move(cache);
   // Distributions build RocksDB without the processor's instruction for CRC32C.
   table.checksum = rocksdb::kXXH3;
+  // The newest format that RocksDB 7.8 reads: a directory may go back to an older system.
+  table.format_version = 5;
   return table;
+}
+
+rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
+                              bool read_only, std::unique_ptr<rocksdb::DB>& db) {
+#if RAFT_ROCKSDB_VERSION >= 1000
+  std::unique_ptr<rocksdb::DB> opened;
+#else
+  rocksdb::DB* opened = nullptr;
+#endif
+  rocksdb::Status status = read_only ? rocksdb::DB::OpenForReadOnly(options, folder, &opened)
+                                     : rocksdb::DB::Open(options, folder, &opened);
+  db = std::unique_ptr<rocksdb::DB>(std::move(opened));  // NOLINT(performance-move-const-arg)
+  return status;
 }
 
 // The limit on trash is in set_rate(), not a share of the database.

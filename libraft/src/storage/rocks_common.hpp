@@ -5,15 +5,21 @@
 #include <chrono>
 #include <memory>
 
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 
 #include <libraft/types.hpp>
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
 #include "util/mutex.hpp"
+
+/// 708 for RocksDB 7.8.
+#define RAFT_ROCKSDB_VERSION (ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR)
+static_assert(RAFT_ROCKSDB_VERSION >= 708, "libraft needs RocksDB 7.8 or later");
 
 namespace raft::storage {
 
@@ -48,6 +54,10 @@ class RocksWarnings final : public rocksdb::Logger {
 /// already, or too small.
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
+
+/// Sets `db` if it succeeds.
+rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
+                              bool read_only, std::unique_ptr<rocksdb::DB>& db);
 
 /// Deletes a database's files in pieces and at a limited rate: every sync on the disk waits while
 /// the file system frees one.

@@ -130,8 +130,11 @@ void set_durability_options(rocksdb::Options& options) {
   options.paranoid_checks = true;
   // It must not resume by itself: after a failed sync that would hide a loss.
   options.max_bgerror_resume_count = 0;
-  // RocksDB's file of options is not needed, but a failed sync of it must be reported.
+#if RAFT_ROCKSDB_VERSION < 900
+  // RocksDB's file of options is not needed, but a failed sync of it must be reported. Later
+  // versions do so by default.
   options.fail_if_options_file_error = true;
+#endif
 }
 
 rocksdb::Options make_options(const RocksOptions& from,
@@ -191,11 +194,7 @@ class RocksEngine::Impl {
       if (const Result<void> mended = mend(); !mended) return mended;
     }
     options.listeners.push_back(errors_);
-    rocksdb::DB* db = nullptr;
-    rocksdb::Status status = options_.read_only
-                                 ? rocksdb::DB::OpenForReadOnly(options, folder_, &db)
-                                 : rocksdb::DB::Open(options, folder_, &db);
-    db_.reset(db);
+    rocksdb::Status status = open_database(options, folder_, options_.read_only, db_);
     if (status.ok() && !options_.read_only) status = flush_what_was_read();
     if (!status.ok()) db_.reset();
     const Result<void> opened = status.ok() ? Result<void>{} : open_error(status);
