@@ -23,6 +23,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       disk_space_test.cpp
       fault_file_system.cpp
       file_system_test.cpp
+      folder_sync_test.cpp
       kv_engine_test.cpp
       ordered_map_test.cpp
       rocks_errors_test.cpp

@@ -51,6 +51,15 @@ void DiskState::apply(const DiskChange& change) {
   }
 }
 
+DiskState DiskState::then(const DiskJournal& next) const {
+  DiskState state = *this;
+  for (DiskChange change : next) {
+    change.file += files_.size() - names_.size();  // That process has not counted removed files.
+    state.apply(change);
+  }
+  return state;
+}
+
 void DiskState::change_name(NameChange change) {
   apply(change, names_);
   unsynced_names_.push_back(std::move(change));

@@ -69,6 +69,11 @@ class DiskState {
   std::size_t append_begin() const { return append_begin_; }
   const File& file(std::size_t number) const { return files_[number]; }
 
+  /// What the next process finds if this one is killed: everything, synced or not.
+  DiskImage after_kill() const { return after_cut(unsynced_names(), whole); }
+  /// After the changes of that process. What this one has left unsynced still is.
+  DiskState then(const DiskJournal& next) const;
+
   /// After a power cut that kept so many changes of names.
   DiskImage after_cut(std::size_t names_kept, const Survivor& survivor) const;
   /// The same, with another rule for one of the files.

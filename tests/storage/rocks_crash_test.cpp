@@ -260,6 +260,22 @@ TEST_CASE("after a power cut at any place RocksDB gives back what the model allo
   report("RocksDB under power cuts", journal.size(), judge);
 }
 
+// Would catch: a batch that is read from the page cache, acknowledged, and lost by a power cut.
+TEST_CASE("what a start reads after a kill at any place survives a power cut",
+          "[storage][rocks][crash]") {
+  const TemporaryFolder folder;
+  DiskState state;
+  Progress progress;
+  for (const DiskChange& change : record_run(folder / "log")) {
+    state.apply(change);
+    progress.count(change);
+    if (change.kind == DiskChange::Kind::mark) continue;
+    INFO(progress.acknowledged << " steps acknowledged, " << progress.begun << " begun");
+    check_start_before_power_cut(folder / "crash", state, workload().states, progress);
+  }
+  CHECK(progress.acknowledged == steps);
+}
+
 // Would catch: a recovery that can be stopped only once, or that loses what it has just saved
 // (DU-16).
 TEST_CASE("a power cut during the recovery from a power cut loses nothing",

@@ -37,6 +37,8 @@ void check_survives(const std::string& folder, RocksOnFaults& database, const Pr
       CHECK(workload().states.find(again.engine(), progress).has_value());
     }
   }
+  // After a failed sync another sync of that file proves nothing: the start must write anew.
+  check_start_before_power_cut(folder, state, workload().states, progress);
 }
 
 // Writes all steps, and whenever the disk is full waits, as a node does, until it is not.

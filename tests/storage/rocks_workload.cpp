@@ -126,6 +126,20 @@ std::optional<std::size_t> PossibleStates::find(storage::KvEngine& engine,
   return std::nullopt;
 }
 
+void check_start_before_power_cut(const std::string& folder, const DiskState& killed,
+                                  const PossibleStates& states, const Progress& progress) {
+  RocksOnFaults started(folder, killed.after_kill());
+  check_done(started.open());
+  const DiskState state = killed.then(started.files().journal());
+  const std::optional<std::size_t> read = states.find(started.engine(), progress);
+  REQUIRE(read.has_value());
+  started.close();
+
+  RocksOnFaults after_cut(folder, state.after_cut(0, DiskState::durable));
+  check_done(after_cut.open());
+  CHECK(states.find(after_cut.engine(), {*read, *read}) == read);
+}
+
 void write_image(const std::string& folder, const DiskImage& image) {
   fs::remove_all(folder);
   fs::create_directory(folder);

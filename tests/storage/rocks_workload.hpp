@@ -89,6 +89,11 @@ struct Workload {
   const PossibleStates states;
 };
 
+/// A process starts on what a killed one has left, and then the power fails. All that this start
+/// has read must survive, for a node acknowledges it without writing it again.
+void check_start_before_power_cut(const std::string& folder, const DiskState& killed,
+                                  const PossibleStates& states, const Progress& progress);
+
 /// Makes the folder contain exactly this.
 void write_image(const std::string& folder, const DiskImage& image);
 DiskImage read_image(const std::string& folder);

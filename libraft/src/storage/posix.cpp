@@ -1,6 +1,7 @@
 #include "storage/posix.hpp"
 
 #include <cerrno>
+#include <filesystem>
 #include <system_error>
 #include <vector>
 
@@ -51,15 +52,20 @@ bool can_open_files(std::size_t count) {
   return true;
 }
 
+// Nothing is put into a folder before its name is synced. So only an empty one may have been left
+// unsynced by a killed process, and only where this user can make folders.
 Result<void> make_private_folder(const std::string& path) {
   const std::string parent = parent_of(path);
-  if (::mkdir(path.c_str(), private_folder) != 0) {
-    if (errno == EEXIST) return {};
-    if (errno != ENOENT || parent == path) return posix_error(errno, "create", path);
-    if (const Result<void> made = make_private_folder(parent); !made) return made;
-    if (::mkdir(path.c_str(), private_folder) != 0 && errno != EEXIST) {
-      return posix_error(errno, "create", path);
-    }
+  if (::access(path.c_str(), F_OK) == 0) {
+    std::error_code ignored;
+    const bool may_be_unsynced =
+        std::filesystem::is_empty(path, ignored) && ::access(parent.c_str(), R_OK | W_OK) == 0;
+    return may_be_unsynced ? sync_directory(parent) : Result<void>{};
+  }
+  if (errno != ENOENT || parent == path) return posix_error(errno, "create", path);
+  if (const Result<void> made = make_private_folder(parent); !made) return made;
+  if (::mkdir(path.c_str(), private_folder) != 0 && errno != EEXIST) {
+    return posix_error(errno, "create", path);
   }
   return sync_directory(parent);
 }

@@ -38,7 +38,8 @@ Error posix_error(int error_number, std::string_view doing, const std::string& p
 /// Whether this process can open so many more files now.
 bool can_open_files(std::size_t count);
 
-/// Makes the folder and its missing parents, mode 0700, and syncs each into its parent.
+/// Makes the folder and its missing parents, mode 0700, and syncs each into its parent, also one
+/// that a killed process has just made.
 Result<void> make_private_folder(const std::string& path);
 
 }  // namespace raft::storage

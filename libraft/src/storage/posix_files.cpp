@@ -120,7 +120,10 @@ bool is_plain(const std::string& name) {
 
 Result<std::unique_ptr<PosixFiles>> PosixFiles::open(const std::string& folder) {
   if (const Result<void> made = make_private_folder(folder); !made) return made.error();
-  return open_present(folder);
+  Result<std::unique_ptr<PosixFiles>> files = open_present(folder);
+  if (!files) return files;
+  if (const Result<void> synced = (*files)->sync_folder(); !synced) return synced.error();
+  return files;
 }
 
 Result<std::unique_ptr<PosixFiles>> PosixFiles::open_present(const std::string& folder) {

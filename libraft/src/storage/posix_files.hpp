@@ -16,7 +16,8 @@ namespace raft::storage {
 /// returned; the destructor waits for it.
 class PosixFiles final : public FileSystem {
  public:
-  /// Makes the folder, mode 0700, if it is missing.
+  /// Makes the folder, mode 0700, if it is missing. Syncs it: a killed process may have renamed a
+  /// file without that, and the caller is about to rely on the name.
   static Result<std::unique_ptr<PosixFiles>> open(const std::string& folder);
   /// Of a folder that is there. Errors: data_missing if it is not; storage_failed.
   static Result<std::unique_ptr<PosixFiles>> open_present(const std::string& folder);

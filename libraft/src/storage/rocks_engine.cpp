@@ -128,6 +128,9 @@ void set_durability_options(rocksdb::Options& options) {
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
   options.track_and_verify_wals_in_manifest = true;
   options.paranoid_checks = true;
+  // A killed process may leave its last batch in the page cache only, and after a failed sync no
+  // other sync would write it. So a start writes what it reads to a synced table before it returns.
+  options.avoid_flush_during_recovery = false;
   // It must not resume by itself: after a failed sync that would hide a loss.
   options.max_bgerror_resume_count = 0;
 #if RAFT_ROCKSDB_VERSION < 900
@@ -145,9 +148,7 @@ rocksdb::Options make_options(const RocksOptions& from,
   options.level0_file_num_compaction_trigger = files_merged;
   options.write_buffer_manager = from.write_buffer_manager;
   options.max_total_wal_size = from.write_buffer_bytes * (write_buffers_max + 1);
-  // At the start one memtable takes all that the write-ahead log holds, and nothing is written.
-  options.avoid_flush_during_recovery = true;
-  options.write_buffer_size = 2 * options.max_total_wal_size;
+  options.write_buffer_size = from.write_buffer_bytes;
   options.arena_block_size = from.write_buffer_bytes / 16;
   options.max_background_jobs = background_jobs;
   options.max_file_opening_threads = file_opening_threads;
@@ -194,9 +195,7 @@ class RocksEngine::Impl {
       if (const Result<void> mended = mend(); !mended) return mended;
     }
     options.listeners.push_back(errors_);
-    rocksdb::Status status = open_database(options, folder_, options_.read_only, db_);
-    if (status.ok() && !options_.read_only) status = flush_what_was_read();
-    if (!status.ok()) db_.reset();
+    const rocksdb::Status status = open_database(options, folder_, options_.read_only, db_);
     const Result<void> opened = status.ok() ? Result<void>{} : open_error(status);
     is_waiting_ = !opened && opened.code() == Errc::storage_full;
     if (!opened) return opened;
@@ -272,16 +271,6 @@ class RocksEngine::Impl {
   }
 
  private:
-  /// In the background. From now on memtables have their usual size.
-  rocksdb::Status flush_what_was_read() {
-    rocksdb::FlushOptions flush;
-    flush.wait = false;
-    flush.allow_write_stall = true;
-    const std::string usual = std::to_string(options_.write_buffer_bytes);
-    const rocksdb::Status set = db_->SetOptions({{"write_buffer_size", usual}});
-    return set.ok() ? db_->Flush(flush) : set;
-  }
-
   /// A few entries of a quiet group keep a whole blob file. RocksDB's garbage collection copies the
   /// entries of the oldest files, needed or not, so it is on only while most of all bytes are
   /// erased.
@@ -297,7 +286,7 @@ class RocksEngine::Impl {
     return db_->SetOptions({{"enable_blob_garbage_collection", is_due ? "true" : "false"}});
   }
 
-  // What the write-ahead log holds is written to a sorted file soon after opening.
+  // What the write-ahead log holds is written to a table while the database opens.
   std::uint64_t count_bytes_to_open() const {
     constexpr std::uint64_t small_files_bytes = std::uint64_t{1} << 20;
     return number_of(rocksdb::DB::Properties::kCurSizeAllMemTables) + small_files_bytes;

@@ -33,6 +33,7 @@ struct RocksOptions {
 };
 
 /// Syncs every batch, also without `sync`, so that a power cut can damage only the last one.
+/// Whatever open() finds is durable when it returns, also what an earlier process has not synced.
 /// resume() opens the database again: readers wait meanwhile, and get storage_full if there is
 /// still no space, until a later resume() succeeds.
 class RocksEngine final : public KvEngine {
