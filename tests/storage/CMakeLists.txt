@@ -41,6 +41,7 @@ if(NOT LIBRAFT_SANITIZE)
       log_model.cpp
       rocks_blobs_test.cpp
       rocks_crash_test.cpp
+      rocks_damage_test.cpp
       rocks_failures_test.cpp
       rocks_rot_test.cpp
       rocks_workload.cpp

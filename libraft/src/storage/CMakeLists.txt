@@ -27,6 +27,7 @@ raft_layer(rocks
     posix_files.cpp
     rocks_common.cpp
     rocks_engine.cpp
+    rocks_iterator.cpp
     storage_thread.cpp
     wal_files.cpp
     wal_tail.cpp

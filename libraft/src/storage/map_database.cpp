@@ -13,6 +13,7 @@
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/posix.hpp"
+#include "storage/rocks_iterator.hpp"
 
 namespace raft::storage {
 
@@ -283,7 +284,8 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   options.snapshot = snapshot;
   options.iterate_upper_bound = &end_slice_;
   options.fill_cache = false;  // One long list must not push out what many clients read.
-  at_.reset(database->NewIterator(options));
+  // A replacement flushes its tombstones before the keys beneath them are read again.
+  at_ = open_iterator(*database.get(), options, RangeTombstones::in_tables_only);
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
   Bytes from = range.after ? Bytes(generation).append(*range.after) : prefix_;
   if (!is_descending_) {

@@ -20,6 +20,7 @@
 #include "storage/keys.hpp"
 #include "storage/posix.hpp"
 #include "storage/rocks_common.hpp"
+#include "storage/rocks_iterator.hpp"
 #include "storage/wal_files.hpp"
 #include "storage/wal_tail.hpp"
 
@@ -245,7 +246,7 @@ class RocksEngine::Impl {
     options.iterate_upper_bound = &last;
     // Old entries are read once, for a lagging follower, so they do not belong in the cache.
     options.fill_cache = false;
-    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+    const auto at = open_iterator(*db_, options, RangeTombstones::anywhere);
     at->SeekForPrev(to_slice(range.from));
     if (!at->Valid() && at->status().ok()) at->Seek(to_slice(std::max(range.first, range.from)));
     for (; at->Valid(); at->Next()) {

@@ -1,0 +1,101 @@
+// RocksDB loses errors only in the code that applies range tombstones to a scan. So the scan
+// ignores them, and where one may cover a key, a point read decides whether the key still exists.
+#include "storage/rocks_iterator.hpp"
+
+#include <optional>
+
+#include <rocksdb/snapshot.h>
+#include <rocksdb/table_properties.h>
+
+#include "storage/rocks_common.hpp"
+
+namespace raft::storage {
+
+#if RAFT_ROCKSDB_VERSION >= 806
+
+std::unique_ptr<rocksdb::Iterator> open_iterator(rocksdb::DB& db,
+                                                 const rocksdb::ReadOptions& options,
+                                                 RangeTombstones /*tombstones*/) {
+  return std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options));
+}
+
+#else
+
+namespace {
+
+class CheckedIterator final : public rocksdb::Iterator {
+ public:
+  CheckedIterator(rocksdb::DB& db, rocksdb::ReadOptions options, RangeTombstones tombstones)
+      : db_(db), may_be_erased_(tombstones == RangeTombstones::anywhere) {
+    if (options.snapshot == nullptr) options.snapshot = own_snapshot_.emplace(&db).snapshot();
+    point_read_.snapshot = options.snapshot;
+    options.ignore_range_deletions = true;
+    // A table's key range includes its tombstones, so it is opened before any key that they cover
+    // is reached.
+    options.table_filter = [this](const rocksdb::TableProperties& table) {
+      if (table.num_range_deletions > 0) may_be_erased_ = true;
+      return true;
+    };
+    all_.reset(db.NewIterator(options));
+  }
+
+  bool Valid() const override { return status_.ok() && all_->Valid(); }
+  rocksdb::Slice key() const override { return all_->key(); }
+  rocksdb::Slice value() const override { return all_->value(); }
+  rocksdb::Status status() const override { return status_.ok() ? all_->status() : status_; }
+
+  void SeekToFirst() override {
+    all_->SeekToFirst();
+    skip_erased(&Iterator::Next);
+  }
+  void SeekToLast() override {
+    all_->SeekToLast();
+    skip_erased(&Iterator::Prev);
+  }
+  void Seek(const rocksdb::Slice& target) override {
+    all_->Seek(target);
+    skip_erased(&Iterator::Next);
+  }
+  void SeekForPrev(const rocksdb::Slice& target) override {
+    all_->SeekForPrev(target);
+    skip_erased(&Iterator::Prev);
+  }
+  void Next() override {
+    all_->Next();
+    skip_erased(&Iterator::Next);
+  }
+  void Prev() override {
+    all_->Prev();
+    skip_erased(&Iterator::Prev);
+  }
+
+ private:
+  void skip_erased(void (Iterator::*step)()) {
+    for (; may_be_erased_ && Valid(); (*all_.*step)()) {
+      rocksdb::PinnableSlice value;
+      const rocksdb::Status found = db_.Get(point_read_, db_.DefaultColumnFamily(), key(), &value);
+      if (found.IsNotFound()) continue;
+      status_ = found;
+      return;
+    }
+  }
+
+  rocksdb::DB& db_;
+  std::optional<rocksdb::ManagedSnapshot> own_snapshot_;
+  rocksdb::ReadOptions point_read_;
+  bool may_be_erased_;
+  rocksdb::Status status_;                  ///< Of the point reads; an error stays.
+  std::unique_ptr<rocksdb::Iterator> all_;  ///< Also shows keys under range tombstones.
+};
+
+}  // namespace
+
+std::unique_ptr<rocksdb::Iterator> open_iterator(rocksdb::DB& db,
+                                                 const rocksdb::ReadOptions& options,
+                                                 RangeTombstones tombstones) {
+  return std::make_unique<CheckedIterator>(db, options, tombstones);
+}
+
+#endif
+
+}  // namespace raft::storage
