@@ -12,6 +12,14 @@ constexpr raft::Duration tick_interval = std::chrono::minutes(1);
 
 constexpr std::size_t passed_over_max = 50'000;
 
+// A snapshot that lacks records must neither leave this node nor be installed.
+Result<std::uint64_t> count_records(BytesView key, BytesView value) {
+  if (key != state_key) return std::uint64_t{0};
+  const Result<State> state = decode_state(value);
+  if (!state) return state.error();
+  return state->keys + state->expiring + 1;
+}
+
 // The machine's two faces to libraft. They differ only in who keeps the state over a restart.
 
 class VolatileMachine final : public raft::StateMachine {
@@ -26,10 +34,10 @@ class VolatileMachine final : public raft::StateMachine {
   }
   std::unique_ptr<raft::SnapshotReader> capture() override {
     machine_.save(machine_.state().applied);
-    return map_.capture();
+    return map_.capture(count_records);
   }
   Result<void> restore(raft::SnapshotReader& snapshot) override {
-    auto restored = map_.restore(snapshot);
+    auto restored = map_.restore(snapshot, {}, {}, count_records);
     return restored ? machine_.load() : restored;
   }
   bool may_block() const override { return false; }
@@ -46,7 +54,7 @@ class DurableMachine final : public raft::DurableStateMachine {
   Bytes apply(const raft::AppliedEntry& entry) override { return machine_.apply(entry); }
 
   // As of the last commit: what is only staged has no meta yet that would fit it.
-  std::unique_ptr<raft::SnapshotReader> capture() override { return map_.capture(); }
+  std::unique_ptr<raft::SnapshotReader> capture() override { return map_.capture(count_records); }
 
   Result<void> commit(Index applied, std::span<const raft::MetaRecord> meta) override {
     machine_.save(applied);
@@ -57,7 +65,7 @@ class DurableMachine final : public raft::DurableStateMachine {
 
   Result<void> restore(raft::SnapshotReader& snapshot, Index applied,
                        std::span<const raft::MetaRecord> meta) override {
-    auto restored = map_.restore(snapshot, applied, meta);
+    auto restored = map_.restore(snapshot, applied, meta, count_records);
     return restored ? machine_.load(applied) : restored;
   }
 

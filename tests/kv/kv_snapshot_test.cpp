@@ -110,7 +110,9 @@ TEST_CASE("a snapshot with a wrong head, order or count is refused", "[kv][snaps
   wrong_count[whole.size() - 8] = 9;
   CHECK(refuses(wrong_count));
   const auto stream_with = [](std::initializer_list<BytesView> keys) {
-    const Bytes state = encode(State{});
+    State counted;
+    counted.keys = 2;
+    const Bytes state = encode(counted);
     Bytes bytes = "raftmap\x01";
     for (const BytesView key : keys)
       test::append_record(key, key == "s" ? state : Bytes(32, '\0'), bytes);
@@ -124,6 +126,37 @@ TEST_CASE("a snapshot with a wrong head, order or count is refused", "[kv][snaps
   CHECK(refuses(stream_with({"da"})));
   CHECK(refuses(stream_with({})));
   CHECK(refuses(Bytes(100, '\xff')));
+}
+
+// Would catch a replica that installs a part of the keys, and counts all of them in its status.
+TEST_CASE("a snapshot with other keys than its state counts is refused and changes nothing",
+          "[kv][snapshot]") {
+  const TemporaryFolder folder;
+  Driver driver = make_driver(GENERATE(false, true), folder);
+  driver.apply(put_command("old", "state"), {1});
+  driver.commit({1});
+  const Model before = test::contents_of(driver.store());
+  State state = test::state_of(example(), {5});
+  state.keys = GENERATE(3u, 5u);
+  BytesReader snapshot(test::stream_of(example(), state));
+  CHECK(test::fails_with(raft::Errc::corrupt, driver.restore(snapshot, {5})));
+  CHECK(test::contents_of(driver.store()) == before);
+}
+
+// Would catch a backup that lacks keys and has a valid checksum.
+TEST_CASE("a capture of a store that has lost a key ends with an error", "[kv][snapshot]") {
+  const TemporaryFolder folder;
+  {
+    BytesReader snapshot(
+        test::stream_of({{"a", example().at("a")}}, test::state_of(example(), {5})));
+    REQUIRE(raft::open_disk_map(folder / "kv").value()->restore(snapshot, {5}));
+  }
+  Driver driver = make_driver(true, folder);
+  const auto capture = driver.store().machine().capture();
+  CHECK(test::fails_with(raft::Errc::corrupt, raft::read_all(*capture)));
+  CHECK(test::fails_with(raft::Errc::corrupt, capture->read(1000)));
+  REQUIRE(driver.durable().damage());
+  CHECK_THAT(driver.durable().damage()->detail, Catch::Contains("has 2 records"));
 }
 
 // A damaged length must not make the loader allocate what it claims.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -34,6 +35,10 @@ class OrderedMap {
   /// Returns false to end the visit. The views are valid during the call.
   using Visitor = std::function<bool(BytesView key, BytesView value)>;
 
+  /// For a machine that counts its keys in a record of the map: how many records this one accounts
+  /// for, itself included, and 0 for all others. Called on the thread that reads the snapshot.
+  using Tally = std::function<Result<std::uint64_t>(BytesView key, BytesView value)>;
+
   /// The content of one moment, in key order, while writes go on. One thread at a time.
   class View {
    public:
@@ -41,6 +46,8 @@ class OrderedMap {
     /// Visits the next keys until `visit` returns false, or ends earlier, even before the first
     /// one, so as not to hold up the writer. False: that was all. Not to be called again then.
     virtual Result<bool> next(const Visitor& visit) = 0;
+    /// The reader has found the content wrong. A map on disk keeps that as its damage().
+    virtual void report_damage(const Error& error) { static_cast<void>(error); }
   };
 
   /// New content that is built beside the present one and then takes its place. Destroyed without
@@ -84,9 +91,11 @@ class OrderedMap {
   /// For capture() and restore() of a state machine: a view as a stream of bytes, and back. Equal
   /// contents give equal bytes, whatever the kind of map. A restore is all or nothing, and its
   /// memory is bounded by the largest value. Errors also: newer_format, and the snapshot's own.
+  /// With a tally, both end with corrupt unless its sum is the number of records.
   std::unique_ptr<SnapshotReader> capture();
+  std::unique_ptr<SnapshotReader> capture(Tally tally);
   Result<void> restore(SnapshotReader& snapshot, Index applied = {},
-                       std::span<const MetaRecord> meta = {});
+                       std::span<const MetaRecord> meta = {}, const Tally& tally = {});
 
   // The readers' side.
 

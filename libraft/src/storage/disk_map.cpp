@@ -70,6 +70,10 @@ class DiskView final : public OrderedMap::View {
     return true;
   }
 
+  void report_damage(const Error& error) override {
+    database_->error_of(Status::Corruption(error.detail));
+  }
+
  private:
   const std::shared_ptr<MapDatabase> database_;
   const BytesView generation_;

@@ -5,6 +5,7 @@
 // Records are in ascending order of their keys, which are never empty. The end is told so that a
 // stream that was cut off is not taken for a smaller one. Checksums are those of snapshot files.
 #include <cstdint>
+#include <string>
 #include <utility>
 
 #include <libraft/bytes.hpp>
@@ -19,15 +20,42 @@ constexpr BytesView magic = "raftmap\x01";
 // how long the writer waits.
 constexpr std::size_t slice_bytes = std::size_t{256} << 10;
 
+// Counts the records of a stream, and what the machine's own records say that there should be.
+class RecordCount {
+ public:
+  explicit RecordCount(OrderedMap::Tally tally) : tally_(std::move(tally)) {}
+
+  void add(BytesView key, BytesView value) {
+    ++records_;
+    if (!tally_ || !expected_) return;
+    const Result<std::uint64_t> more = tally_(key, value);
+    expected_ = more ? Result<std::uint64_t>(*expected_ + *more) : more;
+  }
+
+  std::uint64_t records() const { return records_; }
+
+  Result<void> check() const {
+    if (!expected_) return expected_.error();
+    if (!tally_ || *expected_ == records_) return {};
+    return Error{Errc::corrupt, "the snapshot has " + std::to_string(records_) +
+                                    " records, but its state machine counts " +
+                                    std::to_string(*expected_)};
+  }
+
+ private:
+  const OrderedMap::Tally tally_;
+  std::uint64_t records_ = 0;
+  Result<std::uint64_t> expected_ = std::uint64_t{0};
+};
+
 class SnapshotStream final : public SnapshotReader {
  public:
-  explicit SnapshotStream(std::unique_ptr<OrderedMap::View> view)
-      : view_(std::move(view)), buffer_(magic) {}
+  SnapshotStream(std::unique_ptr<OrderedMap::View> view, OrderedMap::Tally tally)
+      : view_(std::move(view)), count_(std::move(tally)), buffer_(magic) {}
 
   Result<Bytes> read(std::size_t max) override {
-    while (given_ == buffer_.size() && view_) {
-      if (auto filled = fill(); !filled) return filled.error();
-    }
+    while (filled_ && given_ == buffer_.size() && view_) filled_ = fill();
+    if (!filled_) return filled_.error();
     if (given_ == 0 && max >= buffer_.size()) return std::exchange(buffer_, {});  // No copy.
     Bytes bytes = buffer_.substr(given_, max);
     given_ += bytes.size();
@@ -43,21 +71,26 @@ class SnapshotStream final : public SnapshotReader {
       out.u16(static_cast<std::uint16_t>(key.size()));
       out.u32(static_cast<std::uint32_t>(value.size()));
       buffer_.append(key).append(value);
-      ++records_;
+      count_.add(key, value);
       return buffer_.size() < slice_bytes;
     });
     if (!more) return more.error();
     if (!*more) {
+      if (auto checked = count_.check(); !checked) {
+        view_->report_damage(checked.error());
+        return checked;
+      }
       util::Writer out(buffer_);
       out.u16(0);
-      out.u64(records_);
+      out.u64(count_.records());
       view_.reset();  // What it holds back is not needed any more.
     }
     return {};
   }
 
   std::unique_ptr<OrderedMap::View> view_;  // Null once all of it is encoded.
-  std::uint64_t records_ = 0;
+  RecordCount count_;
+  Result<void> filled_;  // An error stays: the stream must not continue after a gap.
   Bytes buffer_;
   std::size_t given_ = 0;  // How much of the buffer has been read.
 };
@@ -103,14 +136,13 @@ class Portions {
   std::size_t taken_ = 0;
 };
 
-Result<void> load(SnapshotReader& source, OrderedMap::Replacement& target) {
+Result<void> load(SnapshotReader& source, OrderedMap::Replacement& target, RecordCount count) {
   Portions in(source);
   if (const BytesView head = in.take(magic.size()); !in.failure && head != magic) {
     if (head.starts_with(magic.substr(0, magic.size() - 1))) return Errc::newer_format;
     return unfit_snapshot("not a snapshot of an ordered map");
   }
   Bytes last_key;
-  std::uint64_t records = 0;
   while (const auto key_length = in.u16()) {
     const auto value_length = in.u32();
     const BytesView record = in.take(std::size_t{key_length} + value_length);
@@ -119,26 +151,28 @@ Result<void> load(SnapshotReader& source, OrderedMap::Replacement& target) {
     if (key <= last_key) return unfit_snapshot("the keys of the snapshot are out of order");
     if (auto added = target.add(key, record.substr(key_length)); !added) return added;
     last_key = key;
-    ++records;
+    count.add(key, record.substr(key_length));
   }
   const auto expected = in.u64();
   const bool is_at_end = in.is_at_end();
   if (in.failure) return *in.failure;
-  if (expected != records) return unfit_snapshot("records are missing from the snapshot");
+  if (expected != count.records()) return unfit_snapshot("records are missing from the snapshot");
   if (!is_at_end) return unfit_snapshot("the snapshot goes on behind its end");
-  return {};
+  return count.check();
 }
 
 }  // namespace
 
-std::unique_ptr<SnapshotReader> OrderedMap::capture() {
-  return std::make_unique<SnapshotStream>(view());
+std::unique_ptr<SnapshotReader> OrderedMap::capture() { return capture({}); }
+
+std::unique_ptr<SnapshotReader> OrderedMap::capture(Tally tally) {
+  return std::make_unique<SnapshotStream>(view(), std::move(tally));
 }
 
 Result<void> OrderedMap::restore(SnapshotReader& snapshot, Index applied,
-                                 std::span<const MetaRecord> meta) {
+                                 std::span<const MetaRecord> meta, const Tally& tally) {
   const auto replacement = replace();
-  const Result<void> loaded = load(snapshot, *replacement);
+  const Result<void> loaded = load(snapshot, *replacement, RecordCount(tally));
   return loaded ? replacement->finish(applied, meta) : loaded;
 }
 
