@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""Compares kvserver with etcd and minikv, or with another kvserver, under the same HTTP load.
+
+    tests/bench/side_by_side.py --kvserver KVSERVER
+    tests/bench/side_by_side.py --kvserver NEW --baseline OLD --only kvserver,baseline
+
+In each round every system gets a fresh cluster of three, and wrk loads its leader. The order of the
+systems alternates, so that a drift of the machine affects all. The figures are medians over the
+rounds; CPU time is that of all three nodes. A run with more than 0.1 % errors counts as 0
+requests/s. A peer that is not installed is left out.
+"""
+import argparse
+import base64
+import collections
+import functools
+import json
+import os
+import shutil
+import statistics
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from typing import NamedTuple
+
+import cluster
+import peers
+
+LOADS = ("write", "read", "stale read")
+WRITTEN_KEYS = 100_000
+READ_KEYS = 1000
+
+
+class Request(NamedTuple):
+    """KEY stands for a random key, PADDED for one of eight characters, which is valid base64."""
+
+    method: str
+    target: str
+    body: str = ""
+    content_type: str = ""
+
+
+class Figures(NamedTuple):
+    rate: float
+    p50: float
+    p99: float
+    cpu: float
+    errors: int
+
+
+class System(NamedTuple):
+    start: Callable[[], AbstractContextManager[peers.Running]]
+    requests: dict[str, Request]
+
+
+def kvserver_requests(value: str) -> dict[str, Request]:
+    return {"write": Request("PUT", "/v1/kv/KEY", value),
+            "read": Request("GET", "/v1/kv/KEY"),
+            "stale read": Request("GET", "/v1/kv/KEY?consistency=stale")}
+
+
+def etcd_v2_requests(value: str) -> dict[str, Request]:
+    form = "application/x-www-form-urlencoded"
+    return {"write": Request("PUT", "/v2/keys/KEY", f"value={value}", form),
+            "read": Request("GET", "/v2/keys/KEY?quorum=true"),
+            "stale read": Request("GET", "/v2/keys/KEY")}
+
+
+def etcd_v3_requests(value: str) -> dict[str, Request]:
+    def call(method: str, **fields: object) -> Request:
+        body = json.dumps({"key": "PADDED", **fields}, separators=(",", ":"))
+        return Request("POST", f"/v3/kv/{method}", body, "application/json")
+
+    return {"write": call("put", value=base64.b64encode(value.encode()).decode()),
+            "read": call("range"),
+            "stale read": call("range", serializable=True)}
+
+
+def minikv_requests(value: str) -> dict[str, Request]:
+    return {"write": Request("GET", f"/set?key=KEY&value={value}"),
+            "stale read": Request("GET", "/get?key=KEY")}
+
+
+def lua_script(request: Request, keys: int) -> str:
+    def expression(text: str) -> str:
+        number = f"math.random({keys})"
+        text = text.replace("KEY", f"k'..{number}..'")
+        text = text.replace("PADDED", f"'..string.format('k%07d', {number})..'")
+        return f"'{text}'" if text else "nil"
+
+    headers = f"{{['Content-Type'] = '{request.content_type}'}}" if request.content_type else "nil"
+    return (f"local headers = {headers}\n"
+            f"request = function() return wrk.format('{request.method}', "
+            f"{expression(request.target)}, headers, {expression(request.body)}) end\n")
+
+
+def latency_ms(report: str, percentile: int) -> float:
+    text = peers.find(rf"^\s+{percentile}%\s+(\S+)", report)
+    number = text.rstrip("ums")
+    return float(number) * {"us": 1e-3, "ms": 1, "s": 1e3, "m": 6e4}[text[len(number):]]
+
+
+def wrk(running: peers.Running, request: Request, keys: int, connections: int,
+        seconds: int) -> Figures:
+    script = running.folder / "load.lua"
+    script.write_text(lua_script(request, keys))
+    before = cluster.cpu_seconds(running.processes)
+    report = peers.output("wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--latency",
+                          "-s", script, running.url)
+    cpu = cluster.cpu_seconds(running.processes) - before
+    answers = int(peers.find(r"(\d+) requests in", report))
+    errors = int(peers.find(r"3xx responses: (\d+)", report)) if "Non-2xx" in report else 0
+    rate = float(peers.find(r"Requests/sec:\s+([\d.]+)", report))
+    return Figures(0 if errors > answers / 1000 else rate, latency_ms(report, 50),
+                   latency_ms(report, 99), cpu * 1e6 / max(answers, 1), errors)
+
+
+def warm_up(running: peers.Running, write: Request, seconds: int = 3) -> None:
+    """Also writes the keys that the reads ask for."""
+    wrk(running, write, READ_KEYS, 64, seconds)
+
+
+def available_systems(args: argparse.Namespace) -> dict[str, System]:
+    value = "v" * args.value_bytes
+    systems = {}
+    for name, binary in (("kvserver", args.kvserver), ("baseline", args.baseline)):
+        if binary:
+            start = functools.partial(peers.kvserver, os.path.abspath(binary))
+            systems[name] = System(start, kvserver_requests(value))
+    if shutil.which("etcd"):
+        systems["etcd-v2"] = System(peers.etcd, etcd_v2_requests(value))
+        systems["etcd-v3"] = System(peers.etcd, etcd_v3_requests(value))
+    if peers.can_build_minikv():
+        systems["minikv"] = System(peers.minikv, minikv_requests(value))
+    return systems
+
+
+def summary(runs: list[Figures]) -> Figures:
+    rate, p50, p99, cpu, _ = map(statistics.median, zip(*runs))
+    return Figures(rate, p50, p99, cpu, sum(run.errors for run in runs))
+
+
+def print_table(title: str, rows: dict[str, Figures]) -> None:
+    print(f"\n{title}\n{'':12} requests/s   p50 ms   p99 ms  CPU us/req  errors")
+    for name, row in rows.items():
+        print(f"  {name:10}{row.rate:11.0f}{row.p50:9.2f}{row.p99:9.2f}{row.cpu:12.0f}"
+              f"{row.errors:8}")
+    others = dict(rows)
+    ours, old = others.pop("kvserver", None), others.pop("baseline", None)
+    best = max((row.rate for row in others.values()), default=0)
+    if ours and best:
+        print(f"  kvserver / best peer: {ours.rate / best:.2f}x")
+    if ours and old and old.rate:
+        print(f"  kvserver / baseline: {ours.rate / old.rate:.2f}x, CPU {ours.cpu / old.cpu:.2f}x")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--kvserver", help="the program; without it only the peers run")
+    parser.add_argument("--baseline", help="another kvserver to compare it with")
+    parser.add_argument("--value-bytes", type=int, default=128)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--connections", default="1,64,256")
+    parser.add_argument("--only", help="names of systems, separated by commas")
+    parser.add_argument("--loads", default=",".join(LOADS))
+    parser.add_argument("--json", help="also write the figures to this file")
+    args = parser.parse_args()
+    peers.require("wrk")
+    systems = available_systems(args)
+    names = args.only.split(",") if args.only else list(systems)
+    if not names or not set(names) <= set(systems):
+        parser.error(f"the available systems are: {', '.join(systems) or 'none'}")
+    loads = args.loads.split(",")
+    if not set(loads) <= set(LOADS):
+        parser.error(f"the loads are: {', '.join(LOADS)}")
+    cases = [(load, int(count)) for load in loads for count in args.connections.split(",")]
+
+    runs = collections.defaultdict(list)
+    for round_number in range(args.rounds):
+        for name in reversed(names) if round_number % 2 else names:
+            start, requests = systems[name]
+            with start() as running:
+                warm_up(running, requests["write"])
+                for load, connections in cases:
+                    if load in requests:
+                        keys = WRITTEN_KEYS if load == "write" else READ_KEYS
+                        runs[load, connections, name].append(
+                            wrk(running, requests[load], keys, connections, args.seconds))
+
+    figures = {case: summary(of_case) for case, of_case in runs.items()}
+    for case in cases:
+        print_table("{}, connections: {}".format(*case),
+                    {name: figures[(*case, name)] for name in names if (*case, name) in figures})
+    if args.json:
+        with open(args.json, "w") as file:
+            json.dump({"|".join(map(str, case)): row._asdict() for case, row in figures.items()},
+                      file, indent=1)
+
+
+if __name__ == "__main__":
+    main()
