@@ -127,6 +127,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
     case Errc::storage_failed:
       return {ProblemCode::storage_error, "this node cannot go on; ask another one", doubt};
     case Errc::machine_failed:
+    case Errc::version_too_old:
       return {ProblemCode::internal, "this node cannot go on; ask another one", doubt};
     case Errc::stopped:
       return {ProblemCode::draining, "ask another node"};

@@ -229,12 +229,12 @@ TEST_CASE("a record of a newer format is refused as such", "[storage][log][rot][
   World world;
   const Bytes key = entry_key(group, {5});
   Bytes record = world.stored(key);
-  record[4] = 2;
+  record[4] = newest_library_version + 1;
   Bytes crc;
   util::Writer(crc).u32(util::crc32c(BytesView(record).substr(4), util::crc32c(key)));
   record.replace(0, 4, crc);
   world.engine.damage(key, record);
-  world.check_refused(key, "format 2 is unknown here", Errc::newer_format);
+  world.check_refused(key, "is unknown here", Errc::newer_format);
 }
 
 // Would catch: rotten entries sent to followers or applied.

@@ -31,13 +31,14 @@ enum class Errc : std::uint8_t {
   storage_failed,    ///< The disk failed. Final for this process.
   stopped,           ///< Not applied. The group is shutting down.
   data_missing,      ///< A file of the data directory is gone. Restore it, or join anew.
-  newer_format,      ///< Stored data was written by a newer version. Start that one.
+  newer_format,      ///< The data or the cluster is of a newer version. Start that one.
   transferring,      ///< Not applied. Between nodes: leadership is being handed over.
   machine_failed,    ///< The state machine threw or broke its contract. Final for this process.
+  version_too_old,   ///< Not applied. The request needs a newer version than the cluster runs.
 };
 
 /// The size of tables by Errc; [0] is for success.
-inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::machine_failed) + 1;
+inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::version_too_old) + 1;
 
 /// The name of the value, as in the source: "not_leader".
 const char* to_string(Errc);
@@ -77,6 +78,15 @@ class Failure : public std::runtime_error {
 
  private:
   Errc code_;
+};
+
+/// Thrown by a state machine for a command or a snapshot that only a newer version of the program
+/// understands. The replica stops with newer_format before it passes that entry, and continues
+/// there once the program is upgraded.
+class NewerFormat : public Failure {
+ public:
+  /// `what`: the part that was not understood, such as "command kind 8".
+  explicit NewerFormat(std::string what) : Failure({Errc::newer_format, std::move(what)}) {}
 };
 
 /// The error for a failed file operation. `detail` contains the system's message as strerror()

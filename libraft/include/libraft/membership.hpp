@@ -21,11 +21,13 @@ enum class Role : std::uint8_t {
 /// Has constructors because of g++ 12: see node.hpp.
 struct Member {
   Member() = default;
-  /// For async_add_member(), which asks the node for its instance.
+  /// For async_add_member(), which asks the node for its instance. A template, so that
+  /// `Member{id, {}, address}` chooses the other constructor.
+  template <class = void>
   Member(NodeId of, std::string at, Bytes with = {})
       : id(of), address(std::move(at)), attributes(std::move(with)) {}
-  Member(NodeId of, InstanceId on, std::string at, Role as = Role::voter, bool is_to_vote = false,
-         Bytes with = {})
+  Member(NodeId of, InstanceId on = {}, std::string at = {}, Role as = Role::voter,
+         bool is_to_vote = false, Bytes with = {})
       : id(of),
         instance(on),
         address(std::move(at)),
@@ -48,6 +50,7 @@ struct Member {
 struct Membership {
   std::vector<Member> members{};   ///< By ascending id, each id once.
   std::vector<NodeId> outgoing{};  ///< Ascending; the old voters while joint, else empty.
+  ClusterVersion version{};        ///< In force from the entry of this membership on.
 
   bool is_joint() const { return !outgoing.empty(); }
   /// The voters of the (incoming) half, ascending.

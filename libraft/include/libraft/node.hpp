@@ -61,8 +61,8 @@ class Group {
 
   /// Replicates and applies one command. Completes with (error_code, Applied).
   /// Errors: busy, too_large, invalid_argument (a session's client above 64 bytes, or its sequence
-  /// 0), storage_full: not applied; session_expired; unknown_outcome: cancelled, or
-  /// ProposeOptions::deadline passed, or the leader died.
+  /// 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome: cancelled,
+  /// or ProposeOptions::deadline passed, or the leader died.
   template <class Token>
   auto async_propose(Bytes command, ProposeOptions options, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code, Applied)>(
@@ -144,7 +144,7 @@ class Group {
   /// Asks the node at `member.address`, which must be up and waiting to be added, for its identity,
   /// and adds it as a learner. Errors: as async_change_membership; also timed_out (no answer within
   /// 5 s), conflict (it is another node than `member.id`, belongs to another cluster, or
-  /// refuses).
+  /// refuses), newer_format (its libraft is too old for the cluster).
   template <class Token>
   auto async_add_member(Member member, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code)>(

@@ -23,6 +23,7 @@ struct SnapshotFile {
   std::string path{};
   EntryId last{};  ///< The last entry that it covers.
   std::uint64_t bytes = 0;
+  ClusterVersion version{};  ///< In force at `last`.
 };
 
 /// What a data directory holds of one group.

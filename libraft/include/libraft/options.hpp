@@ -126,6 +126,13 @@ struct GroupOptions {
   /// a tick longer; stale reads on the others are up to a tick older. Off: all nodes get everything
   /// at once.
   bool thrifty = true;
+  /// The newest version of the state machine that this program can run; it must run all earlier
+  /// ones too. Increase it in each release that adds a command or changes what one does, and follow
+  /// AppliedEntry::version in apply().
+  std::uint32_t machine_version = 1;
+  /// While a member has this set, the cluster is not raised above it, so that every node can go
+  /// back to the release before. It does not lower the version of a cluster.
+  std::optional<ClusterVersion> hold_version{};
 };
 
 /// PEM files for TLS between nodes. Both sides of a connection must have a certificate signed

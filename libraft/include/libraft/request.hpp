@@ -52,6 +52,9 @@ struct ProposeOptions {
   Session session;  ///< An empty client: no session.
   /// From now. Then `no_leader` if nothing was sent, else `unknown_outcome`. 0: default_deadline.
   Duration deadline{0};
+  /// The version of the state machine that the command needs. While the cluster runs an older one,
+  /// the command is refused with `version_too_old`; Status::version_waits_for names the members.
+  std::uint32_t machine_version = 1;
 };
 
 }  // namespace raft

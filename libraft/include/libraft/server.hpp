@@ -55,6 +55,9 @@ class Server {
   /// Throws when `patience` is over, or at once if it never can succeed. Failure::code() says
   /// whether the command may have been executed (unknown_outcome) or certainly was not.
   Bytes execute(const Bytes& command);
+  /// The same for a command that needs this version of the state machine. While the cluster runs an
+  /// older one it throws version_too_old, with the members that are still old.
+  Bytes execute_at_version(std::uint32_t machine_version, const Bytes& command);
 
   /// Runs `function` between two applies, once this node's machine has applied everything that was
   /// executed before the call on any node, and returns its result or rethrows its exception.

@@ -68,6 +68,7 @@ enum class Fault : std::uint8_t {
   over_limit,    ///< So many directories are lost that the cluster may stop; its answers must stay
                  ///< right.
   move,          ///< Nodes come back at other addresses, alone, together or in each other's place.
+  upgrade,       ///< Nodes run two releases, and are upgraded and downgraded one by one.
   count_         ///< Not a fault.
 };
 
@@ -105,6 +106,13 @@ struct Subject {
   std::function<std::optional<std::string>(const StateMachine&)> check{};
   /// Optional.
   std::optional<Registers> registers{};
+  /// As GroupOptions::machine_version. Runs with Fault::upgrade begin with nodes of the version
+  /// before it.
+  std::uint32_t machine_version = 1;
+  /// Optional: makes the machine of that earlier version. Without it, all nodes get `machine`.
+  std::function<std::unique_ptr<StateMachine>()> earlier_machine{};
+  /// Optional: the ProposeOptions::machine_version with which clients propose a command.
+  std::function<std::uint32_t(BytesView command)> version_of{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.

@@ -20,6 +20,9 @@ struct AppliedEntry {
   /// so a read compares an expiry with the time of the last apply.
   LogTime time{};
   BytesView command{};  ///< Valid during the call.
+  /// In force at this entry. A release that changes what a command does keeps the old behaviour for
+  /// entries of the old `version.machine`, since other replicas applied those by the old rules.
+  ClusterVersion version{};
 };
 
 /// A frozen view of a state machine, read from front to back. Later applies do not change it. Used
@@ -46,9 +49,14 @@ class StateMachine {
  public:
   virtual ~StateMachine() = default;
 
-  /// Executes one command and returns the reply for the client that proposed it. Return a reply for
-  /// an invalid command too: an exception stops the replica for good. A reply that is too large for
-  /// a frame of 8 MiB reaches no other node: a client that proposed there gets unknown_outcome.
+  /// Executes one command and returns the reply for the client that proposed it.
+  ///
+  /// A known command with bad arguments gets a reply too, for any exception stops the replica. For
+  /// a command of an unknown kind, throw NewerFormat and change nothing: a newer replica executes
+  /// it, so a reply would let the replicas diverge.
+  ///
+  /// A reply that is too large for a frame of 8 MiB reaches no other node: a client that proposed
+  /// there gets unknown_outcome.
   virtual Bytes apply(const AppliedEntry& entry) = 0;
 
   /// The commands of the next calls of apply(). A machine with much data in memory can have the
@@ -60,7 +68,8 @@ class StateMachine {
   virtual std::unique_ptr<SnapshotReader> capture() = 0;
 
   /// Replaces the whole state by a capture of another node or of an earlier process. Called again
-  /// after a crash in the middle. An error stops the replica.
+  /// after a crash in the middle. An error stops the replica. For a capture of a newer version,
+  /// throw NewerFormat.
   virtual Result<void> restore(SnapshotReader& snapshot) = 0;
 
   /// Whether apply or capture may hold their thread for more than a millisecond. Then they run on
@@ -75,7 +84,8 @@ class MemoryMachine : public StateMachine {
  public:
   /// The whole state. Equal states give equal bytes: iterate over nothing that is unordered.
   virtual Bytes save() const = 0;
-  /// Replaces the whole state by what save() gave. An exception stops the replica.
+  /// Replaces the whole state by what save() gave. An exception stops the replica; throw
+  /// NewerFormat for bytes that a newer version has saved.
   virtual void load(const Bytes& saved) = 0;
 
   std::unique_ptr<SnapshotReader> capture() final { return snapshot_of(save()); }

@@ -45,6 +45,13 @@ struct PeerStatus {
   std::uint64_t snapshot_bytes_total = 0;
 };
 
+/// The versions of a member, as it told this node. Both are absent while it is not connected.
+struct MemberVersion {
+  NodeId id{};
+  std::optional<ClusterVersion> newest{};    ///< What its program can run.
+  std::optional<ClusterVersion> accepted{};  ///< The same, limited by its hold_version.
+};
+
 struct Counters {
   std::uint64_t elections_started = 0;
   std::uint64_t elections_won = 0;
@@ -94,6 +101,12 @@ struct Status {
   std::uint64_t receiving_bytes = 0;  ///< Of a snapshot on its way to this node.
   std::uint64_t receiving_bytes_total = 0;
   Counters counters{};
+  bool storage_full = false;  ///< Whether there is a `shortage`.
+  ClusterVersion version{};   ///< The newest that this node knows to be committed.
+  std::vector<MemberVersion> member_versions{};  ///< Of all members, by ascending id.
+  /// The members that keep the cluster below the newest version of this node, each with the reason:
+  /// "node 2 runs version 1 (libraft 1); node 3 is not connected". Empty: there is none.
+  std::string version_waits_for{};
 };
 
 /// The identity of a node, from its data directory.

@@ -111,12 +111,29 @@ struct LogTime {
   auto operator<=>(const LogTime&) const = default;
 };
 
+/// The rules and formats that all members of a group follow. The leader raises the version by an
+/// entry in the log once every member can run it, and it never falls. See docs/upgrading.md.
+struct ClusterVersion {
+  std::uint32_t library = 1;  ///< Of libraft's own protocol and files.
+  std::uint32_t machine = 1;  ///< Of the user's state machine. Above 1 only from library 2 on.
+
+  /// Whether a node with this version can run `other`.
+  constexpr bool covers(const ClusterVersion& other) const {
+    return library >= other.library && machine >= other.machine;
+  }
+  bool operator==(const ClusterVersion&) const = default;
+};
+
+/// The newest ClusterVersion::library that this release can run. It runs all earlier ones too.
+inline constexpr std::uint32_t newest_library_version = 2;
+
 std::string to_string(Index);
 std::string to_string(Term);
 std::string to_string(NodeId);
 std::string to_string(GroupId);
-std::string to_string(InstanceId);  // 32 hexadecimal digits
-std::string to_string(ClusterId);   // 32 hexadecimal digits
-std::string to_string(EntryId);     // term/index
+std::string to_string(InstanceId);      // 32 hexadecimal digits
+std::string to_string(ClusterId);       // 32 hexadecimal digits
+std::string to_string(EntryId);         // term/index
+std::string to_string(ClusterVersion);  // "3 (libraft 2)": the machine's, then the library's
 
 }  // namespace raft

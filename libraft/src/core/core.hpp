@@ -97,6 +97,9 @@ class Core {
   /// membership that is not joint is applied at or after it. A change that would change
   /// nothing gives the index of the membership in force.
   Result<EntryId> change_membership(const MembershipChange& change, Instant now);
+  /// Leader only. Appends the membership in force with a newer version; the driver knows that all
+  /// members can run it. False: not now, for a change of members or of the leader is under way.
+  bool raise_version(ClusterVersion version, Instant now);
   /// Leader only. A ticket that comes back in a ReadGrant.
   Result<std::uint64_t> request_read(bool lease, Instant now);
   /// On the leader: sends a peer the commit index now instead of with the next heartbeat, for it

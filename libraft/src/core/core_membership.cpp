@@ -37,6 +37,19 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
   return append_membership(*std::move(next));
 }
 
+// A change like any other, so that no member can be added beside it.
+bool Core::raise_version(ClusterVersion version, Instant now) {
+  now_ = std::max(now_, now);
+  const Leader* leader = leader_state();
+  if (leader == nullptr || leader->transfer || hard_.commit < leader->term_start) return false;
+  if (!change_is_possible()) return false;
+  Membership next = *membership().membership;
+  RAFT_ASSERT(version.covers(next.version), "the version of a cluster never falls");
+  next.version = version;
+  append_membership(std::move(next));
+  return true;
+}
+
 /// Refuses a change after which no majority of the new voters is up and has caught up: nothing
 /// could be committed any more.
 std::optional<Error> Core::why_no_majority(const Membership& next) const {

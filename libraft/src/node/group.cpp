@@ -125,6 +125,8 @@ void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& i
     return done(Error{Errc::conflict, "node " + to_string(asking.member.id) + " at " +
                                           asking.member.address + " belongs to another cluster"});
   }
+  const ClusterVersion version = replica()->core().membership().membership->version;
+  if (const auto fits = replica::check_version(peer, version); !fits) return done(fits);
   asking.member.instance = peer.instance;
   MembershipChange change;
   change.add_learners.push_back(std::move(asking.member));
@@ -145,14 +147,17 @@ GroupId Group::id() const { return impl_.id(); }
 void Group::start_propose(Bytes command, ProposeOptions options, Handler<Applied> handler) {
   const Instant until = deadline_after(options.deadline);
   impl_.initiate(node::Call<Applied>(std::move(handler), impl_.strand()), until,
-                 [this, until, command = std::move(command), session = std::move(options.session)](
+                 [this, until, command = std::move(command), options = std::move(options)](
                      node::Call<Applied>&& call, const Impl::Ticket&) mutable {
+                   Session& session = options.session;
                    return impl_.replica()->propose(
                        Command{std::move(session.client), session.sequence, std::move(command)},
-                       until, [call = std::move(call)](Result<Applied>&& result) mutable {
+                       until,
+                       [call = std::move(call)](Result<Applied>&& result) mutable {
                          if (result) return call.complete({}, *std::move(result));
                          call.complete(make_error_code(result.code()), Applied{});
-                       });
+                       },
+                       options.machine_version);
                  });
 }
 

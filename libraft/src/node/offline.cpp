@@ -95,8 +95,9 @@ class Examination {
         wrong(info.error());
         continue;
       }
-      found.groups[parsed->group].snapshots.push_back(
-          {(*files)->path_of(name), info->meta.last, info->bytes});
+      found.groups[parsed->group].snapshots.push_back({(*files)->path_of(name), info->meta.last,
+                                                       info->bytes,
+                                                       info->meta.membership.membership->version});
     }
     if (machine_ == MachineKind::is_durable) return;
     for (const auto& [group, log] : logs) {
@@ -141,6 +142,9 @@ std::string describe(GroupId id, const GroupFiles& group) {
     text += "  members since entry " + to_string(logged.index) + ": " +
             to_string(*logged.membership) + " (" + replica::list_of(logged.membership->members) +
             ")\n";
+  }
+  if (!group.memberships.empty()) {
+    text += "  cluster version " + to_string(group.memberships.back().membership->version) + "\n";
   }
   for (const SnapshotFile& file : group.snapshots) {
     text += "  snapshot up to " + to_string(file.last) + ", " + plural(file.bytes, "byte") + ": " +
@@ -248,7 +252,8 @@ Result<SnapshotFile> verify_backup(const std::string& path) {
   if (!folder) return folder.error();
   const auto info = storage::verify_snapshot(**folder, std::filesystem::path(path).filename());
   if (!info) return info.error();
-  return SnapshotFile{path, info->meta.last, info->bytes};
+  return SnapshotFile{path, info->meta.last, info->bytes,
+                      info->meta.membership.membership->version};
 }
 
 }  // namespace raft

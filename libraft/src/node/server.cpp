@@ -82,7 +82,7 @@ class Server::Impl {
   Impl(ServerOptions options, StateMachine& machine);
   ~Impl();
 
-  Bytes execute(const Bytes& command);
+  Bytes execute(const Bytes& command, std::uint32_t machine_version);
   void read(const std::function<void()>& function);
   Group& group() { return *group_; }
 
@@ -125,7 +125,7 @@ void Server::Impl::check_thread() const {
   if (is_own) throw invalid("a call that blocks was made by a thread that answers it");
 }
 
-Bytes Server::Impl::execute(const Bytes& command) {
+Bytes Server::Impl::execute(const Bytes& command, std::uint32_t machine_version) {
   constexpr auto pause = std::chrono::milliseconds(10);
   check_thread();
   const auto until = std::chrono::steady_clock::now() + patience_;
@@ -135,10 +135,10 @@ Bytes Server::Impl::execute(const Bytes& command) {
       const util::MutexLock lock(mutex_);
       session = sessions_.take();
     }
-    auto [error, applied] = result_of<Applied>([&](auto handler) {
-      group_->async_propose(command, {session, until - std::chrono::steady_clock::now()},
-                            std::move(handler));
-    });
+    ProposeOptions options(session, until - std::chrono::steady_clock::now());
+    options.machine_version = machine_version;
+    auto [error, applied] = result_of<Applied>(
+        [&](auto handler) { group_->async_propose(command, options, std::move(handler)); });
     // Nothing was executed, and what is in the way may pass: other commands, a full disk.
     const bool may_pass =
         error == Errc::session_expired || may_retry(static_cast<Errc>(error.value()));
@@ -184,7 +184,10 @@ Failure Server::Impl::why(boost::system::error_code error) {
   }
   const Status status = group_->status();
   std::string text = message(code);
-  if (!status.waiting_for.empty()) {
+  if (code == Errc::version_too_old) {
+    text += "; the cluster has version " + to_string(status.version);
+    if (!status.version_waits_for.empty()) text += ", and " + status.version_waits_for;
+  } else if (!status.waiting_for.empty()) {
     text += "; " + status.waiting_for;
   } else if (status.voters_reached < status.voters_needed) {
     text += "; of " + std::to_string(status.voters_needed) + " voters that it takes " +
@@ -200,7 +203,10 @@ Failure Server::Impl::why(boost::system::error_code error) {
 Server::Server(ServerOptions options, StateMachine& machine)
     : impl_(std::make_unique<Impl>(completed(std::move(options)), machine)) {}
 Server::~Server() = default;
-Bytes Server::execute(const Bytes& command) { return impl_->execute(command); }
+Bytes Server::execute(const Bytes& command) { return impl_->execute(command, 1); }
+Bytes Server::execute_at_version(std::uint32_t machine_version, const Bytes& command) {
+  return impl_->execute(command, machine_version);
+}
 void Server::run_read(const std::function<void()>& function) { impl_->read(function); }
 Group& Server::group() { return impl_->group(); }
 

@@ -47,6 +47,13 @@ struct RecoveredLog {
   Index last;                                 ///< Last index on disk; the base's if there is none.
   LogTime last_time;                          ///< Of the last entry, or of the base.
 
+  /// In force at the end of the log.
+  ClusterVersion version() const {
+    const MembershipPtr& newest =
+        (memberships.empty() ? base.membership : memberships.back()).membership;
+    return newest != nullptr ? newest->version : ClusterVersion{};
+  }
+
   /// Absent outside of the log and its base.
   std::optional<Term> term_at(Index index) const {
     if (index == base.last.index) return base.last.term;

@@ -1,6 +1,6 @@
 // A type lists its fields once, for both directions, and says what is valid. Existing disks and
-// nodes of other versions rely on the order: of fields, and of alternatives, whose number on the
-// wire is their place in the variant. New alternatives come last.
+// nodes of other versions rely on these lists, so they never change: a new version appends a list
+// of its own. kinds.hpp numbers the alternatives of variants.
 #include "protocol/encoding.hpp"
 
 #include <algorithm>
@@ -15,6 +15,7 @@
 #include <libraft/bytes.hpp>
 #include "protocol/durable.hpp"
 #include "protocol/hello.hpp"
+#include "protocol/kinds.hpp"
 #include "protocol/limits.hpp"
 #include "protocol/message.hpp"
 #include "protocol/service.hpp"
@@ -33,8 +34,9 @@ auto fields(Is<Term, Index, NodeId, GroupId, BootNumber, PeerSession, ReadRound>
 auto fields(Is<InstanceId, ClusterId> auto& of) { return std::tie(of.high, of.low); }
 auto fields(Is<EntryId> auto& of) { return std::tie(of.term, of.index); }
 auto fields(Is<LogTime> auto& of) { return std::tie(of.since_founding); }
+auto fields(Is<ClusterVersion> auto& of) { return std::tie(of.library, of.machine); }
 
-auto fields(Is<Noop, TimeoutNow, SnapshotTurn> auto&) { return std::tie(); }
+auto fields(Is<Noop, TimeoutNow, SnapshotTurn, VersionRequest> auto&) { return std::tie(); }
 auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.bytes); }
 auto fields(Is<Entry> auto& of) { return std::tie(of.term, of.index, of.time, of.body); }
 auto fields(Is<HardState> auto& of) { return std::tie(of.term, of.vote, of.commit, of.lease_seen); }
@@ -90,6 +92,7 @@ auto fields(Is<ReadReply> auto& of) { return std::tie(of.id, of.error, of.index)
 auto fields(Is<FoundingRequest> auto& of) { return std::tie(of.id, of.instance, of.members); }
 auto fields(Is<Place> auto& of) { return std::tie(of.node, of.instance, of.boot, of.address); }
 auto fields(Is<PlacesKnown> auto& of) { return std::tie(of.places); }
+auto fields(Is<VersionReply> auto& of) { return std::tie(of.instance, of.newest, of.accepted); }
 
 auto fields(Is<Hello> auto& of) {  // Behind them `dial`, unless it is 0.
   return std::tie(of.version_min, of.version_max, of.purpose, of.cluster, of.node, of.target,
@@ -101,7 +104,42 @@ auto fields(Is<Refused> auto& of) {
   return std::tie(of.reason, of.group, of.membership, of.detail);
 }
 
+// --- fields that version 2 appends; decoded from version 1, they keep their defaults ---
+
+auto fields_of_2(Is<Membership> auto& of) { return std::tie(of.version); }
+auto fields_of_2(Is<ProposeRequest> auto& of) { return std::tie(of.machine_version); }
+auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted); }
+auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }
+
+/// Calls `visit` with each field that the value has in this version.
+template <class Value, class Visit>
+void for_each_field(Value& value, std::uint32_t version, Visit visit) {
+  const auto visit_all = [&](auto&... field) { (visit(field), ...); };
+  std::apply(visit_all, fields(value));
+  if constexpr (requires { fields_of_2(value); }) {
+    if (version >= 2) std::apply(visit_all, fields_of_2(value));
+  }
+}
+
+// --- values that an older version cannot express ---
+
+static std::uint32_t version_needed(const Membership& membership) {
+  return membership.version.library;
+}
+
+static std::uint32_t version_needed(const ProposeRequest& request) {
+  return request.machine_version > 1 ? 2 : 1;
+}
+
+static std::uint32_t version_needed(const Is<ProposeReply, ServiceReply, ReadReply> auto& reply) {
+  return reply.error > static_cast<std::uint8_t>(Errc::machine_failed) ? 2 : 1;
+}
+
 // --- what is valid ---
+
+static bool is_valid(const ClusterVersion& version) {
+  return version.library >= 2 ? version.machine >= 1 : version == ClusterVersion{};
+}
 
 static bool is_valid(const Is<Term, Index> auto& number) { return number.value < term_limit; }
 
@@ -127,7 +165,7 @@ static bool outgoing_fits(const Membership& membership) {
 }
 
 static bool is_valid(const Membership& membership) {
-  const auto& [members, outgoing] = membership;
+  const auto& [members, outgoing, version] = membership;
   if (members.empty()) return outgoing.empty();  // Before any founding.
   const bool ascends =
       std::ranges::adjacent_find(members, std::ranges::greater_equal(), &Member::id) ==
@@ -207,7 +245,10 @@ namespace {
 
 class Encoder {
  public:
-  explicit Encoder(Bytes& out) : bytes_(out), out_(out) {}
+  Encoder(Bytes& out, std::uint32_t version) : bytes_(out), out_(out), version_(version) {}
+
+  /// The oldest version that can express all that was added.
+  std::uint32_t needed() const { return needed_; }
 
   void add(bool value) { out_.boolean(value); }
   void add(std::uint8_t value) { out_.u8(value); }
@@ -245,8 +286,14 @@ class Encoder {
 
   template <class... Alternatives>
   void add(const std::variant<Alternatives...>& value) {
-    out_.u8(static_cast<std::uint8_t>(value.index() + 1));
-    std::visit([&](const auto& alternative) { add(alternative); }, value);
+    static_assert(((kind_of<Alternatives>.number != 0) && ...), "kinds.hpp lacks a number");
+    std::visit(
+        [&]<class Body>(const Body& body) {
+          needed_ = std::max(needed_, kind_of<Body>.since);
+          out_.u8(kind_of<Body>.number);
+          add(body);
+        },
+        value);
   }
 
   template <class Value>
@@ -254,7 +301,10 @@ class Encoder {
     if constexpr (std::is_enum_v<Value>) {
       out_.u8(static_cast<std::uint8_t>(value));
     } else {
-      std::apply([&](const auto&... field) { (add(field), ...); }, fields(value));
+      for_each_field(value, version_, [&](const auto& field) { add(field); });
+    }
+    if constexpr (requires { version_needed(value); }) {
+      needed_ = std::max(needed_, version_needed(value));
     }
   }
 
@@ -281,11 +331,13 @@ class Encoder {
  private:
   Bytes& bytes_;
   util::Writer out_;  // To the same.
+  const std::uint32_t version_;
+  std::uint32_t needed_ = 1;
 };
 
 class Decoder {
  public:
-  explicit Decoder(BytesView in) : in_(in) {}
+  Decoder(BytesView in, std::uint32_t version) : in_(in), version_(version) {}
 
   void get(bool& value) { value = in_.boolean(); }
   void get(std::uint8_t& value) { value = in_.u8(); }
@@ -323,15 +375,13 @@ class Decoder {
 
   template <class... Alternatives>
   void get(std::variant<Alternatives...>& value) {
-    const std::size_t number = in_.u8();
-    if (number == 0 || number > sizeof...(Alternatives)) return in_.fail();
-    const auto get_if_chosen = [&]<std::size_t place>(std::in_place_index_t<place>) {
-      if (place + 1 == number) get(value.template emplace<place>());
+    const std::uint8_t number = in_.u8();
+    const auto get_if_chosen = [&]<class Body>(std::type_identity<Body>) {
+      const bool is_chosen = kind_of<Body>.number == number && kind_of<Body>.since <= version_;
+      if (is_chosen) get(value.template emplace<Body>());
+      return is_chosen;
     };
-    [&]<std::size_t... places>(std::index_sequence<places...>) {
-      (get_if_chosen(std::in_place_index<places>), ...);
-    }
-    (std::index_sequence_for<Alternatives...>());
+    if (!(get_if_chosen(std::type_identity<Alternatives>()) || ...)) in_.fail();
   }
 
   template <class Value>
@@ -339,7 +389,10 @@ class Decoder {
     if constexpr (std::is_enum_v<Value>) {
       value = static_cast<Value>(in_.u8());
     } else {
-      std::apply([&](auto&... field) { (get(field), ...); }, fields(value));
+      for_each_field(value, version_, [&](auto& field) { get(field); });
+    }
+    if constexpr (requires { version_needed(value); }) {
+      if (version_needed(value) > version_) in_.fail();
     }
     if constexpr (requires { is_valid(value); }) {
       if (in_.ok() && !is_valid(value)) in_.fail();
@@ -364,18 +417,21 @@ class Decoder {
 
  private:
   util::Reader in_;
+  const std::uint32_t version_;
 };
 
 }  // namespace
 
 template <class Value>
-void encode(const Value& value, Bytes& out) {
-  Encoder(out).add(value);
+std::uint32_t encode(const Value& value, Bytes& out, std::uint32_t version) {
+  Encoder encoder(out, version);
+  encoder.add(value);
+  return encoder.needed();
 }
 
 template <class Value>
-std::optional<Value> decode(BytesView bytes) {
-  Decoder in(bytes);
+std::optional<Value> decode(BytesView bytes, std::uint32_t version) {
+  Decoder in(bytes, version);
   std::optional<Value> value(std::in_place);
   in.get(*value);
   if (!in.done()) value.reset();
@@ -383,31 +439,31 @@ std::optional<Value> decode(BytesView bytes) {
 }
 
 std::optional<VersionRange> versions_of(BytesView hello) {
-  Decoder in(hello);
+  Decoder in(hello, 1);
   VersionRange range;
   in.get(range);
   if (!in.ok()) return std::nullopt;
   return range;
 }
 
-template void encode(const Message&, Bytes&);
-template void encode(const ServiceMessage&, Bytes&);
-template void encode(const Hello&, Bytes&);
-template void encode(const Refused&, Bytes&);
-template void encode(const HardState&, Bytes&);
-template void encode(const Entry&, Bytes&);
-template void encode(const std::span<const EntryPtr>&, Bytes&);
-template void encode(const SnapshotMeta&, Bytes&);
-template void encode(const LoggedMembership&, Bytes&);
+template std::uint32_t encode(const Message&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const ServiceMessage&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const Hello&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const Refused&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const HardState&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const Entry&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const std::span<const EntryPtr>&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const SnapshotMeta&, Bytes&, std::uint32_t);
+template std::uint32_t encode(const LoggedMembership&, Bytes&, std::uint32_t);
 
-template std::optional<Message> decode(BytesView);
-template std::optional<ServiceMessage> decode(BytesView);
-template std::optional<Hello> decode(BytesView);
-template std::optional<Refused> decode(BytesView);
-template std::optional<HardState> decode(BytesView);
-template std::optional<EntryPtr> decode(BytesView);
-template std::optional<std::vector<EntryPtr>> decode(BytesView);
-template std::optional<SnapshotMeta> decode(BytesView);
-template std::optional<LoggedMembership> decode(BytesView);
+template std::optional<Message> decode(BytesView, std::uint32_t);
+template std::optional<ServiceMessage> decode(BytesView, std::uint32_t);
+template std::optional<Hello> decode(BytesView, std::uint32_t);
+template std::optional<Refused> decode(BytesView, std::uint32_t);
+template std::optional<HardState> decode(BytesView, std::uint32_t);
+template std::optional<EntryPtr> decode(BytesView, std::uint32_t);
+template std::optional<std::vector<EntryPtr>> decode(BytesView, std::uint32_t);
+template std::optional<SnapshotMeta> decode(BytesView, std::uint32_t);
+template std::optional<LoggedMembership> decode(BytesView, std::uint32_t);
 
 }  // namespace raft

@@ -50,7 +50,7 @@ struct Hello {
 };
 
 enum class Refusal : std::uint8_t {
-  version = 1,    ///< No common wire version.
+  version = 1,    ///< No common wire version, or the node is too old for a group.
   wrong_cluster,  ///< The two nodes belong to different clusters.
   wrong_node,     ///< `target` is another node than this one.
   id_taken,       ///< The id is known with another instance: a wiped disk or a second machine.
@@ -66,8 +66,8 @@ inline constexpr std::size_t refusal_detail_bytes_max = 512;
 /// Why a hello was refused, and what a person should do.
 struct Refused {
   Refusal reason = Refusal::version;
-  GroupId group;       ///< For `removed` and `id_taken`: whose membership says so; 0 otherwise.
-  Index membership;    ///< For the same two: the index of that membership; 0 otherwise.
+  GroupId group;       ///< Whose membership says `removed`, `id_taken` or `version`; 0 otherwise.
+  Index membership;    ///< The index of that membership; 0 otherwise.
   std::string detail;  ///< One line.
 
   bool operator==(const Refused&) const = default;

@@ -29,6 +29,7 @@ struct RequestId {
 struct ProposeRequest {
   RequestId id;
   Command command;
+  std::uint32_t machine_version = 1;  ///< That the command needs. Since version 2.
 
   bool operator==(const ProposeRequest&) const = default;
 };
@@ -80,6 +81,7 @@ struct ServiceReply {
   NodeId leader;               ///< With not_leader: the leader, if known.
   std::string leader_address;  ///< With not_leader: its address.
   ClusterId cluster;           ///< On success of a join.
+  ClusterVersion accepted{};   ///< For a founder: the newest to begin with. Since version 2.
 
   bool operator==(const ServiceReply&) const = default;
 };
@@ -89,6 +91,7 @@ struct ServiceReply {
 struct JoinRequest {
   RequestId id;
   Member member;
+  ClusterVersion newest{};  ///< That the joining node can run. Since version 2.
 
   bool operator==(const JoinRequest&) const = default;
 };
@@ -159,9 +162,24 @@ struct SnapshotTurn {
   bool operator==(const SnapshotTurn&) const = default;
 };
 
-using ServiceBody = std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest,
-                                 ServiceReply, JoinRequest, ChunkRequest, Chunk, ReadRequest,
-                                 ReadReply, FoundingRequest, PlacesKnown, SnapshotTurn>;
+/// Asks a member which versions it can run in this group. Since version 2.
+struct VersionRequest {
+  bool operator==(const VersionRequest&) const = default;
+};
+
+/// Holds for as long as the connection that it came on. Since version 2.
+struct VersionReply {
+  InstanceId instance;      ///< Of the sender.
+  ClusterVersion newest;    ///< That its program can run.
+  ClusterVersion accepted;  ///< The newest to which the cluster may be raised.
+
+  bool operator==(const VersionReply&) const = default;
+};
+
+using ServiceBody =
+    std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest, ServiceReply,
+                 JoinRequest, ChunkRequest, Chunk, ReadRequest, ReadReply, FoundingRequest,
+                 PlacesKnown, SnapshotTurn, VersionRequest, VersionReply>;
 
 struct ServiceMessage {
   NodeId from;

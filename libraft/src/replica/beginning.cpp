@@ -36,10 +36,11 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
 }
 
 void respond(Replica::Reply& reply, const ServiceMessage& question, RequestId id, NodeId own,
-             const Result<void>& result) {
+             const Result<void>& result, ClusterVersion accepted = {}) {
   if (!reply) return;
   ServiceReply answer;
   answer.id = id;
+  answer.accepted = accepted;
   if (!result) {
     answer.error = static_cast<std::uint8_t>(result.code());
     answer.detail = result.error().detail;
@@ -115,7 +116,7 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     if (const auto begun = gather(); !begun) return begun.error();
     if (const auto taken = take_backup(); !taken) return taken.error();
     if (may_found()) {
-      Result<RecoveredLog> log = found(std::exchange(gathering_, std::nullopt)->members());
+      Result<RecoveredLog> log = found(*std::exchange(gathering_, std::nullopt));
       if (!log) return log.error();
       is_outside_ = false;
       return std::optional(*std::move(log));
@@ -175,20 +176,25 @@ Result<void> Beginning::take_backup() {
   founded_on_.last = state->last.index;
   founded_on_.last_time = state->time;
   founded_on_.base = *std::move(state);
+  const Result<void> fits =
+      check_version(self().id, newest_version(options_), founded_on_.version());
+  if (!fits) return Error{fits.code(), "backup " + path + ": " + fits.error().detail};
   return {};
 }
 
 /// Writes the first batch of the new cluster's log, before anything runs: its id, its members and
 /// the state that it starts with. If a crash prevents the write of the identity, the next start
 /// repeats that. Blocks, and changes nothing in memory.
-Result<RecoveredLog> Beginning::found(const std::vector<Member>& members) {
+Result<RecoveredLog> Beginning::found(const Gathering& founders) {
+  const std::vector<Member>& members = founders.members();
   const auto own = ports_.identity.identity();
   // The cluster's id: that of this node's other groups, if any. Else it is made of the founder's
   // instance and boot number, and so as random as the instance.
   const ClusterId cluster =
       own->cluster ? own->cluster
                    : ClusterId{own->instance.low, own->instance.high ^ own->boot.value};
-  PersistWork work = founding_work(founded_on_, own->node, members);
+  PersistWork work = founding_work(founded_on_, own->node, members,
+                                   founders.shared_version(accepted_version(options_)));
   if (founded_on_.last > Index{}) work.base = founded_on_.base;
   storage::KvBatch batch;
   ports_.store.stage(work, batch);
@@ -231,7 +237,8 @@ void Beginning::opened() {
   if (seeds->second.front() != waits_to_be_added) {
     const Duration timeout = options_.founding.join_timeout;
     joiner_.emplace(seeds->second, self(), identity->boot,
-                    timeout == Duration{0} ? never : after(ports_.driver.now(), timeout));
+                    timeout == Duration{0} ? never : after(ports_.driver.now(), timeout),
+                    newest_version(options_));
   }
   const bool asks = joiner_ || gathering_;
   tell_at_ = asks ? after(ports_.driver.now(), told_every) : ports_.driver.now();
@@ -368,7 +375,7 @@ void Beginning::go_on_gathering() {
     });
   }
   if (has_failed_ || !may_found()) return;
-  write<RecoveredLog>([this, members = gathering_->members()] { return found(members); },
+  write<RecoveredLog>([this, founders = *gathering_] { return found(founders); },
                       [this](Result<RecoveredLog> log) {
                         if (!log) return fail(log.error());
                         gathering_.reset();
@@ -418,7 +425,8 @@ void Beginning::check_claim(const core::Core* core) {
 void Beginning::receive(ServiceMessage message, Replica::Reply reply, Replica* replica) {
   const NodeId own = self().id;
   if (const auto* founding = std::get_if<FoundingRequest>(&message.body)) {
-    return respond(reply, message, founding->id, own, answer(*founding, message.from, replica));
+    return respond(reply, message, founding->id, own, answer(*founding, message.from, replica),
+                   accepted_version(options_));
   }
   const auto* join = std::get_if<JoinRequest>(&message.body);
   if (join != nullptr && replica == nullptr) {

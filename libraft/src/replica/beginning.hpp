@@ -83,7 +83,7 @@ class Beginning {
   Result<void> gather();
   Result<void> take_backup();
   bool may_found() const;
-  Result<RecoveredLog> found(const std::vector<Member>& members);
+  Result<RecoveredLog> found(const Gathering& founders);
   template <class T>
   void write(util::UniqueFunction<Result<T>()> job, util::UniqueFunction<void(Result<T>)> done);
   Result<void> join(std::vector<std::string> seeds);

@@ -44,8 +44,9 @@ inline constexpr std::size_t unlogged_bytes_max = std::size_t{16} << 20;
 struct Proposal {
   using Done = util::UniqueFunction<void(Result<Applied>)>;
 
-  Command command;   ///< Empty while `entry` has it.
-  EntryPtr entry{};  ///< Its entry in this node's log.
+  Command command;                    ///< Empty while `entry` has it.
+  EntryPtr entry{};                   ///< Its entry in this node's log.
+  std::uint32_t machine_version = 1;  ///< That the command needs.
 };
 
 struct Read {

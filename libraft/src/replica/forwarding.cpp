@@ -16,10 +16,12 @@ std::uint8_t error_in(const Result<Applied>& result) {
 
 void Replica::receive(ServiceMessage message, Reply reply) {
   const NodeId from = message.from;
-  // Nodes that need not be members: one that asks to join, and, for that node, the one that sends
-  // it a snapshot.
+  // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
+  // it a snapshot or ask for its versions. The reply to that may come after a removal.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
-                               std::holds_alternative<Chunk>(message.body);
+                               std::holds_alternative<Chunk>(message.body) ||
+                               std::holds_alternative<VersionRequest>(message.body) ||
+                               std::holds_alternative<VersionReply>(message.body);
   if (!may_be_stranger && !core_.knows(from) && from != core_.leader()) {
     return disconnect_stranger(
         from, std::string("it is not a member, but sent a ") + name_of(message.body));
@@ -48,6 +50,10 @@ void Replica::receive(ServiceMessage message, Reply reply) {
     receiver_.received(from, std::move(*chunk));
   } else if (std::holds_alternative<SnapshotTurn>(message.body) && from == core_.leader()) {
     take_snapshot_turn();
+  } else if (std::holds_alternative<VersionRequest>(message.body)) {
+    versions_.answer(from);
+  } else if (const auto* versions = std::get_if<VersionReply>(&message.body)) {
+    versions_.answered(from, *versions);
   }
   wake();
 }
@@ -78,7 +84,8 @@ void Replica::on(NodeId from, ProposeRequest request) {
     }
     ports_.transport.send(group(), ServiceMessage{self_.id, from, std::move(reply)});
   };
-  start({Proposal{std::move(request.command)}, std::move(done), default_deadline_from_now(), from});
+  start({Proposal{std::move(request.command), nullptr, request.machine_version}, std::move(done),
+         default_deadline_from_now(), from});
 }
 
 void Replica::on(NodeId from, const ReadRequest& request) {
@@ -106,6 +113,12 @@ void Replica::on(NodeId from, JoinRequest request, Reply reply) {
   Done done = answer_with(from, request.id, std::move(reply));
   if (!leads()) return complete(std::move(done), not_leading());
   Member& newcomer = request.member;
+  const ClusterVersion cluster = core_.membership().membership->version;
+  if (const auto fits = check_version(newcomer.id, request.newest, cluster); !fits) {
+    // A node of version 1 would keep asking after newer_format.
+    const Errc code = request.newest.library == 1 ? Errc::invalid_argument : fits.code();
+    return complete(std::move(done), Error{code, fits.error().detail});
+  }
   const Member* present = core_.membership().membership->find(newcomer.id);
   if (present != nullptr && present->instance != newcomer.instance) {
     return complete(std::move(done), Error{Errc::id_taken, id_is_taken(*present)});

@@ -1,5 +1,6 @@
 #include "replica/founding.hpp"
 
+#include "replica/versions.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {
@@ -9,8 +10,10 @@ constexpr Duration pause_between_tries = std::chrono::milliseconds(200);
 
 }  // namespace
 
-PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members) {
+PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members,
+                          ClusterVersion version) {
   auto membership = std::make_shared<Membership>();
+  membership->version = newer_of(version, log.version());
   membership->members = std::move(members);
   for (Member& member : membership->members) {
     member.role = Role::voter;
@@ -43,8 +46,13 @@ std::string list_of(const std::vector<Member>& members) {
   return list;
 }
 
-Joiner::Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Instant give_up)
-    : seeds_(std::move(seeds)), self_(std::move(self)), boot_(boot), give_up_(give_up) {
+Joiner::Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Instant give_up,
+               ClusterVersion newest)
+    : seeds_(std::move(seeds)),
+      self_(std::move(self)),
+      boot_(boot),
+      give_up_(give_up),
+      newest_(newest) {
   RAFT_ASSERT(!seeds_.empty());
 }
 
@@ -54,7 +62,7 @@ std::optional<Joiner::Ask> Joiner::next(Instant now) {
   const std::string address =
       leader_.empty() ? seeds_[turn_++ % seeds_.size()] : std::exchange(leader_, {});
   last_answer_ = address + " has not answered";
-  return Ask{address, JoinRequest{{boot_, ++last_number_}, self_}};
+  return Ask{address, JoinRequest{{boot_, ++last_number_}, self_, newest_}};
 }
 
 Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now) {
@@ -66,7 +74,9 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
   const auto code = reply ? static_cast<Errc>(reply->error) : reply.code();
   const std::string& detail = reply ? reply->detail : reply.error().detail;
   last_answer_ = detail.empty() ? message(code) : detail;
-  if (code == Errc::id_taken || code == Errc::invalid_argument) return Error{code, last_answer_};
+  if (code == Errc::id_taken || code == Errc::invalid_argument || code == Errc::newer_format) {
+    return Error{code, last_answer_};
+  }
   if (now >= give_up_) return Error{Errc::timed_out, "nobody took this node in: " + last_answer_};
   if (reply && code == Errc::not_leader && !reply->leader_address.empty()) {
     leader_ = reply->leader_address;  // Without a pause, since the leader is known.
@@ -102,6 +112,7 @@ Result<void> Gathering::answered(const Result<Introduction>& introduction, Clust
   turn_ = (turn_ + 1) % members_.size();
   if (agreed) {
     asked.instance = introduction->peer.instance;
+    accepted_[asked.id] = introduction->reply ? introduction->reply->accepted : ClusterVersion{};
     missing_.erase(asked.id);
     ++agreed_;
     if (is_complete()) not_before_ = now + pause();
@@ -141,6 +152,11 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
                                      to_string(peer.cluster)};
   }
   return {};
+}
+
+ClusterVersion Gathering::shared_version(ClusterVersion own) const {
+  for (const auto& [id, accepted] : accepted_) own = older_of(own, accepted);
+  return own;
 }
 
 std::string Gathering::missing() const {

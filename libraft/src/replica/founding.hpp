@@ -19,8 +19,10 @@ namespace raft::replica {
 
 /// The first batch of a new cluster. It continues `log`: an empty one, a backup, or what is left of
 /// another cluster. Its entry makes all members voters and commits once a majority of them has it.
-/// Its term is higher than any in the log.
-PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members);
+/// Its term is higher than any in the log. Its version is `version`, unless the log has a newer
+/// one.
+PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members,
+                          ClusterVersion version = {});
 
 /// The refusal of a node with another data directory than the member of its id.
 std::string id_is_taken(const Member& by);
@@ -42,8 +44,9 @@ class Joiner {
   /// What a reply means: joined, failed for good, or (monostate) still trying.
   using Outcome = std::variant<std::monostate, Joined, Error>;
 
-  /// `give_up`: when to report timed_out.
-  Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Instant give_up);
+  /// `give_up`: when to report timed_out. `newest`: the version that this node can run.
+  Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Instant give_up,
+         ClusterVersion newest = {});
 
   /// The next request; absent while an answer is awaited and in the pause after it.
   std::optional<Ask> next(Instant now);
@@ -56,6 +59,7 @@ class Joiner {
   const Member self_;
   const BootNumber boot_;
   const Instant give_up_;
+  const ClusterVersion newest_;
   std::size_t turn_ = 0;
   std::string leader_;  ///< Named by the last answer; is asked next.
   std::uint64_t last_number_ = 0;
@@ -87,6 +91,8 @@ class Gathering {
   bool is_founder() const { return members_.front().id == self_; }
   bool is_complete() const { return agreed_ + 1 >= members_.size(); }
   const std::vector<Member>& members() const { return members_; }
+  /// The newest version that all members accept; `own`: that this node accepts.
+  ClusterVersion shared_version(ClusterVersion own) const;
   /// The nodes that do not agree yet, with their answers; empty before all were asked.
   std::string missing() const;
 
@@ -98,6 +104,7 @@ class Gathering {
   const BootNumber boot_;
   std::vector<Member> members_;  ///< With the instances that answered last.
   std::map<NodeId, std::string> missing_;
+  std::map<NodeId, ClusterVersion> accepted_;  ///< As the others answered last.
   std::size_t turn_ = 0;
   std::size_t agreed_ = 0;  ///< Consecutive answers that agree.
   std::uint64_t last_number_ = 0;

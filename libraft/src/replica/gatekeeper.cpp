@@ -41,13 +41,26 @@ bool has_forgotten(const Standing& standing, const core::Core& core, Index ackno
   return standing.term <= core.term() && standing.durable < acknowledged;
 }
 
+/// The membership by which peers are judged. What a follower holds after its committed entries may
+/// never have been true.
+const LoggedMembership& reliable_membership(const core::Core& core) {
+  return core.is_leader() ? core.membership() : core.log().membership_at(core.commit());
+}
+
+/// Refuses a peer that could not decode the group's entries. One whose state machine is too old
+/// decodes them, and stops by itself.
+std::optional<Refused> judge_version(const Hello& hello, const Replica& group) {
+  const LoggedMembership& current = reliable_membership(group.core());
+  const Result<void> fits = check_version(hello, current.membership->version);
+  if (fits || !shares(hello, group)) return std::nullopt;
+  return Refused{Refusal::version, group.group(), current.index, fits.error().detail};
+}
+
 /// `is_new_life`: this is the peer's first hello since its restart. Later ones may be older than
 /// its acknowledgements, which come over another connection.
 std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const Replica& group) {
   const core::Core& core = group.core();
-  // What this node holds behind the committed entries may never have been true.
-  const LoggedMembership current =
-      core.is_leader() ? core.membership() : core.log().membership_at(core.commit());
+  const LoggedMembership& current = reliable_membership(core);
   const Standing* standing = standing_in(hello, group.group());
   const Index named_at = standing == nullptr ? Index{} : standing->named_at;
   const Member* member = current.membership->find(hello.node);
@@ -124,6 +137,7 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   bool is_needed = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
+    if (!refused) refused = judge_version(hello, *group);
     if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {
       is_needed = is_needed || shares(hello, *group);

@@ -272,6 +272,7 @@ void Host::close() {
 Hello Host::hello(Purpose purpose, NodeId target) {
   const auto identity = identity_.identity();
   Hello hello;
+  hello.version_max = newest_library_version;
   hello.purpose = purpose;
   hello.cluster = identity->cluster;
   hello.node = identity->node;

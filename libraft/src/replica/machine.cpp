@@ -16,6 +16,8 @@ namespace {
 
 const Bytes applied_key = "applied";
 const Bytes membership_key = "membership";
+/// From version 2 on: the format, then the membership in it. It replaces the record above.
+const Bytes versioned_membership_key = "versioned-membership";
 
 constexpr std::size_t shown_bytes_max = 100;
 
@@ -32,13 +34,26 @@ MetaRecord applied_record(const SnapshotMeta& applied) {
 
 MetaRecord membership_record(const SnapshotMeta& applied) {
   Bytes value;
-  encode(applied.membership, value);
-  return {membership_key, std::move(value)};
+  const std::uint32_t format = encode_oldest(applied.membership, value);
+  if (format == 1) return {membership_key, std::move(value)};
+  return {versioned_membership_key, static_cast<char>(format) + value};
+}
+
+Error newer_than_machine(const NewerFormat& what) {
+  return {Errc::newer_format,
+          std::string("the state machine does not know ") + what.what() +
+              "; a newer version wrote it, and the data is intact: start the newer release"};
 }
 
 template <class Call>
 auto guarded_machine(Call call) -> decltype(call()) {
-  return guarded(Errc::machine_failed, "the state machine", std::move(call));
+  return guarded(Errc::machine_failed, "the state machine", [&]() -> decltype(call()) {
+    try {
+      return call();
+    } catch (const NewerFormat& what) {
+      return newer_than_machine(what);
+    }
+  });
 }
 
 }  // namespace
@@ -134,25 +149,29 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
 /// restart, so the user must learn which one it is.
 Bytes Machine::apply_one(const Entry& entry, const Command& command) {
   const auto with_command = [&](const std::string& what) {
-    return std::runtime_error(what + " (command \"" +
-                              util::printable(command.bytes, shown_bytes_max) + "\" at " +
-                              to_string(entry.id()) + ")");
+    return what + " (command \"" + util::printable(command.bytes, shown_bytes_max) + "\" at " +
+           to_string(entry.id()) + ")";
   };
   try {
-    return machine_.apply({entry.index, entry.term, entry.time, command.bytes});
+    return machine_.apply({entry.index, entry.term, entry.time, command.bytes, version()});
+  } catch (const NewerFormat& unknown) {
+    throw NewerFormat(with_command(unknown.what()));
   } catch (const std::bad_alloc&) {
     throw;
   } catch (const std::exception& error) {
-    throw with_command(error.what());
+    throw std::runtime_error(with_command(error.what()));
   } catch (...) {
-    throw with_command("no std::exception");
+    throw std::runtime_error(with_command("no std::exception"));
   }
 }
 
 Result<std::vector<Outcome>> Machine::write_out() {
   if (durable_) {
     records_.push_back(applied_record(applied_));
-    if (std::exchange(membership_changed_, false)) records_.push_back(membership_record(applied_));
+    if (std::exchange(membership_changed_, false)) {
+      if (version().library > 1) records_.push_back({membership_key, std::nullopt});
+      records_.push_back(membership_record(applied_));
+    }
     sessions_.take_changes(records_);
     const Result<void> committed = durable_->commit(applied_.last.index, records_);
     if (!committed) return committed.error();
@@ -207,7 +226,8 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   });
   if (!restored) {
     const Error& error = restored.error();
-    return Error{error.code, error.detail + " (snapshot at " + to_string(meta.last) + ")"};
+    const std::string why = error.detail.empty() ? message(error.code) : error.detail;
+    return Error{error.code, why + " (snapshot at " + to_string(meta.last) + ")"};
   }
   // Only after success: if the disk is full, the machine keeps its old state.
   sessions_ = std::move(sessions);
@@ -227,8 +247,9 @@ bool Machine::load_record(const MetaRecord& record) {
     applied_.time.since_founding = Duration(static_cast<std::int64_t>(in.u64()));
     return in.done();
   }
-  if (record.key == membership_key) {
-    auto membership = decode<LoggedMembership>(*record.value);
+  if (record.key == membership_key || record.key == versioned_membership_key) {
+    const std::uint32_t format = record.key == membership_key ? 1 : in.u8();
+    auto membership = decode<LoggedMembership>(in.take(in.remaining()), format);
     if (membership) applied_.membership = *std::move(membership);
     return membership.has_value();
   }

@@ -54,7 +54,7 @@ class Machine {
   Result<void> load();
   /// Applies entries in order, without a gap, and commits. storage_full: all are executed, none is
   /// committed. The next commit() or apply() tries again and returns their outcomes, too. Other
-  /// errors are final: storage_failed, or the machine threw.
+  /// errors are final: storage_failed, newer_format, or the machine threw.
   Result<std::vector<Outcome>> apply(std::span<const EntryPtr> entries);
   /// Commits again after storage_full. Returns the missing outcomes, and errors as apply().
   Result<std::vector<Outcome>> commit();
@@ -66,6 +66,7 @@ class Machine {
  private:
   template <class Call>
   auto unless_failed(Call call) -> decltype(call());
+  ClusterVersion version() const { return applied_.membership.membership->version; }
   void expect(std::span<const EntryPtr> entries);
   Result<Bytes> execute(const Entry& entry, const Command& command);
   Bytes apply_one(const Entry& entry, const Command& command);

@@ -69,6 +69,10 @@ Result<void> check(const GroupOptions& options) {
   if (options.lease_reads && !options.check_quorum) {
     return invalid("lease_reads need check_quorum");
   }
+  if (options.machine_version == 0) return invalid("machine_version begins at 1");
+  if (options.hold_version && !options.hold_version->covers({})) {
+    return invalid("both parts of hold_version begin at 1");
+  }
   if (const auto checked = check_timing(options.timing); !checked) return checked;
   if (const auto checked = check_limits(options.limits); !checked) return checked;
   if (const auto checked = check_member("", {}, options.attributes); !checked) return checked;

@@ -66,6 +66,8 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
                                                RecoveredLog recovered, StateMachine& machine,
                                                const Ports& ports) {
   if (const Result<void> checked = check(options); !checked) return checked.error();
+  const Result<void> fits = check_version(self.id, newest_version(options), recovered.version());
+  if (!fits) return fits.error();
   auto own = std::make_unique<Machine>(machine);
   if (own->is_durable()) ports.files.set_state_on_disk();
   auto newest = prepare(recovered, *own, ports.files);
@@ -92,6 +94,7 @@ Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered 
                 [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
                   snapshot_ended(wanted, result);
                 }),
+      versions_(self.id, self.instance, options, ports.transport),
       last_question_(core::Random(self.seed).next()),
       looked_at_clock_(ports.driver.now()),
       applied_membership_(machine_->applied().membership),
@@ -142,6 +145,7 @@ void Replica::receive(const Message& message) {
 void Replica::peer_connected(NodeId peer) {
   core_.peer_connected(peer, now());
   connected_.insert(peer);
+  versions_.forget(peer);
   link_ended(peer);
   wake();
 }
@@ -149,15 +153,19 @@ void Replica::peer_connected(NodeId peer) {
 void Replica::peer_lost(NodeId peer) {
   core_.peer_lost(peer, now());
   connected_.erase(peer);
+  versions_.forget(peer);
   link_ended(peer);
   wake();
 }
 
 /// A peer has refused this node's hello: this replica fails if its id is taken, or if it was
-/// removed or restored from an old copy.
+/// removed, restored from an old copy, or is too old for the group.
 void Replica::refused(NodeId peer, const Refused& why) {
   if (!core_.knows(peer)) return;
   if (why.reason == Refusal::rolled_back) return fail({Errc::id_taken, why.detail});
+  if (why.reason == Refusal::version && why.membership > Index{} && why.group == group()) {
+    return fail({Errc::newer_format, why.detail});
+  }
   if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
   // Ignore peers with an older membership than ours. Ignore all of them while no committed entry
   // names this node: it is still joining, and they may remember an earlier node with its id. The
@@ -181,8 +189,20 @@ void Replica::tick() {
     last_maintenance_ = now;
     maintain_log();
     tell_address();
+    maintain_version();
   }
   if (core_.has_ready() || callers_.waiting_for({Awaited::leader})) wake();
+}
+
+void Replica::maintain_version() {
+  const MembershipPtr membership = core_.membership().membership;
+  versions_.ask(*membership, now());
+  if (!leads()) return;
+  const ClusterVersion agreed = versions_.agreed(*membership);
+  if (agreed == membership->version || !core_.raise_version(agreed, now())) return;
+  RAFT_LOG(ports_.log, warning,
+           "raising the cluster version from " + to_string(membership->version) + " to " +
+               to_string(agreed) + ": earlier releases cannot run this cluster any more");
 }
 
 // --- the turn ---
@@ -227,6 +247,7 @@ void Replica::run_completions(std::size_t bytes_max) {
 void Replica::carry_out(core::Ready& ready) {
   for (const core::Note& note : ready.notes) observe(note);
   if (ready.soft_state) soft_state_changed(*ready.soft_state);
+  fail_if_too_old();
   if (failure_) return;
   for (const Message& message : ready.send) send(message);
   if (ready.persist) persist(*ready.persist);
@@ -331,6 +352,14 @@ void Replica::fail_if_removed() {
                                 !last.membership->names(self_.id, self_.instance);
   if (is_to_be_applied) return;
   fail({Errc::removed, "this node was removed from the cluster"});
+}
+
+/// Fails the replica before it writes or acknowledges an entry or a snapshot of a version that it
+/// cannot run.
+void Replica::fail_if_too_old() {
+  const ClusterVersion cluster = core_.membership().membership->version;
+  const Result<void> fits = check_version(self_.id, newest_version(options_), cluster);
+  if (!fits) fail(fits.error());
 }
 
 void Replica::observe(const core::Note& note) {
@@ -466,7 +495,11 @@ Status Replica::status() const {
   status.is_member = status.membership.membership->names(self_.id, self_.instance);
   status.is_removed = core_.removed();
   status.shortage = shortage();
+  status.storage_full = status.shortage.has_value();
   status.failure = failure_;
+  status.version = core_.log().membership_at(core_.commit()).membership->version;
+  status.member_versions = versions_.of_members(*status.membership.membership);
+  status.version_waits_for = versions_.waits_for(*status.membership.membership);
   std::tie(status.voters_reached, status.voters_needed) = voters_in_reach();
   status.pending_proposals = callers_.writes();
   status.pending_reads = callers_.reads();

@@ -27,6 +27,7 @@
 #include "replica/serial_queue.hpp"
 #include "replica/snapshot_receiver.hpp"
 #include "replica/snapshot_sender.hpp"
+#include "replica/versions.hpp"
 #include "storage/snapshot_files.hpp"
 #include "util/log.hpp"
 
@@ -66,7 +67,8 @@ class Replica {
 
   // --- requests; `done` is called exactly once. What needs a leader waits for one until its
   // deadline, which is `default_deadline` from now where none is given. ---
-  Ticket propose(Command command, Instant deadline, Proposal::Done done);
+  Ticket propose(Command command, Instant deadline, Proposal::Done done,
+                 std::uint32_t machine_version = 1);
   /// `function`, if any, runs where the machine runs, between two applies.
   Ticket read(ReadLevel level, Instant deadline, Read::Function function, Done done);
   Ticket change_membership(MembershipChange change, Done done);
@@ -128,6 +130,8 @@ class Replica {
   void soft_state_changed(const core::SoftState& soft);
   void observe(const core::Note& note);
   void fail_if_removed();
+  void fail_if_too_old();
+  void maintain_version();
   void contradicted(NodeId by, const std::string& how);
   void disconnect_stranger(NodeId peer, const std::string& why);
   void wake();
@@ -230,6 +234,7 @@ class Replica {
   SerialQueue files_queue_;
   SnapshotSender sender_;
   SnapshotReceiver receiver_;
+  Versions versions_;
 
   Callers callers_;
   /// Number of the last request to another node. Begins at random: with a new directory boots are

@@ -50,8 +50,9 @@ bool is_handed_over(const Caller& caller, NodeId leader) {
 
 // --- requests ---
 
-Ticket Replica::propose(Command command, Instant deadline, Proposal::Done done) {
-  return start({Proposal{std::move(command)}, std::move(done), deadline});
+Ticket Replica::propose(Command command, Instant deadline, Proposal::Done done,
+                        std::uint32_t machine_version) {
+  return start({Proposal{std::move(command), nullptr, machine_version}, std::move(done), deadline});
 }
 
 Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
@@ -151,6 +152,10 @@ void Replica::begin(Ticket ticket) {
 
 void Replica::begin(Ticket ticket, Proposal& proposal) {
   if (core_.leader_state()->transfer) return refused(ticket, {Errc::transferring, {}});
+  // The version need not be committed: the command follows its entry, and commits only with it.
+  if (proposal.machine_version > core_.membership().membership->version.machine) {
+    return answer(ticket, Errc::version_too_old);
+  }
   const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), now());
   if (!entry) return answer(ticket, entry.error());
   proposal.entry = core_.log().entry(entry->index);
@@ -278,8 +283,11 @@ void Replica::pass_on(Ticket ticket, NodeId leader) {
   ServiceMessage message{self_.id, leader, {}};
   const RequestId id{self_.boot, ++last_question_};
   if (auto* proposal = std::get_if<Proposal>(&request)) {
+    if (proposal->machine_version > 1 && ports_.transport.version_with(leader) == 1) {
+      return answer(ticket, Errc::version_too_old);
+    }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);
-    question = {id, std::exchange(proposal->command, {})};
+    question = {id, std::exchange(proposal->command, {}), proposal->machine_version};
     ports_.transport.send(group(), message);
     proposal->command = std::move(question.command);  // Another leader may have to be asked.
   } else if (const auto* change = std::get_if<Change>(&request)) {

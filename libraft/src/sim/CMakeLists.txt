@@ -32,6 +32,7 @@ raft_layer(sim TOGETHER
     process.cpp
     profile.cpp
     register_machine.cpp
+    releases.cpp
     script.cpp
     shrink.cpp
     sim.cpp

@@ -50,6 +50,8 @@ enum class ActionKind : std::uint8_t {
   snapshot,    ///< `node` takes one.
   burst,       ///< `amount` proposals at once.
   move,        ///< `node` and those with a bit in `amount`; with an odd `other` they swap places.
+  upgrade,     ///< `node` stops, and is back with the newer release after `amount` ms.
+  downgrade,   ///< The same with the earlier release.
   count_       ///< Not an action.
 };
 

@@ -106,6 +106,11 @@ Command Clients::fresh_command() {
   return {{}, 0, world_.subject().command(draw, ++last_command_)};
 }
 
+std::uint32_t Clients::version_of(const Command& command) const {
+  const Subject& subject = world_.subject();
+  return subject.version_of ? subject.version_of(command.bytes) : 1;
+}
+
 // --- writes ---
 
 void Clients::begin_write(std::size_t at) {
@@ -146,7 +151,7 @@ void Clients::attempt(const Write& write) {
       if (calls_.answered(call)) written(next, result);
     };
     if (replica == nullptr) return done(Errc::no_leader);
-    may_cancel(node, replica->propose(next.command, until, done));
+    may_cancel(node, replica->propose(next.command, until, done, version_of(next.command)));
   });
 }
 
@@ -297,19 +302,23 @@ void Clients::write_on(NodeId id, const std::shared_ptr<bool>& done) {
   const Instant until = deadline(id);
   const std::uint64_t call = calls_.begin(id, "write", {}, until);
   world_.on_node(id, Duration{0}, [=, this] {
-    world_.replica(id, group_)->propose(command, until, [=, this](const Result<Applied>& result) {
-      if (!calls_.answered(call)) return;
-      if (result) {
-        checkers_.acknowledged(request, result->id, digest_of(result->reply));
-        if (number) history_.write_returned(*number, result->id.index);
-        if (done) *done = true;
-        return;
-      }
-      if (result.code() == Errc::busy) world_.effects().hit(Fault::overload);
-      if (!is_certainly_not_applied(result.code())) return;
-      checkers_.refused_for_good(request);
-      if (number) history_.failed(*number);
-    });
+    world_.replica(id, group_)
+        ->propose(
+            command, until,
+            [=, this](const Result<Applied>& result) {
+              if (!calls_.answered(call)) return;
+              if (result) {
+                checkers_.acknowledged(request, result->id, digest_of(result->reply));
+                if (number) history_.write_returned(*number, result->id.index);
+                if (done) *done = true;
+                return;
+              }
+              if (result.code() == Errc::busy) world_.effects().hit(Fault::overload);
+              if (!is_certainly_not_applied(result.code())) return;
+              checkers_.refused_for_good(request);
+              if (number) history_.failed(*number);
+            },
+            version_of(command));
   });
 }
 

@@ -70,6 +70,7 @@ class Clients {
   void ended(std::size_t client);
   void end_session(Client& client);
   Command fresh_command();
+  std::uint32_t version_of(const Command& command) const;
   NodeId anyone();
   Instant deadline(NodeId node);
   bool chance(std::uint64_t percent) { return random_.between(0, 100) < percent; }

@@ -22,8 +22,8 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       node_(parts.node),
       id_(options.group),
       checkers_(world_.checkers(id_)),
-      observed_(node_.id, world_.subject(), checkers_, world_.executions(id_),
-                world_.comparison(id_), world_.profile().machine_blocks),
+      observed_(node_.id, node_.old_since.has_value(), world_.subject(), checkers_,
+                world_.executions(id_), world_.comparison(id_), world_.profile().machine_blocks),
       flushed_(!world_.profile().is_durable
                    ? nullptr
                    : std::make_unique<FlushedMachine>(observed_, node_.points[id_], node_.lives,
@@ -46,7 +46,20 @@ Checkers::View GroupLife::view() const {
   return {node_.id, replica()->core(), std::as_const(node_.ledger).view(id_), watched_log_};
 }
 
+// An earlier libraft cannot read the records of a later version.
+Result<void> GroupLife::open() {
+  started_at_ = world_.now();
+  if (const std::uint32_t library = world_.release_of(node_).library; node_.old_since) {
+    const Result<RecoveredLog> log = watched_log_.recover();
+    if (log && log->version().library > library) {
+      return Error{Errc::newer_format, "the log has records of a newer format"};
+    }
+  }
+  return hosted_.open();
+}
+
 void GroupLife::opened() {
+  version_ = replica()->core().membership().membership->version;
   DiskView& view_of_disk = node_.ledger.view(id_);
   const Result<RecoveredLog> recovered = watched_log_.recover();
   RAFT_ASSERT(recovered, recovered.error().detail);
@@ -71,7 +84,25 @@ void GroupLife::tick() {
 }
 
 void GroupLife::stepped() {
-  if (replica()) checkers_.after_step(view(), world_.now());
+  if (!replica()) return;
+  checkers_.after_step(view(), world_.now());
+  check_raise();
+}
+
+/// U1: a leader raises the version only if every member has run the newer release since the leader
+/// started. One may have been downgraded a moment ago, which the leader cannot know.
+void GroupLife::check_raise() {
+  const core::Core& core = replica()->core();
+  const auto& [index, membership] = core.membership();
+  if (std::exchange(version_, membership->version).covers(membership->version)) return;
+  if (!core.is_leader() || index < core.leader_state()->term_start) return;
+  for (const Member& member : membership->members) {
+    const std::optional<Duration>& old_since = world_.node(member.id).old_since;
+    if (!old_since || *old_since > started_at_) continue;
+    checkers_.violated("U1", "node " + to_string(node_.id) + " raises the version to " +
+                                 to_string(version_) + ", which node " + to_string(member.id) +
+                                 " cannot run");
+  }
 }
 
 void GroupLife::closed() {

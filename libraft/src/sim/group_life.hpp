@@ -32,6 +32,8 @@ class GroupLife final {
 
   GroupLife(const Parts& parts, const GroupOptions& options);
 
+  /// As HostedGroup::open(), for the release that the node runs.
+  Result<void> open();
   replica::HostedGroup& hosted() { return hosted_; }
   /// Null while a founder waits for the others to agree.
   replica::Replica* replica() { return hosted_.replica(); }
@@ -60,6 +62,7 @@ class GroupLife final {
  private:
   Checkers::View view() const;
   StateMachine& machine();
+  void check_raise();
   void tell_restorable();
   void count_limits(const Message& message);
 
@@ -79,6 +82,8 @@ class GroupLife final {
   Index told_base_;                    ///< Of the log, as the checkers know it.
   std::uint64_t unread_for_peers_ = 0;
   std::uint64_t ticks_ = 0;
+  Duration started_at_{0};
+  ClusterVersion version_;  ///< In force after the last step.
 };
 
 }  // namespace raft::sim

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/quorum.hpp"
+#include "sim/releases.hpp"
 
 namespace raft::sim {
 namespace {
@@ -324,6 +325,9 @@ std::string Liveness::what_is_open() const {
   for (const GroupId group : world_.groups()) {
     const Membership& committed = *world_.checkers(group).membership().membership;
     if (committed.is_joint()) return "joint: " + to_string(committed);
+    if (core_.empty() && committed.version != newer_release(world_.subject())) {
+      return "the version stays " + to_string(committed.version);
+    }
     for (const NodeId id : judged()) {
       const Member* member = committed.find(id);
       if (member != nullptr && member->promote && !committed.is_voter(id)) {

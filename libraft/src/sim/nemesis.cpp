@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/releases.hpp"
+
 namespace raft::sim {
 namespace {
 
@@ -130,13 +132,12 @@ Schedule draw_schedule(const Profile& profile) {
     allowed.push_back(choice);
     weight += choice.weight;
   }
-  Schedule schedule;
-  if (allowed.empty()) return schedule;
   const Duration end = time_per_operation * static_cast<std::int64_t>(profile.operations);
+  Schedule schedule = profile.has(Fault::upgrade) ? draw_upgrades(profile, end) : Schedule();
   std::uint64_t gap = 2 * std::chrono::duration_cast<microseconds>(time_between_actions).count();
   if (random.between(0, 3) == 0) gap *= slow_pace;
   Duration at = microseconds(random.between(0, gap));
-  while (at < end) {
+  while (at < end && !allowed.empty()) {
     std::uint64_t drawn = random.between(0, weight);
     const auto choice = std::find_if(allowed.begin(), allowed.end(), [&](const Choice& one) {
       if (drawn < one.weight) return true;
@@ -232,6 +233,10 @@ void Nemesis::perform(const Action& action) {
       return operator_.take_snapshot(node);
     case ActionKind::move:
       return move(action, node);
+    case ActionKind::upgrade:
+    case ActionKind::downgrade:
+      world_.install_release(node, action.kind == ActionKind::downgrade);
+      return start_later(node, millis);
     case ActionKind::rot:
     case ActionKind::wipe:
     case ActionKind::roll_back:
@@ -382,6 +387,8 @@ void Nemesis::roll_back(NodeId id) {
            world_.node(other).process->host().driver().transport().is_proven(peer);
   };
   const bool all_remember = std::all_of(ids.begin(), ids.end(), [&](NodeId other) {
+    // A node of the earlier release may have to be restarted at any moment.
+    if (world_.node(other).old_since) return false;
     return other == id || (has_met(other, id) && has_met(id, other) &&
                            world_.node(other).paused_until <= world_.now());
   });
@@ -406,6 +413,7 @@ void Nemesis::stop(const std::set<NodeId>& abandoned) {
     node.disk->faults().set_full(false);
     node.disk->faults().forget();
     node.clock.run_right(world_.now());
+    world_.install_release(id, false);
   }
 }
 

@@ -21,7 +21,7 @@ class Nemesis {
 
   /// Starts the schedule now.
   void follow(const Schedule& schedule);
-  /// Ends all faults: heals the network and the disks, and starts the nodes that are down. Those in
+  /// Ends all faults: heals the network and the disks, and installs the newer release. Nodes in
   /// `abandoned` keep their faults and are not started again.
   void stop(const std::set<NodeId>& abandoned = {});
 

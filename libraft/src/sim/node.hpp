@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,10 @@ struct Node {
   Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.
   /// After a jump of its clock: the next tick notices it, and the turn behind that may be late.
   unsigned ticks_after_jump = 0;
+
+  /// Since when the earlier release is installed; absent: the newer one is. Changes while it is
+  /// down.
+  std::optional<Duration> old_since;
 
   std::unique_ptr<Process> process;  ///< Null: down.
   std::uint64_t lives = 0;

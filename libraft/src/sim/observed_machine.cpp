@@ -34,20 +34,22 @@ constexpr std::uint64_t compared_every = 8;
 
 }  // namespace
 
-ObservedMachine::ObservedMachine(NodeId node, const Subject& subject, Checkers& checkers,
-                                 Executions& executions, Comparison* comparison, bool may_block)
+ObservedMachine::ObservedMachine(NodeId node, bool is_old, const Subject& subject,
+                                 Checkers& checkers, Executions& executions, Comparison* comparison,
+                                 bool may_block)
     : node_(node),
       subject_(subject),
       checkers_(checkers),
       executions_(executions),
       comparison_(comparison),
       may_block_(may_block),
-      machine_(subject.machine()) {
+      machine_(is_old && subject.earlier_machine ? subject.earlier_machine() : subject.machine()) {
   if (comparison_ != nullptr) comparison_->started(node_);
 }
 
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
+  checkers_.version(node_, entry, subject_.version_of ? subject_.version_of(entry.command) : 1);
   Bytes reply = machine_->apply(entry);
   applied_ = entry.index;
   executions_.emplace(command, entry.index);

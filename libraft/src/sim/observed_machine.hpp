@@ -18,9 +18,10 @@ using Executions = std::map<std::uint64_t, Index>;
 /// state can be judged whatever the user's machine is.
 class ObservedMachine final : public StateMachine {
  public:
-  /// `comparison`: null but for runs that are repeated to explain them.
-  ObservedMachine(NodeId node, const Subject& subject, Checkers& checkers, Executions& executions,
-                  Comparison* comparison, bool may_block);
+  /// `comparison`: null but for runs that are repeated to explain them. `is_old`: the node
+  /// runs the earlier release.
+  ObservedMachine(NodeId node, bool is_old, const Subject& subject, Checkers& checkers,
+                  Executions& executions, Comparison* comparison, bool may_block);
 
   const StateMachine& inner() const { return *machine_; }
   /// Of the last command that is in the state.

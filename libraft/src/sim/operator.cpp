@@ -55,6 +55,7 @@ bool Operator::set_up() {
 
 void Operator::start(NodeId id) {
   waiting_.erase(id);
+  if (world_.is_too_old(world_.node(id))) world_.install_release(id, false);
   // A member needs the others' addresses only if all of them may have moved.
   const bool is_told = !was_member(id) || world_.profile().has(Fault::move);
   world_.start(id, is_told ? to_join(id) : Founding{});
@@ -350,6 +351,11 @@ void Operator::tend() {
   for (const GroupId group : world_.groups()) committed[group] = this->committed(group);
   for (const NodeId id : world_.ids()) {
     const Node& node = world_.node(id);
+    // A node that knows no member yet ignores their refusals.
+    const auto is_refused = [&](const auto& item) {
+      return item.second != nullptr && !world_.release_of(node).covers(item.second->version);
+    };
+    if (std::ranges::any_of(committed, is_refused)) world_.install_release(id, false);
     if (must_begin_anew(id, committed)) {
       remove_from_all(id, committed);
       // Until all groups have removed it, some may need it for a majority.

@@ -20,6 +20,12 @@ class Process::WatchedHost final : public replica::Host {
   explicit WatchedHost(Process& process)
       : Host(process, process, process.log()), process_(process), world_(process.world_) {}
 
+  Hello hello(Purpose purpose, NodeId target) override {
+    Hello own = Host::hello(purpose, target);
+    own.version_max = static_cast<std::uint16_t>(world_.release_of(process_.node_).library);
+    return own;
+  }
+
   std::optional<Refused> judge(const Hello& hello, bool is_proven) override {
     auto refused = Host::judge(hello, is_proven);
     if (refused) world_.refused(process_.node_.id, hello, *refused);
@@ -136,11 +142,13 @@ Result<void> Process::start(const Founding& founding) {
     GroupOptions options = world_.profile().group;
     options.group = id;
     options.founding = founding;
+    // An earlier libraft is this one, with an older hello and held at its version.
+    options.hold_version = world_.release_of(node_);
+    options.machine_version = options.hold_version->machine;
     const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_};
-    replica::HostedGroup& group =
-        (groups_[id] = std::make_unique<GroupLife>(parts, options))->hosted();
+    GroupLife& group = *(groups_[id] = std::make_unique<GroupLife>(parts, options));
     if (const auto opened = group.open(); !opened) return opened;
-    host_->take_in(group);
+    host_->take_in(group.hosted());
   }
   return {};
 }

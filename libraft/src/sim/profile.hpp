@@ -24,6 +24,9 @@ struct Profile {
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.
   std::uint64_t late_turns = 0;     ///< Permille of turns that take in several events.
 
+  /// With Fault::upgrade: the earlier release has libraft's version 1, if the subject allows.
+  bool is_library_old = false;
+
   /// More directories are lost than the cluster can bear: it need not recover.
   bool is_over_limit = false;
   // After the faults.

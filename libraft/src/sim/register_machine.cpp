@@ -10,9 +10,27 @@ namespace {
 
 constexpr std::uint64_t keys = 5;
 
-Bytes encode(const Registers::Set& set) {
+/// The first byte of a command. All kinds set a value, but version 1 knows only the first.
+enum class CommandKind : std::uint8_t {
+  of_version_1,
+  of_version_2,
+  undeclared,  ///< Of version 2, but proposed without saying so.
+};
+
+CommandKind kind_of_command(BytesView command) {
+  return static_cast<CommandKind>(util::Reader(command).u8());
+}
+
+CommandKind draw_kind(const Draw& draw) {
+  const std::uint64_t permille = draw(0, 1000);
+  if (permille < 2) return CommandKind::undeclared;
+  return permille < 100 ? CommandKind::of_version_2 : CommandKind::of_version_1;
+}
+
+Bytes encode(CommandKind kind, const Registers::Set& set) {
   Bytes bytes;
   util::Writer out(bytes);
+  out.u8(static_cast<std::uint8_t>(kind));
   out.bytes(set.key);
   out.bytes(set.value);
   return bytes;
@@ -20,6 +38,7 @@ Bytes encode(const Registers::Set& set) {
 
 std::optional<Registers::Set> decode(BytesView bytes) {
   util::Reader in(bytes);
+  in.u8();
   Registers::Set set;
   set.key = Bytes(in.bytes());
   set.value = Bytes(in.bytes());
@@ -32,6 +51,9 @@ Bytes key_of(std::uint64_t number) { return "k" + std::to_string(number); }
 }  // namespace
 
 Bytes RegisterMachine::apply(const AppliedEntry& entry) {
+  if (version_ < 2 && kind_of_command(entry.command) != CommandKind::of_version_1) {
+    throw NewerFormat("this kind of command");
+  }
   std::optional<Registers::Set> set = decode(entry.command);
   if (!set) return "not a command";
   return std::exchange(values_[set->key], std::move(set->value));
@@ -69,14 +91,19 @@ std::optional<Bytes> RegisterMachine::value_of(const Bytes& key) const {
 
 Subject register_subject() {
   Subject subject;
-  subject.machine = [] { return std::make_unique<RegisterMachine>(); };
+  subject.machine_version = 2;
+  subject.machine = [] { return std::make_unique<RegisterMachine>(2); };
+  subject.earlier_machine = [] { return std::make_unique<RegisterMachine>(1); };
+  subject.version_of = [](BytesView command) -> std::uint32_t {
+    return kind_of_command(command) == CommandKind::of_version_2 ? 2 : 1;
+  };
   subject.command = [](const Draw& draw, std::uint64_t number) {
     Registers::Set set;
     set.key = key_of(draw(0, keys));
     // Some are large, so that every limit in bytes is met.
     const std::uint64_t size = draw(0, 10) == 0 ? draw(100, 3000) : draw(0, 40);
     set.value = std::to_string(number) + Bytes(size, '.');
-    return encode(set);
+    return encode(draw_kind(draw), set);
   };
   Registers registers;
   registers.set_by = decode;

@@ -12,6 +12,8 @@ namespace raft::sim {
 
 class RegisterMachine final : public StateMachine {
  public:
+  explicit RegisterMachine(std::uint32_t version) : version_(version) {}
+
   /// A reply is the value that was there before.
   Bytes apply(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
@@ -20,6 +22,7 @@ class RegisterMachine final : public StateMachine {
   std::optional<Bytes> value_of(const Bytes& key) const;
 
  private:
+  const std::uint32_t version_;
   std::map<Bytes, Bytes> values_;
 };
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/digest.hpp"
+#include "sim/releases.hpp"
 #include "storage/snapshot_format.hpp"
 #include "util/assert.hpp"
 
@@ -174,7 +175,8 @@ void World::judge_failure(Node& node, GroupId group) {
   // that it is no member.
   const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
   const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
-                          (is_out && is_told_so) || has_other_id || node.is_lost;
+                          (is_out && is_told_so) || has_other_id || node.is_lost ||
+                          is_too_old(node);
   if (why.code == Errc::storage_failed && disk_error) effects_.hit(*disk_error);
   if (!has_reason) {
     checkers.violated("fail-stop", "node " + to_string(node.id) + " failed: " + why.detail);
@@ -194,6 +196,14 @@ NodeId World::add() {
   }
   const auto made =
       nodes_.emplace(id, std::make_unique<Node>(id, fresh_instance(), Clock(origin, permille)));
+  if (profile_.has(Fault::upgrade)) {
+    // A lone founder must be old, or no old node could join it. Of several founders, one suffices.
+    const bool must_be_old = id.value == (profile_.has_initial_members ? profile_.nodes : 1);
+    const std::uint64_t old_percent = id.value <= profile_.nodes ? 75 : 30;
+    if (must_be_old || node_random_.between(0, 100) < old_percent) {
+      made.first->second->old_since = Duration{0};
+    }
+  }
   if (profile_.has(Fault::shared_disk)) made.first->second->disk_weather = shared_disk_;
   return id;
 }
@@ -227,6 +237,7 @@ void World::judge_start(Node& node, const Result<void>& started) {
     node.failures.emplace(GroupId{}, started.error());
     trace_.event(node.id, "cannot start", {}, [&] { return started.error().detail; });
   }
+  if (is_too_old(node)) return;
   const bool is_full =
       !started && started.code() == Errc::storage_full && node.disk->faults().free_bytes() == 0;
   const std::optional<Fault> disk_error = node.process->disk_error();
@@ -369,6 +380,27 @@ void World::move(const std::vector<NodeId>& movers, bool swaps) {
     const Member* member = checkers().membership().membership->find(node.id);
     if (member != nullptr && member->address != node.address) effects_.hit(Fault::move);
   }
+}
+
+void World::install_release(NodeId id, bool is_old) {
+  Node& node = *nodes_.at(id);
+  if (node.old_since.has_value() == is_old) return;
+  if (is_up(id)) stop(id);
+  trace_.event(id, is_old ? "is downgraded" : "is upgraded");
+  effects_.hit(Fault::upgrade);
+  node.old_since = is_old ? std::optional(now()) : std::nullopt;
+}
+
+ClusterVersion World::release_of(const Node& node) const {
+  return node.old_since ? earlier_release(subject_, profile_) : newer_release(subject_);
+}
+
+// A node of libraft's version 1 that asks to join is refused with invalid_argument.
+bool World::is_too_old(const Node& node) const {
+  return node.old_since && std::ranges::any_of(node.failures, [](const auto& failure) {
+           const Errc code = failure.second.code;
+           return code == Errc::newer_format || code == Errc::invalid_argument;
+         });
 }
 
 void World::wipe(NodeId id) {

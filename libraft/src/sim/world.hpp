@@ -72,6 +72,12 @@ class World {
   void pause(NodeId id, Duration duration);
   /// Nodes that are down come back at other addresses; `swaps`: at each other's.
   void move(const std::vector<NodeId>& movers, bool swaps);
+  /// Stops the node, unless it has that release already. Its next start runs the release.
+  void install_release(NodeId id, bool is_old);
+  /// The newest version that the node's release can run.
+  ClusterVersion release_of(const Node& node) const;
+  /// Whether it runs the earlier release, and has failed because of that.
+  bool is_too_old(const Node& node) const;
   /// An empty directory under the same id.
   void wipe(NodeId id);
   /// The directory is as it was in an earlier life. False: there is no such copy.

@@ -87,7 +87,7 @@ Error newer_identity(const FileSystem& files, unsigned format) {
   return {Errc::newer_format,
           "identity file " + files.path_of(std::string(file_name)) + ": format " +
               std::to_string(format) +
-              " is unknown here; it was written by a newer version: start that one"};
+              " is unknown here; it was written by a newer version and is intact: start that one"};
 }
 
 Result<std::optional<Identity>> decode(const FileSystem& files, BytesView file) {

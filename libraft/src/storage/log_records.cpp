@@ -10,8 +10,8 @@ namespace {
 template <class Value>
 Bytes sealed(BytesView key, const Value& value) {
   Bytes record = blank_record();
-  encode(value, record);
-  seal(key, record);
+  const std::uint32_t format = encode_oldest(value, record);
+  seal(key, record, format);
   return record;
 }
 
@@ -19,7 +19,7 @@ template <class Value>
 Result<Value> opened(BytesView key, BytesView record) {
   const Result<BytesView> body = unseal(key, record);
   if (!body) return body.error();
-  std::optional<Value> value = decode<Value>(*body);
+  std::optional<Value> value = decode<Value>(*body, format_of(record));
   if (!value) return corrupt_record(key, "the value cannot be decoded");
   return *std::move(value);
 }

@@ -94,13 +94,16 @@ void add_entry(RecoveredLog& log, const Entry& entry) {
   log.last_time = entry.time;
 }
 
-// How many entries the next record holds.
+// How many entries the next record holds. A membership of a later version begins a record: if its
+// entry is replaced, no record of the newer format stays behind to lock an older release out.
 std::size_t count_of_next_record(std::span<const EntryPtr> entries) {
   std::size_t count = 0;
   std::size_t bytes = 0;
   for (const EntryPtr& entry : entries) {
     bytes += size_of(*entry);
-    if (bytes > shared_record_bytes_max && count > 0) break;
+    const MembershipPtr* membership = entry->membership();
+    const bool is_later = membership != nullptr && (*membership)->version.library > 1;
+    if ((bytes > shared_record_bytes_max || is_later) && count > 0) break;
     ++count;
   }
   return count;

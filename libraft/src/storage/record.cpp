@@ -17,7 +17,6 @@
 namespace raft::storage {
 namespace {
 
-constexpr std::uint8_t format_now = 1;
 constexpr std::size_t crc_bytes = 4;
 constexpr std::size_t envelope_bytes = crc_bytes + 1;
 
@@ -29,9 +28,9 @@ std::uint32_t checksum(BytesView key, BytesView format_and_body) {
 
 Bytes blank_record() { return Bytes(envelope_bytes, '\0'); }
 
-void seal(BytesView key, Bytes& record) {
+void seal(BytesView key, Bytes& record, std::uint32_t format) {
   RAFT_ASSERT(record.size() >= envelope_bytes);
-  record[crc_bytes] = static_cast<char>(format_now);
+  record[crc_bytes] = static_cast<char>(format);
   Bytes crc;
   util::Writer(crc).u32(checksum(key, BytesView(record).substr(crc_bytes)));
   record.replace(0, crc_bytes, crc);
@@ -46,11 +45,18 @@ Result<BytesView> unseal(BytesView key, BytesView value) {
   if (crc != checksum(key, value.substr(crc_bytes))) {
     return corrupt_record(key, "checksum mismatch");
   }
-  if (format != format_now) {
-    return Error{Errc::newer_format, describe_key(key) + ": format " + std::to_string(format) +
-                                         " is unknown here; it was written by a newer version"};
-  }
+  if (!is_known_format(format)) return unknown_format(describe_key(key), format);
   return value.substr(envelope_bytes);
+}
+
+std::uint32_t format_of(BytesView value) { return static_cast<std::uint8_t>(value[crc_bytes]); }
+
+Error unknown_format(const std::string& what, std::uint32_t format) {
+  return {Errc::newer_format,
+          what + ": format " + std::to_string(format) +
+              " is unknown here, where libraft reads formats up to " +
+              std::to_string(newest_library_version) +
+              "; it was written by a newer version and is intact: start that one"};
 }
 
 Error corrupt_record(BytesView key, const std::string& what) {

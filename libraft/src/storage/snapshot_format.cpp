@@ -4,7 +4,8 @@
 // bytes   := length:u32le byte*
 //
 // magic   := "RAFTSNAP"
-// meta    := snapshot, as in protocol/encoding.cpp
+// format  := the library version of the snapshot's membership
+// meta    := snapshot, as in protocol/encoding.cpp, in that version
 // records := libraft's own state for the volatile machine: sessions and what else must agree
 //
 // name     := "snapshot-" GROUP "-" INDEX "-" TERM ending        (20 decimal digits each)
@@ -20,13 +21,13 @@
 
 #include <libraft/bytes.hpp>
 #include "protocol/encoding.hpp"
+#include "storage/record.hpp"
 #include "util/crc32c.hpp"
 
 namespace raft::storage {
 namespace {
 
 constexpr std::string_view magic = "RAFTSNAP";
-constexpr std::uint8_t format_now = 1;
 constexpr std::size_t length_bytes = 4;
 constexpr std::size_t trailer_bytes = 4;
 constexpr std::size_t read_bytes = std::size_t{256} << 10;
@@ -140,11 +141,11 @@ class NameReader {
 
 Bytes encode_snapshot_head(const SnapshotMeta& meta, BytesView records) {
   Bytes encoded_meta;
-  encode(meta, encoded_meta);
+  const std::uint32_t format = encode_oldest(meta, encoded_meta);
 
   Bytes head(magic);
   util::Writer out(head);
-  out.u8(format_now);
+  out.u8(static_cast<std::uint8_t>(format));
   out.bytes(encoded_meta);
   out.bytes(records);
   return head;
@@ -168,17 +169,13 @@ Result<SnapshotHead> read_snapshot_head(const FileSystem& files, const std::stri
   if (!mark) return mark.error();
   if (!mark->starts_with(magic)) return corrupt_file(files, name, "it is not a snapshot");
   const auto format = static_cast<std::uint8_t>(mark->back());
-  if (format != format_now) {
-    return Error{Errc::newer_format, "snapshot " + files.path_of(name) + ": format " +
-                                         std::to_string(format) +
-                                         " is unknown here; it was written by a newer version"};
-  }
+  if (!is_known_format(format)) return unknown_format("snapshot " + files.path_of(name), format);
   const Result<Bytes> meta = in.take_prefixed();
   if (!meta) return meta.error();
   Result<Bytes> records = in.take_prefixed();
   if (!records) return records.error();
 
-  auto decoded = decode<SnapshotMeta>(*meta);
+  auto decoded = decode<SnapshotMeta>(*meta, format);
   if (!decoded) return corrupt_file(files, name, "the head cannot be decoded");
   head.meta = *std::move(decoded);
   head.records = *std::move(records);

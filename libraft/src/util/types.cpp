@@ -32,4 +32,8 @@ std::string to_string(ClusterId id) { return hexadecimal(id.high, id.low); }
 
 std::string to_string(EntryId id) { return to_string(id.term) + "/" + to_string(id.index); }
 
+std::string to_string(ClusterVersion version) {
+  return std::to_string(version.machine) + " (libraft " + std::to_string(version.library) + ")";
+}
+
 }  // namespace raft

@@ -158,7 +158,7 @@ void ConnectionMachine::handle_message(const Frame& frame) {
     return close(Closed::Cause::bad_frame,
                  std::string("a raft message on a connection for ") + to_string(purpose()));
   }
-  std::optional<Message> message = decode<Message>(frame.payload);
+  std::optional<Message> message = decode<Message>(frame.payload, version_);
   if (!message) return close(Closed::Cause::bad_frame, "a message that cannot be read");
   if (!comes_from_peer(message->from, message->to)) return;
   events_.emplace_back(MessageReceived{frame.group, *std::move(message)});
@@ -168,7 +168,7 @@ void ConnectionMachine::handle_service(const Frame& frame) {
   if (!is_established()) {
     return close(Closed::Cause::bad_frame, "a message before the handshake");
   }
-  std::optional<ServiceMessage> message = decode<ServiceMessage>(frame.payload);
+  std::optional<ServiceMessage> message = decode<ServiceMessage>(frame.payload, version_);
   if (!message) return close(Closed::Cause::bad_frame, "a service message that cannot be read");
   if (!comes_from_peer(message->from, message->to)) return;
   events_.emplace_back(ServiceReceived{frame.group, *std::move(message)});
@@ -233,7 +233,15 @@ template <class SomeMessage>
 bool ConnectionMachine::queue(FrameType type, GroupId group, const SomeMessage& message) {
   if (!is_established()) return false;
   const std::size_t start = begin_frame(output_, version_, type, group);
-  encode(message, output_);
+  if (const std::uint32_t needed = encode(message, output_, version_); needed > version_) {
+    output_.resize(start);
+    refuse({Refusal::version,
+            {},
+            {},
+            "a message needs libraft version " + std::to_string(needed) +
+                ", and the connection has version " + std::to_string(version_)});
+    return false;
+  }
   const std::size_t payload_bytes = output_.size() - start - frame_header_bytes;
   if (payload_bytes > limits_.frame_bytes_max) {
     close(Closed::Cause::overflow, "a message of " + std::to_string(payload_bytes) +

@@ -87,11 +87,11 @@ class ConnectionMachine {
   void refuse(const Refused& refused);
 
   /// Queue a message. False: it was not queued, because the connection is not established or is
-  /// closed; this call itself closes it when the queue overflows or the message exceeds
-  /// Limits::frame_bytes_max. An append with entries is dropped if the queue is half full, as a
-  /// network might drop it: so many groups that catch up at once leave room for other messages.
-  /// Replies to forwarded commands are left out (see ProposeReply::entry) from three quarters on,
-  /// large ones from one quarter on.
+  /// closed; this call itself closes it when the queue overflows, or the message exceeds
+  /// Limits::frame_bytes_max or needs a newer version. An append with entries is dropped if the
+  /// queue is half full, as a network might drop it: so many groups that catch up at once leave
+  /// room for other messages. Replies to forwarded commands are left out (see ProposeReply::entry)
+  /// from three quarters on, large ones from one quarter on.
   bool send(GroupId group, const Message& message);
   bool send(GroupId group, const ServiceMessage& message);
 
@@ -113,6 +113,8 @@ class ConnectionMachine {
   bool has_room() const { return queued_bytes() < limits_.send_queue_bytes_max / 4 * 3; }
   bool is_closed() const { return state_ == State::closed; }
   Side side() const { return side_; }
+  /// The version agreed on; 0 until the other side's hello has come.
+  std::uint8_t version() const { return version_; }
   /// The dialler's; known to a listener once it has received the hello.
   Purpose purpose() const { return own_.purpose; }
   /// The other side's hello, once received.

@@ -92,6 +92,14 @@ std::uint32_t header_checksum(BytesView frame) {
   return util::crc32c(frame.substr(0, header_crc_offset));
 }
 
+// Release aa8bf2e has a header of 20 bytes, which ends with one checksum of header and payload.
+bool is_of_first_release(const Header& header, BytesView bytes) {
+  if (!is_handshake(header.type)) return false;
+  const std::uint32_t of_header = util::crc32c(bytes.substr(0, payload_crc_offset));
+  const BytesView payload = bytes.substr(header_crc_offset, header.length);
+  return util::crc32c(payload, of_header) == header.payload_crc;
+}
+
 void patch(Bytes& out, std::size_t at, std::uint32_t value) {
   Bytes bytes;
   util::Writer(bytes).u32(value);
@@ -140,7 +148,10 @@ Result<std::optional<Frame>> FrameReader::next(const Expected& expected) {
   const Header header = read_header(unread_);
   if (const Result<void> checked = check(header, expected); !checked) return checked.error();
   if (header_checksum(unread_) != header.header_crc) {
-    return corrupt("a frame header with a wrong checksum");
+    return corrupt(is_of_first_release(header, unread_)
+                       ? "the peer runs release aa8bf2e, which cannot share a cluster with later "
+                         "ones; stop all nodes, upgrade all, and start them again: no data is lost"
+                       : "a frame header with a wrong checksum");
   }
   const std::size_t frame_bytes = frame_header_bytes + header.length;
   if (unread_.size() < frame_bytes) return std::optional<Frame>();

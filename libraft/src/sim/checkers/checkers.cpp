@@ -200,6 +200,16 @@ void Checkers::applied(NodeId node, Index index, std::uint64_t command_hash,
   check_applied(ghost_, watched(node), index, command_hash, reply_hash);
 }
 
+void Checkers::version(NodeId node, const AppliedEntry& entry, std::uint32_t needed) {
+  catch_up_to(entry.index);
+  if (entry.index > ghost_.committed.last()) return;  // Reported as C6.
+  const ClusterVersion in_force = ghost_.committed.membership_at(entry.index).membership->version;
+  if (entry.version == in_force && needed <= in_force.machine) return;
+  violated("U2", "the machine of " + node_name(node) + " gets a command for version " +
+                     std::to_string(needed) + " with version " + to_string(entry.version) + " at " +
+                     to_string(entry.index) + ", where " + to_string(in_force) + " is in force");
+}
+
 void Checkers::state(NodeId node, Index index, std::uint64_t digest) {
   check_state(ghost_, watched(node), index, digest, "D8");
 }

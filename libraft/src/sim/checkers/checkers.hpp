@@ -7,6 +7,7 @@
 #include <string>
 
 #include <libraft/membership.hpp>
+#include <libraft/state_machine.hpp>
 #include "core/core.hpp"
 #include "protocol/message.hpp"
 #include "protocol/service.hpp"
@@ -77,6 +78,8 @@ class Checkers {
   // --- machines ---
   /// The user's machine was given a command and has replied. Hashes are the caller's own.
   void applied(NodeId node, Index index, std::uint64_t command_hash, std::uint64_t reply_hash);
+  /// It is about to be given a command that was proposed for version `needed` of the machine.
+  void version(NodeId node, const AppliedEntry& entry, std::uint32_t needed);
   /// A digest of its whole state, behind the command at the index.
   void state(NodeId node, Index index, std::uint64_t digest);
   /// What one of the user's reads gave behind the command at the index: the same read on all nodes.

@@ -14,6 +14,7 @@ std::uint64_t fingerprint_of(const Membership& membership) {
     print.mix(member.promote ? 1 : 0).mix(member.attributes);
   }
   for (const NodeId id : membership.outgoing) print.mix(id.value);
+  print.mix(membership.version.library).mix(membership.version.machine);
   return print.value();
 }
 

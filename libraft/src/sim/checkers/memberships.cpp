@@ -30,6 +30,8 @@ void check_succession(Report& report, const Membership& before, const Membership
   check_shape(report, after);
   if (before.members.empty()) return;  // The founding.
   const auto change = [&] { return to_string(before) + " -> " + to_string(after); };
+  if (!after.version.covers(before.version))
+    report.violated("U1", "the version falls: " + change());
   if (before.is_joint()) {
     if (after.is_joint()) report.violated("M3", "joint after joint: " + change());
     if (after.voters() != before.voters()) report.violated("M3", "wrong voters: " + change());

@@ -12,6 +12,7 @@ namespace raft::sim {
 namespace {
 
 // The layout is at the head of wire/frame.cpp.
+constexpr std::size_t version_offset = 2;
 constexpr std::size_t type_offset = 3;
 constexpr std::size_t length_offset = 12;
 constexpr std::size_t checksum_offset = 20;
@@ -50,16 +51,17 @@ std::string describe_frame(BytesView frame) {
     return size + ", no whole frame";
   }
   const BytesView payload = frame.substr(wire::frame_header_bytes);
+  const auto version = static_cast<std::uint8_t>(frame[version_offset]);
   switch (type_of(frame)) {
     case wire::FrameType::hello:
       return "hello";
     case wire::FrameType::refused:
       return "refused";
     case wire::FrameType::message:
-      if (const auto message = decode<Message>(payload)) return describe(*message);
+      if (const auto message = decode<Message>(payload, version)) return describe(*message);
       break;
     case wire::FrameType::service:
-      if (const auto message = decode<ServiceMessage>(payload)) {
+      if (const auto message = decode<ServiceMessage>(payload, version)) {
         return name_of(message->body) + (", " + size);
       }
       break;

@@ -1,0 +1,116 @@
+#include "replica/versions.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+namespace raft::replica {
+namespace {
+
+/// A peer does not answer before it runs the group.
+constexpr Duration pause_between_version_requests = std::chrono::seconds(1);
+
+Error too_old(NodeId node, const std::string& newest, ClusterVersion cluster) {
+  return {Errc::newer_format, "the cluster has version " + to_string(cluster) + ", but node " +
+                                  to_string(node) + " runs at most " + newest +
+                                  "; its data is intact: start it with the newer release"};
+}
+
+}  // namespace
+
+ClusterVersion newest_version(const GroupOptions& options) {
+  return {newest_library_version, options.machine_version};
+}
+
+ClusterVersion accepted_version(const GroupOptions& options) {
+  const ClusterVersion newest = newest_version(options);
+  return older_of(newest, options.hold_version.value_or(newest));
+}
+
+// Version 1 of the library has no place for the version of the machine.
+ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
+  const std::uint32_t library = std::min(a.library, b.library);
+  return {library, library == 1 ? 1 : std::min(a.machine, b.machine)};
+}
+
+ClusterVersion newer_of(ClusterVersion a, ClusterVersion b) {
+  return {std::max(a.library, b.library), std::max(a.machine, b.machine)};
+}
+
+Result<void> check_version(NodeId node, ClusterVersion newest, ClusterVersion cluster) {
+  if (newest.covers(cluster)) return {};
+  return too_old(node, "version " + to_string(newest), cluster);
+}
+
+Result<void> check_version(const Hello& hello, ClusterVersion cluster) {
+  if (hello.version_max >= cluster.library) return {};
+  return too_old(hello.node, "libraft version " + std::to_string(hello.version_max), cluster);
+}
+
+Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
+                   Transport& transport)
+    : id_(id),
+      group_(options.group),
+      own_{instance, newest_version(options), accepted_version(options)},
+      transport_(transport) {}
+
+void Versions::ask(const Membership& membership, Instant now) {
+  for (const Member& member : membership.members) {
+    if (member.id == id_ || transport_.version_with(member.id) < 2) continue;
+    Peer& peer = peers_[member.id];
+    if (peer.reply || now < peer.ask_again_at) continue;
+    peer.ask_again_at = now + pause_between_version_requests;
+    transport_.send(group_, ServiceMessage{id_, member.id, VersionRequest{}});
+  }
+}
+
+void Versions::answer(NodeId to) { transport_.send(group_, ServiceMessage{id_, to, own_}); }
+
+void Versions::answered(NodeId from, const VersionReply& reply) {
+  if (const auto asked = peers_.find(from); asked != peers_.end()) asked->second.reply = reply;
+}
+
+MemberVersion Versions::of(const Member& member) const {
+  if (member.id == id_) return {member.id, own_.newest, own_.accepted};
+  if (transport_.version_with(member.id) == 1) {
+    return {member.id, ClusterVersion{}, ClusterVersion{}};
+  }
+  const auto peer = peers_.find(member.id);
+  if (peer == peers_.end()) return {member.id};
+  const std::optional<VersionReply>& reply = peer->second.reply;
+  if (!reply || reply->instance != member.instance) return {member.id};
+  return {member.id, reply->newest, reply->accepted};
+}
+
+ClusterVersion Versions::agreed(const Membership& membership) const {
+  ClusterVersion shared = own_.accepted;
+  for (const Member& member : membership.members) {
+    shared = older_of(shared, of(member).accepted.value_or(membership.version));
+  }
+  return newer_of(shared, membership.version);
+}
+
+std::vector<MemberVersion> Versions::of_members(const Membership& membership) const {
+  std::vector<MemberVersion> versions;
+  versions.reserve(membership.members.size());
+  for (const Member& member : membership.members) versions.push_back(of(member));
+  return versions;
+}
+
+std::string Versions::waits_for(const Membership& membership) const {
+  std::string text;
+  if (membership.version.covers(own_.newest)) return text;
+  for (const auto& [id, newest, accepted] : of_members(membership)) {
+    if (accepted && accepted->covers(own_.newest)) continue;
+    text += (text.empty() ? "node " : "; node ") + to_string(id);
+    if (!newest || !accepted) {
+      text += transport_.is_connected(id) ? " has not reported its version" : " is not connected";
+    } else if (newest->covers(own_.newest)) {
+      text += " holds version " + to_string(*accepted);
+    } else {
+      text += " runs version " + to_string(*newest);
+    }
+  }
+  return text;
+}
+
+}  // namespace raft::replica

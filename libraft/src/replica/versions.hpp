@@ -1,0 +1,67 @@
+// Which versions the members of a group can run, and so to which one the leader may raise it.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <libraft/error.hpp>
+#include <libraft/membership.hpp>
+#include <libraft/options.hpp>
+#include <libraft/status.hpp>
+#include "protocol/service.hpp"
+#include "protocol/transport.hpp"
+
+namespace raft::replica {
+
+/// The newest version that a node with these options can run.
+ClusterVersion newest_version(const GroupOptions& options);
+/// The same, limited by GroupOptions::hold_version.
+ClusterVersion accepted_version(const GroupOptions& options);
+/// The newest version that both cover.
+ClusterVersion older_of(ClusterVersion a, ClusterVersion b);
+/// The oldest version that covers both.
+ClusterVersion newer_of(ClusterVersion a, ClusterVersion b);
+
+/// newer_format, with both versions, unless a node whose newest version is `newest` can take part
+/// in a cluster of version `cluster`.
+Result<void> check_version(NodeId node, ClusterVersion newest, ClusterVersion cluster);
+/// The same for a node of which only the hello is known, and so only the library's version.
+Result<void> check_version(const Hello& hello, ClusterVersion cluster);
+
+/// Asks each member for its versions, once per connection: a node that reconnects may run another
+/// release. A member whose connection has version 1 cannot be asked, and runs version 1.
+class Versions {
+ public:
+  Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport);
+
+  /// Asks the members that have not answered yet. To be called now and then.
+  void ask(const Membership& membership, Instant now);
+  void answer(NodeId to);
+  void answered(NodeId from, const VersionReply& reply);
+  /// The connection to the peer has ended, or was replaced.
+  void forget(NodeId peer) { peers_.erase(peer); }
+
+  /// The newest version that all members accept, learners too; never below the one in force.
+  ClusterVersion agreed(const Membership& membership) const;
+  std::vector<MemberVersion> of_members(const Membership& membership) const;
+  /// See Status::version_waits_for.
+  std::string waits_for(const Membership& membership) const;
+
+ private:
+  struct Peer {
+    Instant ask_again_at{};
+    std::optional<VersionReply> reply;
+  };
+
+  MemberVersion of(const Member& member) const;
+
+  const NodeId id_;
+  const GroupId group_;
+  const VersionReply own_;
+  Transport& transport_;
+  std::map<NodeId, Peer> peers_;  ///< Those that were asked on their present connection.
+};
+
+}  // namespace raft::replica
