@@ -17,5 +17,6 @@ USER kvserver
 VOLUME /data
 EXPOSE 6000 7000
 ENV KVSERVER_HTTP=0.0.0.0:6000 KVSERVER_RAFT=0.0.0.0:7000 KVSERVER_DATA=/data
-HEALTHCHECK --interval=5s --timeout=2s --start-period=60s CMD curl -fs http://localhost:6000/livez
+HEALTHCHECK --interval=5s --timeout=2s --start-period=60s \
+    CMD curl -fs http://localhost:6000/livez || curl -fsk https://localhost:6000/livez
 ENTRYPOINT ["kvserver"]

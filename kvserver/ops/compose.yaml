@@ -2,7 +2,9 @@
 # The Raft ports are open to these containers alone, so they need no TLS.
 x-node: &node
   image: kvserver
-  restart: on-failure
+  # Docker cannot choose by exit code, and a node that has ended on damaged or newer data (74, 76)
+  # must stay down.
+  restart: "no"
   stop_grace_period: 15s
 
 services:
