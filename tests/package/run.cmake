@@ -47,6 +47,20 @@ function(expect_one_sentence_for_cpp17)
   endforeach()
 endfunction()
 
+# expect_link(PROGRAM TAG COMPILER ARGUMENT...): the linker misses a symbol with this ABI tag, or,
+# if it is empty, nothing.
+function(expect_link program tag)
+  pkg_config_flags(flags libraft-cpp)
+  pkg_config_flags(simulator libraft-cpp-sim)
+  execute_process(COMMAND ${ARGN} -std=c++20 ${work}/${program} ${flags} ${simulator} -o ${work}/linked
+                  COMMAND_ECHO STDOUT ERROR_VARIABLE errors RESULT_VARIABLE code)
+  if(tag STREQUAL "" AND NOT code EQUAL 0)
+    message(FATAL_ERROR "it does not link:\n${errors}")
+  elseif(NOT tag STREQUAL "" AND NOT errors MATCHES "undefined[^\n]*abi:[a-z0-9_]*${tag}]")
+    message(FATAL_ERROR "the linker misses no symbol with the tag ${tag}:\n${errors}")
+  endif()
+endfunction()
+
 # The blocks of a text that define a coroutine, as they stand there.
 function(coroutines_of text file)
   set(start "```cpp\nasio::awaitable")
@@ -102,6 +116,36 @@ elseif(WAY STREQUAL pkg_config)
   file(WRITE ${work}/map.cpp "#include <libraft/ordered_map.hpp>\nint main() { raft::make_memory_map(); }\n")
   run(${CXX} -std=c++20 ${work}/map.cpp ${simulator} -o ${work}/map)
   expect_one_sentence_for_cpp17(${flags})
+elseif(WAY STREQUAL abi)
+  file(WRITE ${work}/node.cc "#include <boost/asio/io_context.hpp>\n#include <libraft/node.hpp>
+       int main() { boost::asio::io_context context; return !raft::Node::open(context, {}); }")
+  expect_link(node.cc _handler_tracking ${CXX} -DBOOST_ASIO_ENABLE_HANDLER_TRACKING)
+  expect_link(node.cc _glibcxx_debug ${CXX} -D_GLIBCXX_DEBUG)
+  expect_link(node.cc _buffer_debugging_disable_epoll_disable_threads_ts_executor_cache_size_4
+              ${CLANG} -DBOOST_ASIO_ENABLE_BUFFER_DEBUGGING -DBOOST_ASIO_DISABLE_EPOLL
+              -DBOOST_ASIO_DISABLE_THREADS -DBOOST_ASIO_USE_TS_EXECUTOR_AS_DEFAULT
+              -DBOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE=4)
+  file(WRITE ${work}/newer/boost/version.hpp "#include_next <boost/version.hpp>
+       #undef BOOST_LIB_VERSION\n#define BOOST_LIB_VERSION \"1_999\"\n")
+  expect_link(node.cc boost_1_999 ${CXX} -I${work}/newer)
+  expect_link(node.cc "" ${CLANG} -O1 -DNDEBUG -DBOOST_ASIO_NO_DEPRECATED
+              -DBOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE=2)
+
+  file(WRITE ${work}/group.cc "#include <libraft/node.hpp>\nraft::Group* group;
+       int main() { group->async_take_snapshot([](boost::system::error_code) {}); }")
+  expect_link(group.cc boost_1_999 ${CXX} -I${work}/newer)
+
+  # Server and the simulator pass containers to the library, and nothing of Asio's.
+  file(WRITE ${work}/server.cc "#include <libraft/raft.hpp>\nraft::StateMachine* machine;
+       int main() { raft::Server server({}, *machine); }")
+  expect_link(server.cc glibcxx_debug ${CXX} -D_GLIBCXX_DEBUG)
+  expect_link(server.cc "" ${CXX} -DBOOST_ASIO_ENABLE_HANDLER_TRACKING)
+  file(WRITE ${work}/sim.cc "#include <libraft/sim.hpp>
+       int main(int argc, char** argv) { return raft::sim::simulate({}, argc, argv); }")
+  expect_link(sim.cc glibcxx_debug ${CXX} -D_GLIBCXX_DEBUG)
+  file(WRITE ${work}/offline.cc "#include <libraft/offline.hpp>
+       int main() { return !raft::inspect({}, {}); }")
+  expect_link(offline.cc glibcxx_debug ${CXX} -D_GLIBCXX_DEBUG)
 elseif(WAY STREQUAL readme)
   file(READ ${SOURCE}/docs/library.md manual)
   file(READ ${SOURCE}/libraft/examples/three_nodes.cpp program)

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include <libraft/abi.hpp>
 #include <libraft/error_code.hpp>
 #include <libraft/options.hpp>
 #include <libraft/request.hpp>
@@ -215,13 +216,14 @@ class Group {
   using Handler = boost::asio::any_completion_handler<void(boost::system::error_code, Args...)>;
 
   boost::asio::any_io_executor default_executor() const;
-  void start_propose(Bytes command, ProposeOptions options, Handler<Applied> handler);
-  void start_read(ReadLevel level, Duration deadline, std::function<void()> function,
-                  Handler<> handler);
-  void start_change(MembershipChange change, std::string* why, Handler<> handler);
-  void start_add(Member member, std::string* why, Handler<> handler);
-  void start_transfer(NodeId target, std::string* why, Handler<> handler);
-  void start_snapshot(Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_propose(Bytes command, ProposeOptions options,
+                                      Handler<Applied> handler);
+  LIBRAFT_ASIO_ABI void start_read(ReadLevel level, Duration deadline,
+                                   std::function<void()> function, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_change(MembershipChange change, std::string* why, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_add(Member member, std::string* why, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_transfer(NodeId target, std::string* why, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_snapshot(Handler<> handler);
   std::unique_ptr<SnapshotReader> back_up();
 
   Impl& impl_;
@@ -241,6 +243,7 @@ class Node {
   /// or the address cannot be listened on, or others may write to the directory), busy (another
   /// process has the directory), corrupt, id_taken (the directory belongs to another node id),
   /// data_missing, newer_format, storage_full, storage_failed.
+  LIBRAFT_ASIO_ABI
   static Result<std::unique_ptr<Node>> open(boost::asio::io_context& context, NodeOptions options);
 
   /// Completes pending operations and joins the threads, which first finish a write or a call of a

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include <libraft/abi.hpp>
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
 #include <libraft/status.hpp>
@@ -38,7 +39,7 @@ struct GroupFiles {
   std::vector<SnapshotFile> snapshots{};
 };
 
-struct Inspection {
+struct LIBRAFT_STD_ABI Inspection {
   std::optional<NodeIdentity> identity{};  ///< Without an address. Absent: lost or damaged.
   std::map<GroupId, GroupFiles> groups{};
   /// What is wrong, a sentence each. None: a node starts from this directory, as far as libraft's

@@ -11,6 +11,7 @@
 #include <type_traits>
 #include <utility>
 
+#include <libraft/abi.hpp>
 #include <libraft/error.hpp>
 #include <libraft/options.hpp>
 #include <libraft/state_machine.hpp>
@@ -19,7 +20,7 @@ namespace raft {
 
 class Group;
 
-struct ServerOptions {
+struct LIBRAFT_STD_ABI ServerOptions {
   std::uint64_t id = 0;    ///< This process's number among `members`.
   std::string data_dir{};  ///< As NodeOptions::data_dir. Keeps the state over restarts.
   /// "host:port" of each process's Raft port, by id; the same list for all. Together they found a

@@ -15,6 +15,7 @@
 #include <string_view>
 #include <vector>
 
+#include <libraft/abi.hpp>
 #include <libraft/error.hpp>
 #include <libraft/state_machine.hpp>
 #include <libraft/types.hpp>
@@ -118,7 +119,7 @@ struct Subject {
 /// The machine of the command raft-sim: named values, each replaced as a whole.
 Subject register_subject();
 
-struct Options {
+struct LIBRAFT_STD_ABI Options {
   std::uint64_t nodes = 5;
   std::uint64_t operations = 500;  ///< Of clients, before the faults stop.
   /// Which faults a seed may draw; each seed draws some of them, and how hard.
