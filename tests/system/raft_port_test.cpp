@@ -76,4 +76,14 @@ TEST_CASE("a cluster with TLS gets new certificates while it works", "[system][r
   REQUIRE(cluster.wait_leader() == leader);
 }
 
+TEST_CASE("a node warns when its CA expires before its own certificate", "[system][raft-port]") {
+  const test::Authority authority(std::chrono::hours(60));
+  const raft::TlsFiles files = authority.issue("node", std::chrono::days(365));
+  Cluster cluster("memory", {"--tls-cert=" + files.certificate, "--tls-key=" + files.key,
+                             "--tls-ca=" + files.authority});
+  cluster.found(1);
+  const std::string warning = "the CA certificate 'CN=" + authority.name() + "' ends in 2 days";
+  wait_for(warning, [&] { return cluster.log(1).find(warning) != std::string::npos; });
+}
+
 }  // namespace system_test
