@@ -17,6 +17,10 @@ endmacro()
 # With Boost 1.74, the default of Debian 12, coroutines compile neither on g++ 12 nor on clang 14.
 libraft_require(Boost "libboost1.81-dev (or libboost-dev where that is 1.81 or newer)" 1.81)
 libraft_require(RocksDB "librocksdb-dev")
+# Not as an argument of find_package, which would refuse a newer major version.
+if(RocksDB_VERSION VERSION_LESS 7.8)
+  message(FATAL_ERROR "libraft needs RocksDB 7.8 or newer; ${RocksDB_DIR} has ${RocksDB_VERSION}.")
+endif()
 libraft_require(OpenSSL "libssl-dev")
 libraft_require(Threads "libc6-dev")
 

@@ -15,7 +15,7 @@ set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} "@CMAKE_CXX_COMPILER_LAUNCHER@")
 ]] @ONLY)
 
 add_dependencies(raft_tests libraft_core libraft_raft libraft_sim)
-foreach(way install find_package pkg_config readme subdirectory)
+foreach(way install abi find_package pkg_config readme subdirectory)
   # The last one compiles what the clang tree has compiled, and finds that in ccache.
   set(needs "")
   if(way STREQUAL subdirectory)
@@ -28,4 +28,12 @@ foreach(way install find_package pkg_config readme subdirectory)
 endforeach()
 set_tests_properties(${test_prefix}package.install PROPERTIES FIXTURES_SETUP installed)
 set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pkg_config
-                     ${test_prefix}package.readme PROPERTIES FIXTURES_REQUIRED installed)
+                     ${test_prefix}package.readme ${test_prefix}package.abi
+                     PROPERTIES FIXTURES_REQUIRED installed)
+
+if(TARGET kvserver)
+  add_dependencies(raft_tests kvserver)
+  raft_register(package.debs
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debs.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION}
+    PROPERTIES SKIP_RETURN_CODE 77)
+endif()

@@ -1,13 +1,12 @@
 # The three machines of docs/operations.md, with systemd and ssh, are folders and functions here:
 # documents_test.cpp runs this behind documents.sh, and puts the test's folder before /etc, /usr/local
 # and /var.
-mkdir -p build/release/kvserver etc/systemd/system usr/local/bin var/lib/kvserver
-ln -s "$SERVER" build/release/kvserver/kvserver
-ln -s "$REPOSITORY/kvserver" kvserver
+mkdir -p build/packages var/lib/kvserver
+touch build/packages/kvserver_0_all.deb
 awk '/^```sh/ {on = 1; next} /^```/ {if (on) exit} on' "$REPOSITORY/docs/clients.md" >cache.sh
 
-apt-get() { :; }
-useradd() { :; }
+# What the guide needs of the package, which tests/package/debs.sh checks.
+apt-get() { [ "$1" = update ] || { [ -f "${!#}" ] && mkdir -p etc/kvserver; }; }
 chown() { :; }
 runuser() { "${@:4}"; }  # runuser -u USER -- COMMAND
 ssh() { eval "${*:2}"; }                # ssh HOST COMMAND
@@ -27,7 +26,7 @@ systemctl() {
   esac
   case $1 in
     start | restart | enable)
-      command=$(sed -n 's/^ExecStart=[^ ]* //p' 'etc/systemd/system/kvserver@.service')
+      command=$(sed -n 's/^ExecStart=[^ ]* //p' "$REPOSITORY/kvserver/ops/kvserver@.service")
       command=${command//%i/${unit#*@}}
       # shellcheck disable=SC2086
       kvserver ${command//=\//=$PWD/}

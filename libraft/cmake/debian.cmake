@@ -1,0 +1,48 @@
+# The target `package`: libraft-cpp-dev and kvserver as Debian packages, one for each component.
+
+set(CPACK_GENERATOR DEB)
+set(CPACK_DEB_COMPONENT_INSTALL ON)
+set(CPACK_COMPONENTS_ALL libraft)
+set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_PACKAGE_CONTACT "libraft" CACHE STRING "The maintainer of the Debian packages")
+set(CPACK_STRIP_FILES ON)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+
+set(CPACK_DEBIAN_LIBRAFT_PACKAGE_NAME libraft-cpp-dev)
+set(CPACK_DEBIAN_LIBRAFT_PACKAGE_SECTION libdevel)
+set(CPACK_DEBIAN_LIBRAFT_DESCRIPTION
+    "Headers and static libraries of libraft and its simulator, for CMake and pkg-config.")
+# The archives fit the minor versions of Boost and RocksDB with which they were compiled.
+math(EXPR next_rocksdb "${RocksDB_VERSION_MINOR} + 1")
+string(JOIN ", " CPACK_DEBIAN_LIBRAFT_PACKAGE_DEPENDS
+  "libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev"
+  "librocksdb-dev (>= ${RocksDB_VERSION_MAJOR}.${RocksDB_VERSION_MINOR})"
+  "librocksdb-dev (<< ${RocksDB_VERSION_MAJOR}.${next_rocksdb})"
+  "libssl-dev")
+set(CPACK_DEBIAN_LIBRAFT_PACKAGE_RECOMMENDS "g++, pkgconf | cmake")
+
+if(TARGET kvserver)
+  list(APPEND CPACK_COMPONENTS_ALL kvserver)
+  set(ops ${PROJECT_SOURCE_DIR}/kvserver/ops)
+  # The unit in the sources is for a server that is copied by hand.
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${ops}/kvserver@.service)
+  file(READ ${ops}/kvserver@.service unit)
+  string(REPLACE /usr/local/bin/ /usr/bin/ unit "${unit}")
+  file(WRITE ${PROJECT_BINARY_DIR}/kvserver@.service "${unit}")
+  # A plain `cmake --install` installs the library alone.
+  set(in_package COMPONENT kvserver EXCLUDE_FROM_ALL)
+  install(TARGETS kvserver RUNTIME DESTINATION bin ${in_package})
+  install(FILES ${PROJECT_BINARY_DIR}/kvserver@.service DESTINATION lib/systemd/system ${in_package})
+  install(FILES ${ops}/alerts.yaml ${ops}/dashboard.json DESTINATION share/kvserver ${in_package})
+
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)
+  set(CPACK_DEBIAN_KVSERVER_DESCRIPTION
+      "A replicated cache with an HTTP interface, and the systemd unit kvserver@N for node N.")
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_DEPENDS adduser)
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_SHLIBDEPS ON)
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_CONTROL_EXTRA
+      ${ops}/debian/postinst ${ops}/debian/prerm ${ops}/debian/postrm)
+endif()
+
+include(CPack)
