@@ -16,6 +16,8 @@ endmacro()
 
 # With Boost 1.74, the default of Debian 12, coroutines compile neither on g++ 12 nor on clang 14.
 libraft_require(Boost "libboost1.81-dev (or libboost-dev where that is 1.81 or newer)" 1.81)
+# All our targets read this Boost, and never another one that the compiler finds by itself.
+target_include_directories(libraft_flags SYSTEM INTERFACE ${Boost_INCLUDE_DIRS})
 libraft_require(RocksDB "librocksdb-dev")
 # Not as an argument of find_package, which would refuse a newer major version.
 if(RocksDB_VERSION VERSION_LESS 7.8)
