@@ -1,8 +1,7 @@
-// Large files are freed in pieces, by a thread of their own.
+// Large files are freed in pieces.
 #include <catch2/catch.hpp>
 #include <filesystem>
 #include <fstream>
-#include <future>
 
 #include "storage/posix_files.hpp"
 #include "temporary_folder.hpp"
@@ -32,31 +31,17 @@ TEST_CASE_METHOD(LargeFiles, "a copy made by linking stays whole", "[storage][fi
   make("linked");
   fs::create_hard_link(folder / "linked", folder / "copy");
   REQUIRE(files->remove("linked"));
-  files.reset();
   CHECK(fs::file_size(folder / "copy") == large);
 }
 
-TEST_CASE_METHOD(LargeFiles, "the name of a removed file is free at once", "[storage][files]") {
+TEST_CASE_METHOD(LargeFiles, "name and space of a removed file are free at once",
+                 "[storage][files]") {
   std::ifstream old = make("file");
   REQUIRE(files->remove("file"));
   CHECK_FALSE(fs::exists(folder / "file"));
   make("file");
-  files.reset();
   CHECK(is_freed(old));
   CHECK(fs::file_size(folder / "file") == large);
-}
-
-// Would catch a disk that fills with removed files, because groups remove them too quickly.
-TEST_CASE_METHOD(LargeFiles, "only one removed file waits to be freed", "[storage][files]") {
-  std::ifstream a = make("a");
-  std::ifstream b = make("b");
-  make("last");
-  auto beside = std::async(std::launch::async, [this] { return files->remove("a"); });
-  REQUIRE(files->remove("b"));
-  REQUIRE(beside.get());
-  REQUIRE(files->remove("last"));
-  CHECK(is_freed(a));
-  CHECK(is_freed(b));
 }
 
 }  // namespace raft::storage

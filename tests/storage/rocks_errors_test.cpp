@@ -1,12 +1,16 @@
 // What RocksEngine makes of errors from below, given by a file system that fails on demand.
 #include <filesystem>
 #include <memory>
+#include <thread>
 
+#include <rocksdb/rate_limiter.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "fault_file_system.hpp"
 #include "log_samples.hpp"
+#include "storage/file_system.hpp"
 #include "storage/map_database.hpp"
 #include "storage/rocks_common.hpp"
 #include "storage/rocks_engine.hpp"
@@ -231,6 +235,49 @@ TEST_CASE("a database that is open elsewhere is refused by name",
   REQUIRE(::waitpid(child, &status, 0) == child);
   REQUIRE(WIFEXITED(status));
   CHECK(WEXITSTATUS(status) == 0);
+}
+
+TEST_CASE("a lock file that cannot be opened is not taken for another process",
+          "[storage][rocks][errors]") {
+  const TemporaryFolder folder;
+  std::filesystem::create_directories(folder / "log/LOCK");
+  storage::RocksOptions options;
+  options.folder = folder / "log";
+  CHECK(RocksEngine::open(options).code() == Errc::storage_failed);
+  CHECK(open_disk_map(folder / "log").code() == Errc::storage_failed);
+}
+
+// Would catch space that RocksDB allocates ahead: on a short disk it takes what the start needs.
+TEST_CASE("new databases take little space", "[storage][rocks]") {
+  const TemporaryFolder folder;
+  storage::RocksOptions options;
+  options.folder = folder / "log";
+  const auto engine = value_of(RocksEngine::open(options));
+  KvBatch batch;
+  batch.put("key", "value");
+  check_done(engine->write(batch, true));
+  const auto map = value_of(open_disk_map(folder / "map"));
+  for (const auto& file : std::filesystem::recursive_directory_iterator(folder.path())) {
+    struct stat status {};
+    if (::stat(file.path().c_str(), &status) != 0) continue;  // Deleted meanwhile.
+    INFO(file.path());
+    CHECK(status.st_blocks * 512 < 2 << 20);
+  }
+}
+
+// Would catch RocksDB's own limiter, which aborts at a request above its burst and may leave one of
+// two threads asleep.
+TEST_CASE("writers of tables share one rate, whatever they ask for", "[storage][rocks]") {
+  constexpr std::uint64_t request_bytes = std::uint64_t{8} << 20;
+  const auto limiter = storage::common_options(nullptr).rate_limiter;
+  const auto write = [&] {
+    for (int i = 0; i < 4; ++i) limiter->Request(request_bytes, rocksdb::Env::IO_LOW, nullptr);
+  };
+  const auto begun = std::chrono::steady_clock::now();
+  std::thread other(write);
+  write();
+  other.join();
+  CHECK(std::chrono::steady_clock::now() - begun >= storage::time_to_grow(7 * request_bytes));
 }
 
 TEST_CASE("a database folder that cannot be made is named", "[storage][rocks][errors]") {

@@ -10,7 +10,7 @@ namespace raft::storage {
 /// log can use the rest.
 inline constexpr std::uint64_t low_space_bytes = std::uint64_t{256} << 20;
 
-/// With less free space than this, files are deleted without pauses.
+/// With less free space than this, RocksDB's files are deleted at once.
 inline constexpr std::uint64_t ample_space_bytes = std::uint64_t{2} << 30;
 
 /// Bytes that may still be written to the file system of a folder. Unknown counts as plenty.

@@ -57,6 +57,8 @@ class FlushListener final : public rocksdb::EventListener {
 
 namespace {
 
+constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
+
 // RocksDB tries a flush or compaction again by itself, as it does on a full disk, if the error says
 // that this makes sense. It does where descriptors are short: their limit is no broken disk.
 class PatientFiles final : public rocksdb::FileSystemWrapper {
@@ -82,23 +84,6 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
     if (passes) status.SetRetryable(true);
     return status;
   }
-};
-
-// Sets the rate at which the files that were just merged are deleted: at once where space is short.
-class MergeListener final : public rocksdb::EventListener {
- public:
-  MergeListener(std::string path, PacedDeletion& deleting)
-      : path_(std::move(path)), deleting_(deleting) {}
-
-  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    deleting_.set_rate(free_bytes(path_) >= ample_space_bytes ? deleted_per_second : 0);
-  }
-
- private:
-  static constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
-
-  const std::string path_;
-  PacedDeletion& deleting_;
 };
 
 bool has_tables(const std::string& path) {
@@ -157,8 +142,7 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
   const std::shared_ptr<MapDatabase> database(new MapDatabase(path, files));
   rocksdb::Options opened = make_options(options);
   opened.env = database->env_.get();
-  database->deleting_.set_options(opened);
-  opened.listeners.push_back(std::make_shared<MergeListener>(path, database->deleting_));
+  database->deleting_->set_options(opened);
   opened.listeners.push_back(database->listener_);
   opened.create_if_missing = !has_tables(path);  // Else what they hold would be lost.
   rocksdb::Status status = open_database(opened, path, false, database->db_);
@@ -174,7 +158,8 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
 MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files)
     : path_(std::move(path)),
       listener_(std::make_shared<FlushListener>()),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))) {
+      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))),
+      deleting_(std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second)) {
   // Merging files takes seconds of a core, which the threads that serve clients would lack.
   env_->LowerThreadPoolCPUPriority(rocksdb::Env::Priority::LOW, rocksdb::CpuPriority::kLow)
       .PermitUncheckedError();
@@ -205,7 +190,7 @@ rocksdb::Status MapDatabase::drop_files(BytesView prefix) {
   const rocksdb::Slice begin = to_slice(prefix);
   const Bytes last = end_of(prefix);
   const rocksdb::Slice end = to_slice(last);
-  deleting_.set_rate(0);  // The caller needs the space now.
+  deleting_->hurry();  // The caller needs the space now.
   return rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &begin, &end,
                                      /*include_end=*/false);
 }

@@ -68,7 +68,7 @@ class MapDatabase {
   const std::string path_;
   const std::shared_ptr<FlushListener> listener_;
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
-  PacedDeletion deleting_{env_.get()};
+  const std::shared_ptr<PacedDeletion> deleting_;
   std::unique_ptr<rocksdb::DB> db_;
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.

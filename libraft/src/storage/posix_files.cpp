@@ -96,15 +96,15 @@ class PosixWriter final : public FileSystem::Writer {
   WriteBack write_back_;
 };
 
-/// Leaves the disk to others for three quarters of the time, until it is told to hurry.
-void free_in_pieces(const std::stop_token& hurry, FileDescriptor file, std::uint64_t bytes) {
-  constexpr Clock::duration pause_max = std::chrono::milliseconds(100);
-  while (bytes > freed_at_once) {
+// A sync of the log then waits for one piece at most. After an error, closing frees the rest.
+void free_in_pieces(const FileDescriptor& removed) {
+  struct stat status {};
+  // Truncating a file with another hard link would destroy that copy.
+  if (::fstat(removed.get(), &status) != 0 || status.st_nlink != 0) return;
+  for (auto bytes = static_cast<std::uint64_t>(status.st_size); bytes > freed_at_once;) {
     bytes -= freed_at_once;
-    const Clock::time_point begun = Clock::now();
-    if (::ftruncate(file.get(), static_cast<off_t>(bytes)) != 0 || ::fsync(file.get()) != 0) return;
-    if (hurry.stop_requested()) continue;
-    std::this_thread::sleep_for(std::min(3 * (Clock::now() - begun), pause_max));
+    if (::ftruncate(removed.get(), static_cast<off_t>(bytes)) != 0) return;
+    if (::fsync(removed.get()) != 0) return;
   }
 }
 
@@ -208,30 +208,14 @@ Result<void> PosixFiles::rename(const std::string& from, const std::string& to) 
 
 Result<void> PosixFiles::remove(const std::string& name) {
   RAFT_ASSERT(is_plain(name), name);
-  FileDescriptor file(::openat(folder_.get(), name.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
+  const FileDescriptor file(
+      ::openat(folder_.get(), name.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
   if (::unlinkat(folder_.get(), name.c_str(), 0) != 0) {
     if (errno == ENOENT) return {};
     return posix_error(errno, "remove", path_of(name));
   }
-  if (file) free_space_of(std::move(file));
+  if (file) free_in_pieces(file);
   return {};
-}
-
-void PosixFiles::free_space_of(FileDescriptor removed) {
-  struct stat status {};
-  // Truncating a file with another hard link would destroy that copy.
-  if (::fstat(removed.get(), &status) != 0 || status.st_nlink != 0) return;
-  const auto bytes = static_cast<std::uint64_t>(status.st_size);
-  if (bytes <= freed_at_once) return;
-  const util::MutexLock lock(mutex_);
-  freeing_ = {};  // Hurries the last one and waits for it, so that removed files do not pile up.
-  try {
-    freeing_ = std::jthread(free_in_pieces, std::move(removed), bytes);
-  } catch (const std::system_error&) {
-    return;  // Without a thread the file was closed, which frees all of it.
-  }
-  // The caller may be about to receive such a snapshot, and to restore it to the same disk.
-  if (free_bytes() < ample_space_bytes + 2 * bytes) freeing_ = {};
 }
 
 Result<void> PosixFiles::sync_folder() {

@@ -3,17 +3,14 @@
 
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "storage/file_system.hpp"
 #include "storage/posix.hpp"
-#include "util/mutex.hpp"
 
 namespace raft::storage {
 
 /// Files are made with mode 0600. The folder is opened once: renaming or replacing it later does
-/// not affect this object. Where space is ample, a thread frees a large file after remove() has
-/// returned; the destructor waits for it.
+/// not affect this object. remove() frees a large file in pieces, and returns when all are free.
 class PosixFiles final : public FileSystem {
  public:
   /// Makes the folder, mode 0700, if it is missing. Syncs it: a killed process may have renamed a
@@ -39,13 +36,9 @@ class PosixFiles final : public FileSystem {
 
  private:
   Result<std::unique_ptr<Writer>> open_writer(const std::string& name, int flags);
-  void free_space_of(FileDescriptor removed) RAFT_EXCLUDES(mutex_);
 
   const FileDescriptor folder_;
   const std::string path_;
-
-  util::Mutex mutex_;
-  std::jthread freeing_ RAFT_GUARDED_BY(mutex_);
 };
 
 }  // namespace raft::storage

@@ -5,17 +5,48 @@
 #include <cstdint>
 #include <cstdio>
 #include <limits>
+#include <thread>
 #include <utility>
 
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_manager.h>
 
+#include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
 
 namespace raft::storage {
 namespace {
 
 constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
+
+// Lets a database's tables grow at the rate of all large files. RocksDB's own limiter may leave one
+// of two waiting threads asleep for ever before 8.5.3; here no thread has to wake another.
+class SteadyRate final : public rocksdb::RateLimiter {
+ public:
+  using RateLimiter::Request;
+  void Request(std::int64_t bytes, rocksdb::Env::IOPriority, rocksdb::Statistics*) override {
+    std::this_thread::sleep_until(reserve(static_cast<std::uint64_t>(bytes)));
+  }
+
+  std::int64_t GetSingleBurstBytes() const override { return std::int64_t{1} << 20; }
+  std::int64_t GetBytesPerSecond() const override { return growth_per_second; }
+  // The rate is fixed, and there are no statistics.
+  void SetBytesPerSecond(std::int64_t) override {}
+  std::int64_t GetTotalBytesThrough(rocksdb::Env::IOPriority) const override { return 0; }
+  std::int64_t GetTotalRequests(rocksdb::Env::IOPriority) const override { return 0; }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  Clock::time_point reserve(std::uint64_t bytes) RAFT_EXCLUDES(mutex_) {
+    const util::MutexLock lock(mutex_);
+    due_ = next_due(due_, bytes, Clock::now());
+    return due_;
+  }
+
+  util::Mutex mutex_;
+  Clock::time_point due_ RAFT_GUARDED_BY(mutex_) = Clock::now();
+};
 
 }  // namespace
 
@@ -41,12 +72,11 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   options.compression = rocksdb::kNoCompression;
   options.bottommost_compression = rocksdb::kNoCompression;
   options.max_open_files = 256;
+  // RocksDB would allocate 22 MiB ahead, and on a short disk keep whatever part of that it gets.
+  options.allow_fallocate = false;
   options.bytes_per_sync = std::size_t{1} << 20;
   options.strict_bytes_per_sync = true;
-  // By default RocksDB writes the share of 100 ms in one burst, for which syncs of the log wait.
-  constexpr std::int64_t refill_microseconds = 10'000;
-  options.rate_limiter.reset(
-      rocksdb::NewGenericRateLimiter(growth_per_second, refill_microseconds));
+  options.rate_limiter = std::make_shared<SteadyRate>();
   options.stats_dump_period_sec = 0;
   options.stats_persist_period_sec = 0;
   options.info_log = warnings;
@@ -77,18 +107,31 @@ rocksdb::Status open_database(const rocksdb::Options& options, const std::string
   return status;
 }
 
-// The limit on trash is in set_rate(), not a share of the database.
-PacedDeletion::PacedDeletion(rocksdb::Env* env)
-    : files_(rocksdb::NewSstFileManager(env, nullptr, {}, growth_per_second, true, nullptr,
+// The limit on trash is in choose_rate(), not a share of the database.
+PacedDeletion::PacedDeletion(rocksdb::Env* env, std::string folder, std::uint64_t bytes_per_second)
+    : folder_(std::move(folder)),
+      bytes_per_second_(static_cast<std::int64_t>(bytes_per_second)),
+      files_(rocksdb::NewSstFileManager(env, nullptr, {}, bytes_per_second_, true, nullptr,
                                         std::numeric_limits<double>::max(), freed_at_once)) {}
 
-void PacedDeletion::set_rate(std::uint64_t bytes_per_second) {
-  const bool keeps_up = files_->GetTotalTrashSize() < trash_bytes_max;
-  files_->SetDeleteRateBytesPerSecond(keeps_up ? static_cast<std::int64_t>(bytes_per_second) : 0);
+void PacedDeletion::set_options(rocksdb::Options& options) {
+  choose_rate();
+  options.sst_file_manager = files_;
+  options.listeners.push_back(shared_from_this());
+}
+
+void PacedDeletion::hurry() { files_->SetDeleteRateBytesPerSecond(0); }
+
+void PacedDeletion::choose_rate() {
+  const bool can_wait =
+      files_->GetTotalTrashSize() < trash_bytes_max && free_bytes(folder_) >= ample_space_bytes;
+  files_->SetDeleteRateBytesPerSecond(can_wait ? bytes_per_second_ : 0);
 }
 
 bool is_lock_error(const rocksdb::Status& status, const std::string& folder) {
-  return status.IsIOError() && status.ToString().find(folder + "/LOCK") != std::string::npos;
+  const std::string text = status.ToString();
+  return status.IsIOError() && text.find(folder + "/LOCK") != std::string::npos &&
+         text.find("while open a file") == std::string::npos;
 }
 
 }  // namespace raft::storage

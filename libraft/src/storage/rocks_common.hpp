@@ -3,10 +3,13 @@
 
 #include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <memory>
+#include <string>
 
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/table.h>
@@ -60,16 +63,26 @@ rocksdb::Status open_database(const rocksdb::Options& options, const std::string
                               bool read_only, std::unique_ptr<rocksdb::DB>& db);
 
 /// Deletes a database's files in pieces and at a limited rate: every sync on the disk waits while
-/// the file system frees one.
-class PacedDeletion {
+/// the file system frees one. Files go at once while space is short or many wait already.
+class PacedDeletion final : public rocksdb::EventListener,
+                            public std::enable_shared_from_this<PacedDeletion> {
  public:
-  explicit PacedDeletion(rocksdb::Env* env);
+  PacedDeletion(rocksdb::Env* env, std::string folder, std::uint64_t bytes_per_second);
 
-  void set_options(rocksdb::Options& options) const { options.sst_file_manager = files_; }
-  /// Any thread. At rate 0, or if much is waiting already, files are deleted whole and at once.
-  void set_rate(std::uint64_t bytes_per_second);
+  void set_options(rocksdb::Options& options);
+  /// Files go at once until the next flush or compaction. Any thread.
+  void hurry();
+
+  void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) override { choose_rate(); }
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    choose_rate();
+  }
 
  private:
+  void choose_rate();
+
+  const std::string folder_;
+  const std::int64_t bytes_per_second_;
   const std::shared_ptr<rocksdb::SstFileManager> files_;
 };
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <random>
@@ -12,7 +11,6 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/rate_limiter.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
@@ -59,55 +57,6 @@ class ErrorWatch final : public rocksdb::EventListener {
 
  private:
   std::atomic<bool> sync_failed_{false};
-};
-
-/// Lets RocksDB write its tables and delete files a few times as fast as the log grows, not faster:
-/// a sync waits for both. All logs grow alike, so that else all nodes would be slow at once.
-class FilePace final : public rocksdb::EventListener {
- public:
-  explicit FilePace(rocksdb::Env* env) : deleting_(env) {}
-
-  void set_options(rocksdb::Options& options) {
-    writing_ = options.rate_limiter;
-    deleting_.set_options(options);
-  }
-
-  /// RocksDB holds up writes until it has written its memtables, or has just done so. A log that
-  /// does not grow meanwhile must not slow down what it waits for.
-  void OnStallConditionsChanged(const rocksdb::WriteStallInfo&) override {
-    writing_->SetBytesPerSecond(growth_per_second);
-    measures_anew_ = true;
-  }
-
-  void grown(std::size_t bytes) {
-    if (measures_anew_.exchange(false)) {
-      measured_ = Clock::now();
-      grown_ = 0;
-    }
-    grown_ += bytes;
-    const Clock::time_point now = Clock::now();
-    if (now < measured_ + measured_every) return;
-    const std::chrono::duration<double> time = now - measured_;
-    const auto rate = static_cast<std::uint64_t>(static_cast<double>(grown_) / time.count());
-    const auto pace = std::clamp(times_growth * rate, growth_per_second / 16, growth_per_second);
-    writing_->SetBytesPerSecond(static_cast<std::int64_t>(pace));
-    deleting_.set_rate(pace);
-    measured_ = now;
-    grown_ = 0;
-  }
-
- private:
-  using Clock = std::chrono::steady_clock;
-
-  /// Each byte is flushed once and deleted twice: twice the growth would just do.
-  static constexpr std::uint64_t times_growth = 4;
-  static constexpr auto measured_every = std::chrono::milliseconds(250);
-
-  PacedDeletion deleting_;
-  std::shared_ptr<rocksdb::RateLimiter> writing_;
-  Clock::time_point measured_ = Clock::now();
-  std::size_t grown_ = 0;  ///< Since then.
-  std::atomic<bool> measures_anew_{false};
 };
 
 void set_table_options(const RocksOptions& from, rocksdb::Options& options) {
@@ -190,8 +139,7 @@ class RocksEngine::Impl {
     if (options_.read_only) {
       options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     } else {
-      pace_->set_options(options);
-      options.listeners.push_back(pace_);
+      deleting_->set_options(options);
       if (const Result<void> made = make_private_folder(folder_); !made) return made;
       if (const Result<void> mended = mend(); !mended) return mended;
     }
@@ -220,7 +168,6 @@ class RocksEngine::Impl {
     // written together with one that does.
     rocksdb::WriteOptions options;
     options.sync = true;
-    pace_->grown(out.GetDataSize());
     return written(db_->Write(options, &out));
   }
 
@@ -377,7 +324,8 @@ class RocksEngine::Impl {
   rocksdb::Env* const env_ = options_.env != nullptr ? options_.env : own_env_.get();
   const Bytes mark_ =
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
-  const std::shared_ptr<FilePace> pace_ = std::make_shared<FilePace>(env_);
+  const std::shared_ptr<PacedDeletion> deleting_ =
+      std::make_shared<PacedDeletion>(env_, folder_, growth_per_second);
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
   /// Held by readers, and by resume() alone while it exchanges the database.
   mutable std::shared_mutex reopening_;
