@@ -66,7 +66,11 @@ class DurableMachine final : public raft::DurableStateMachine {
   Result<void> restore(raft::SnapshotReader& snapshot, Index applied,
                        std::span<const raft::MetaRecord> meta) override {
     auto restored = map_.restore(snapshot, applied, meta, count_records);
-    return restored ? machine_.load(applied) : restored;
+    if (!restored) return restored;
+    // The old state is gone, so a shortage cannot be a pause any more.
+    auto loaded = machine_.load(applied);
+    if (loaded || loaded.code() != raft::Errc::storage_full) return loaded;
+    return raft::Error{raft::Errc::machine_failed, loaded.error().detail};
   }
 
   Result<std::vector<raft::MetaRecord>> load_meta() override { return map_.load_meta(); }

@@ -39,6 +39,7 @@ if(NOT LIBRAFT_SANITIZE)
       disk_journal.cpp
       fault_file_system.cpp
       log_model.cpp
+      map_faults_test.cpp
       rocks_blobs_test.cpp
       rocks_crash_test.cpp
       rocks_damage_test.cpp

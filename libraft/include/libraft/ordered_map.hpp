@@ -59,6 +59,7 @@ class OrderedMap {
     virtual Result<void> add(BytesView key, BytesView value) = 0;
     /// The one step that makes the new content the present one. A map on disk keeps `applied` and
     /// `meta` with it, and all of that survives a power cut when this returns. Call it once.
+    /// After storage_full nothing has changed; a shortage after that step is machine_failed.
     virtual Result<void> finish(Index applied, std::span<const MetaRecord> meta) = 0;
   };
 

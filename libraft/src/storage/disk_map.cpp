@@ -246,9 +246,12 @@ class DiskMap final : public DurableMap {
   // What is staged is not what the entries asked for, and no later commit may pretend so. Nor can
   // they be applied again, so a shortage is no pause here: the next start replays them.
   void fail(const Status& status) {
-    if (status.ok() || failure_) return;
-    failure_ = database_->error_of(status);
-    if (failure_->code == Errc::storage_full) failure_->code = Errc::machine_failed;
+    if (!status.ok() && !failure_) fail(database_->error_of(status));
+  }
+  Error fail(Error error) {
+    if (error.code == Errc::storage_full) error.code = Errc::machine_failed;
+    failure_ = error;
+    return error;
   }
 
   // No reader looks for keys of one generation when the other one has taken its place.
@@ -264,7 +267,8 @@ class DiskMap final : public DurableMap {
     staged_.clear();
     failure_.reset();
     applied_ = applied.value;
-    if (auto flushed = database_->flush(); !flushed) return flushed;
+    // After storage_full the caller would continue with the old content, which is gone.
+    if (auto flushed = database_->flush(); !flushed) return fail(flushed.error());
     // Else the old files go when others are merged with them, which may be never.
     const rocksdb::Slice begin = to_slice(old);
     const Bytes last = storage::end_of(old);

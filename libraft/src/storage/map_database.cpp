@@ -1,7 +1,9 @@
 #include "storage/map_database.hpp"
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <thread>
 #include <utility>
 
 #include <rocksdb/cache.h>
@@ -25,6 +27,15 @@ class FlushListener final : public rocksdb::EventListener {
   // The flush that was asked for may never come to an end; another request may try again.
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status*) override { asked_ = 0; }
 
+  // RocksDB announces only its wait for space, not the retries after other shortages.
+  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status, bool*) override {
+    waits_for_space_ = true;
+  }
+  void OnErrorRecoveryEnd(const rocksdb::BackgroundErrorRecoveryInfo&) override {
+    waits_for_space_ = false;
+  }
+  bool waits_for_space() const { return waits_for_space_; }
+
   // Also called after opening, when everything that exists is in files.
   rocksdb::Status read(rocksdb::DB& db) {
     rocksdb::ReadOptions files_only;
@@ -33,7 +44,7 @@ class FlushListener final : public rocksdb::EventListener {
     const rocksdb::Status status = db.Get(files_only, to_slice(applied_key), &bytes);
     if (!status.ok()) return status;
     const std::uint64_t applied = util::Reader(bytes).u64();
-    // The last two flushes may end on two threads.
+    // A flush and its caller may both be here.
     std::uint64_t known = durable_;
     while (known < applied && !durable_.compare_exchange_weak(known, applied)) {
     }
@@ -53,6 +64,7 @@ class FlushListener final : public rocksdb::EventListener {
  private:
   std::atomic<std::uint64_t> durable_{0};
   std::atomic<std::uint64_t> asked_{0};
+  std::atomic<bool> waits_for_space_{false};
 };
 
 namespace {
@@ -113,9 +125,8 @@ rocksdb::Options make_options(const DiskMapOptions& options) {
   out.memtable_prefix_bloom_size_ratio = 0.02;
   // One is written, one flushed; the third keeps writes going when a requested flush comes between.
   out.max_write_buffer_number = 3;
-  // All databases of a process share RocksDB's threads. The log's writes its files slowly, with one
-  // thread of each kind, so there must be another.
-  out.max_background_flushes = 2;
+  // When the older of two flushes fails, RocksDB before 8.6.6 loses the younger one's table.
+  out.max_background_flushes = 1;
   out.max_background_compactions = 2;
   // Half as often as by default: each merge of new files rewrites the whole level below them.
   out.level0_file_num_compaction_trigger = 8;
@@ -160,12 +171,22 @@ MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSy
       listener_(std::make_shared<FlushListener>()),
       env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))),
       deleting_(std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second)) {
+  // All databases of a process share RocksDB's threads, and the log's uses one of each kind.
+  env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
   // Merging files takes seconds of a core, which the threads that serve clients would lack.
   env_->LowerThreadPoolCPUPriority(rocksdb::Env::Priority::LOW, rocksdb::CpuPriority::kLow)
       .PermitUncheckedError();
 }
 
-MapDatabase::~MapDatabase() = default;
+// RocksDB 7.8 never finishes closing if it has to cancel a retry of a flush. So the retries end
+// first, which takes a second at most once background work is cancelled.
+MapDatabase::~MapDatabase() {
+  if (!db_) return;
+  rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
+  while (!listener_->waits_for_space() && db_->Resume().IsBusy()) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+}
 
 Error MapDatabase::error_of(const rocksdb::Status& status) const {
   Error error = storage_error(path_ + ": " + status.ToString());
