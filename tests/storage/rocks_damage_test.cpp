@@ -4,9 +4,11 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <iterator>
 #include <map>
 #include <set>
 
+#include <libraft/bytes.hpp>
 #include "log_samples.hpp"
 #include "storage/map_database.hpp"
 #include "storage/rocks_engine.hpp"
@@ -212,6 +214,33 @@ TEST_CASE("a damaged log gives all of its records or an error", "[storage][rocks
   });
   CHECK(std::ranges::includes(
       kinds, std::set<std::string>{".blob", ".log", ".sst", "CURRENT", "MANIFEST"}));
+}
+
+// Would catch a database that opens with an older list of its tables, and deletes the newer ones.
+TEST_CASE("a damaged length in a manifest is not taken for its end", "[storage][rocks][rot]") {
+  const TemporaryFolder folder;
+  const bool is_log = GENERATE(false, true);
+  is_log ? make_log(folder / "whole") : make_map(folder / "whole", true);
+  std::string name;
+  std::ifstream(folder / "whole/CURRENT") >> name;
+  std::ifstream file(folder / ("whole/" + name), std::ios::binary);
+  const Bytes manifest(std::istreambuf_iterator<char>(file), {});
+  REQUIRE(manifest.size() > 100);
+  // A record is crc:u32 length:u16 type:u8 and its bytes.
+  for (std::size_t at = 0; at < manifest.size();
+       at += std::size_t{7} + util::Reader(BytesView(manifest).substr(at + 4, 2)).u16()) {
+    INFO("record at " << at << " of " << manifest.size());
+    fs::remove_all(folder / "copy");
+    fs::copy(folder / "whole", folder / "copy");
+    change_byte(folder / ("copy/" + name), at + 5);
+    const auto check_refused = [&](const auto& opened) {
+      REQUIRE_FALSE(opened);
+      CHECK(opened.code() == Errc::corrupt);
+      CHECK_THAT(opened.error().detail, Catch::Contains(name));
+    };
+    is_log ? check_refused(open_log(folder / "copy"))
+           : check_refused(open_disk_map(folder / "copy"));
+  }
 }
 
 // Would catch erased keys that come back because scans ignore range tombstones.

@@ -13,6 +13,7 @@
 
 #include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
+#include "storage/wal_tail.hpp"
 
 namespace raft::storage {
 namespace {
@@ -96,6 +97,11 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 
 rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
                               bool read_only, std::unique_ptr<rocksdb::DB>& db) {
+  if (const Result<void> checked = check_manifests(folder); !checked) {
+    const std::string& detail = checked.error().detail;
+    return checked.code() == Errc::corrupt ? rocksdb::Status::Corruption(detail)
+                                           : rocksdb::Status::IOError(detail);
+  }
 #if RAFT_ROCKSDB_VERSION >= 1000
   std::unique_ptr<rocksdb::DB> opened;
 #else

@@ -58,7 +58,7 @@ class RocksWarnings final : public rocksdb::Logger {
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
 
-/// Sets `db` if it succeeds.
+/// Checks the manifest first. Sets `db` if it succeeds.
 rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
                               bool read_only, std::unique_ptr<rocksdb::DB>& db);
 

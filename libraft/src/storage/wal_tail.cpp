@@ -166,6 +166,17 @@ bool has_hole(BytesView wal, std::size_t offset) {
   return false;
 }
 
+// Whether the checksum of the fragment at `offset` fits some length that the file has room for.
+bool fits_another_length(BytesView block, std::size_t offset) {
+  if (block.size() - offset < header_bytes) return false;
+  const std::uint32_t crc = unmasked(util::Reader(block.substr(offset, crc_bytes)).u32());
+  const BytesView summed = block.substr(offset + header_bytes - 1);
+  for (std::size_t size = 1; size <= summed.size(); ++size) {
+    if (util::crc32c(summed.substr(0, size)) == crc) return true;
+  }
+  return false;
+}
+
 Result<void> truncate(const std::string& path, std::size_t size) {
   const FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
   if (!file) return posix_error(errno, "open", path);
@@ -224,6 +235,30 @@ Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
     torn = TornBatch{path, damage->record, wal->find_last_not_of('\0') + 1};
   }
   return torn;
+}
+
+// Only in the last block can a length point beyond the end of the file.
+Result<void> check_manifests(const std::string& folder) {
+  const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open_present(folder);
+  const Result<std::vector<std::string>> names = files ? (*files)->list() : files.error();
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    if (!name.starts_with("MANIFEST-") || name.ends_with(".trash")) continue;
+    const Result<std::uint64_t> size = (*files)->size(name);
+    if (!size) return size.error();
+    const std::uint64_t begin = *size / block_bytes * block_bytes;
+    const Result<Bytes> block = (*files)->read(name, begin, block_bytes);
+    if (!block) return block.error();
+    std::size_t offset = 0;
+    while (const std::optional<Fragment> fragment = fragment_at(*block, offset)) {
+      offset = fragment->end;
+    }
+    if (fits_another_length(*block, offset)) {
+      return Error{Errc::corrupt, (*files)->path_of(name) + " has a damaged length at offset " +
+                                      std::to_string(begin + offset)};
+    }
+  }
+  return {};
 }
 
 Bytes wal_mark(std::uint64_t random) {

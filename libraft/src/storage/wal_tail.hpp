@@ -30,6 +30,11 @@ inline constexpr std::string_view wal_ending = ".log";
 /// the damaged place, and changes nothing; storage_failed.
 Result<void> mend_wal(const std::string& folder, const util::Log& log);
 
+/// A database's manifest has the format of a write-ahead log. RocksDB takes a damaged length there
+/// for a torn end too, forgets the tables that later records name, and deletes them. This function
+/// reports it, as corrupt, and changes nothing.
+Result<void> check_manifests(const std::string& folder);
+
 /// The log data with which each batch of a database begins, the same in all of a file. No client
 /// knows the number.
 Bytes wal_mark(std::uint64_t random);
