@@ -188,6 +188,10 @@ Result<std::unique_ptr<Store>> Store::on_disk(const std::string& folder,
   return store;
 }
 
+Result<Index> Store::verify(const std::string& folder) {
+  return raft::verify_disk_map(folder, count_records);
+}
+
 std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t limit) {
   if (state.limit != limit) {
     const Bytes written = std::to_string(limit);

@@ -40,6 +40,10 @@ class Store {
       const std::string& folder, const raft::DiskMapOptions& options = {},
       std::size_t history_bytes = ChangeHistory::bytes_max_usual);
 
+  /// Reads all of a store on disk that is not open, and changes nothing. Returns the last entry in
+  /// it. Errors as on_disk().
+  static Result<Index> verify(const std::string& folder);
+
   /// For Node::start_group(). Belongs to the store, which must outlive the node.
   raft::StateMachine& machine() const { return *face_; }
 

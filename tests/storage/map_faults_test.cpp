@@ -27,6 +27,11 @@ Result<void> commit_and_flush(DurableMap& map, std::uint64_t index) {
   return committed;
 }
 
+void make_durable(DurableMap& map, std::uint64_t index) {
+  check_done(commit_and_flush(map, index));
+  while (map.durable_index() < Index{index}) std::this_thread::yield();
+}
+
 std::uint64_t count_keys(const DurableMap& map) {
   std::uint64_t keys = 0;
   check_done(map.scan({}, [&](BytesView, BytesView) { return ++keys > 0; }));
@@ -69,7 +74,7 @@ TEST_CASE("the durable index that a map opens with survives a power cut",
   const TemporaryFolder folder;
   const auto files = std::make_shared<FaultFileSystem>();
   for (const std::uint64_t index : {1u, 2u}) {
-    check_done(commit_and_flush(*open_over(files, folder / "map"), index));
+    make_durable(*open_over(files, folder / "map"), index);
   }
   DiskState killed;
   Index durable;
@@ -90,6 +95,20 @@ TEST_CASE("the durable index that a map opens with survives a power cut",
   CHECK(durable == Index{2});
 }
 
+TEST_CASE("to verify a map changes nothing", "[storage][rocks]") {
+  const TemporaryFolder folder;
+  CHECK(verify_disk_map(folder / "map").code() == Errc::data_missing);
+  CHECK(value_of(verify_disk_map(folder.path())) == Index{});
+  make_durable(*value_of(open_disk_map(folder / "map")), 7);
+  const DiskImage before = read_image(folder / "map");
+  CHECK(value_of(verify_disk_map(folder / "map")) == Index{7});
+  const auto two = [](BytesView, BytesView) { return Result<std::uint64_t>(std::uint64_t{2}); };
+  CHECK(verify_disk_map(folder / "map", two).code() == Errc::corrupt);
+  CHECK(read_image(folder / "map") == before);
+  std::filesystem::remove(folder / "map/CURRENT");
+  CHECK(verify_disk_map(folder / "map").code() == Errc::data_missing);
+}
+
 // Would catch two flushes at once: when the older one fails, RocksDB 7.8 loses the younger one's
 // table, and reports a broken disk.
 TEST_CASE("a flush that fails while another one waits is repeated", "[storage][rocks][errors]") {
@@ -102,7 +121,6 @@ TEST_CASE("a flush that fails while another one waits is repeated", "[storage][r
   while (map->durable_index() < Index{2}) {
     const Result<void> committed = map->commit({2}, {});
     if (!committed && committed.code() != Errc::storage_full) FAIL(committed.error().detail);
-    map->request_durable({2});
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   map.reset();
@@ -115,7 +133,8 @@ TEST_CASE("a map closes while a flush waits to be repeated", "[storage][rocks][e
   const auto files = std::make_shared<ShortOfDescriptors>(0, 1'000);
   auto map = open_over(files, folder / "map");
   check_done(commit_and_flush(*map, 1));
-  while (files->tables() < 2) std::this_thread::yield();
+  while (files->tables() < 2) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  std::this_thread::sleep_for(std::chrono::milliseconds(300));  // Into the pause before the third.
   map.reset();
   CHECK(value_of(open_disk_map(folder / "map"))->durable_index() == Index{});
 }

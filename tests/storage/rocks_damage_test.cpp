@@ -185,14 +185,20 @@ TEST_CASE("a damaged map gives all of its keys or an error", "[storage][rocks][r
   const Content content = make_map(folder / "whole", GENERATE(false, true));
   std::size_t refused = 0;
   const auto kinds = damage_each_file(folder / "whole", folder / "copy", [&] {
+    const Result<Index> verified = verify_disk_map(folder / "copy");
+    if (!verified) check_names_damage(verified.error(), folder / "copy");
     const auto map = open_disk_map(folder / "copy");
-    if (!map) return check_names_damage(map.error(), folder / "copy");
+    if (!map) {
+      CHECK_FALSE(verified);
+      return check_names_damage(map.error(), folder / "copy");
+    }
     for (const auto& [name, read] : reads_of(**map)) {
       INFO(name);
       const Result<void> result = check_read(read, content);
       if (result) continue;
       check_names_damage(result.error(), folder / "copy");
       CHECK((*map)->damage());
+      CHECK_FALSE(verified);
       ++refused;
     }
   });

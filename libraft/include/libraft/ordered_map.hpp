@@ -138,4 +138,8 @@ struct DiskMapOptions {
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options = {});
 
+/// Reads and verifies all of a map that no process has open, and changes nothing. Returns its
+/// durable_index(). The tally is that of capture(). Errors as open_disk_map(), and the tally's.
+Result<Index> verify_disk_map(const std::string& folder, OrderedMap::Tally tally = {});
+
 }  // namespace raft

@@ -71,7 +71,7 @@ class DiskView final : public OrderedMap::View {
   }
 
   void report_damage(const Error& error) override {
-    database_->error_of(Status::Corruption(error.detail));
+    if (error.code == Errc::corrupt) database_->error_of(Status::Corruption(error.detail));
   }
 
  private:
@@ -309,6 +309,20 @@ Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
   const auto database = MapDatabase::open(folder, options);
   if (!database) return database.error();
   return storage::map_over(*database);
+}
+
+Result<Index> verify_disk_map(const std::string& folder, OrderedMap::Tally tally) {
+  const auto database = MapDatabase::open_to_verify(folder);
+  if (!database) return database.error();
+  if (!*database) return Index{};
+  const auto map = storage::map_over(*database);
+  if (!map) return map.error();
+  const auto capture = (*map)->capture(std::move(tally));
+  for (;;) {
+    const Result<Bytes> slice = capture->read(load_batch_bytes);
+    if (!slice) return (*map)->damage().value_or(slice.error());
+    if (slice->empty()) return (*map)->durable_index();
+  }
 }
 
 }  // namespace raft

@@ -15,6 +15,7 @@
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/posix.hpp"
+#include "storage/posix_files.hpp"
 #include "storage/rocks_iterator.hpp"
 
 namespace raft::storage {
@@ -156,13 +157,30 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
   database->deleting_->set_options(opened);
   opened.listeners.push_back(database->listener_);
   opened.create_if_missing = !has_tables(path);  // Else what they hold would be lost.
-  rocksdb::Status status = open_database(opened, path, false, database->db_);
-  if (status.ok()) status = database->listener_->read(*database->db_);
-  if (status.ok() || status.IsNotFound()) return database;
-  Error error = database->error_of(status);
+  if (const auto done = database->open_files(opened, false); !done) return done.error();
+  return database;
+}
+
+Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::string& path) {
+  const auto files = PosixFiles::open_present(path);
+  if (!files) return files.error();
+  if (!(*files)->size("CURRENT") && !has_tables(path)) return std::shared_ptr<MapDatabase>();
+  const std::shared_ptr<MapDatabase> database(
+      new MapDatabase(path, rocksdb::FileSystem::Default()));
+  Result<void> done = database->open_files(make_options({}), true);
+  if (done) done = database->result_of(database->db_->VerifyChecksum());
+  if (!done) return done.error();
+  return database;
+}
+
+Result<void> MapDatabase::open_files(const rocksdb::Options& options, bool read_only) {
+  rocksdb::Status status = open_database(options, path_, read_only, db_);
+  if (status.ok()) status = listener_->read(*db_);
+  if (db_ && (status.ok() || status.IsNotFound())) return {};
+  Error error = error_of(status);
   // There are files, but not the one that names the others.
-  if (status.IsInvalidArgument()) error.code = Errc::data_missing;
-  if (is_lock_error(status, path)) error.code = Errc::busy;
+  if (status.IsInvalidArgument() || status.IsPathNotFound()) error.code = Errc::data_missing;
+  if (is_lock_error(status, path_)) error.code = Errc::busy;
   return error;
 }
 

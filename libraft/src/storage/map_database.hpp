@@ -37,6 +37,9 @@ class MapDatabase {
   static Result<std::shared_ptr<MapDatabase>> open(
       const std::string& path, const DiskMapOptions& options,
       const std::shared_ptr<rocksdb::FileSystem>& files = rocksdb::FileSystem::Default());
+  /// Changes nothing on disk, and verifies the checksums of all tables. Null: the folder holds no
+  /// database yet.
+  static Result<std::shared_ptr<MapDatabase>> open_to_verify(const std::string& path);
   ~MapDatabase();
 
   rocksdb::DB* operator->() const { return db_.get(); }
@@ -64,6 +67,8 @@ class MapDatabase {
 
  private:
   MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files);
+
+  Result<void> open_files(const rocksdb::Options& options, bool read_only);
 
   const std::string path_;
   const std::shared_ptr<FlushListener> listener_;
