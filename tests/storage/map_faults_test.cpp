@@ -1,6 +1,7 @@
 // A map on a disk that runs short or loses its power.
 #include <atomic>
-#include <chrono>
+#include <functional>
+#include <future>
 #include <thread>
 
 #include "fault_file_system.hpp"
@@ -13,8 +14,9 @@ namespace raft {
 namespace {
 
 std::unique_ptr<DurableMap> open_over(const std::shared_ptr<rocksdb::FileSystem>& files,
-                                      const std::string& folder) {
-  return value_of(storage::map_over(value_of(storage::MapDatabase::open(folder, {}, files))));
+                                      const std::string& folder,
+                                      const DiskMapOptions& options = {}) {
+  return value_of(storage::map_over(value_of(storage::MapDatabase::open(folder, options, files))));
 }
 
 /// Commits the entry, which adds one key, and asks for a flush.
@@ -38,12 +40,15 @@ std::uint64_t count_keys(const DurableMap& map) {
   return keys;
 }
 
-/// Finds no descriptor for `count` tables from the one with the number `first` on. The first of
-/// them waits, so that a later table could be written meanwhile.
+/// Finds no descriptor for `count` tables from the one with the number `first` on.
 class ShortOfDescriptors final : public rocksdb::FileSystemWrapper {
  public:
-  ShortOfDescriptors(int first, int count)
-      : FileSystemWrapper(rocksdb::FileSystem::Default()), first_(first), end_(first + count) {}
+  ShortOfDescriptors(
+      int first, int count, std::function<void()> before_failing = [] {})
+      : FileSystemWrapper(rocksdb::FileSystem::Default()),
+        first_(first),
+        end_(first + count),
+        before_failing_(std::move(before_failing)) {}
   const char* Name() const override { return "ShortOfDescriptors"; }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
@@ -53,7 +58,7 @@ class ShortOfDescriptors final : public rocksdb::FileSystemWrapper {
     if (table < first_ || table >= end_) {
       return target()->NewWritableFile(name, options, file, context);
     }
-    if (table == first_) std::this_thread::sleep_for(std::chrono::milliseconds(300));
+    before_failing_();
     return rocksdb::IOStatus::IOError(name, "Too many open files");
   }
 
@@ -63,6 +68,7 @@ class ShortOfDescriptors final : public rocksdb::FileSystemWrapper {
  private:
   const int first_;
   const int end_;
+  const std::function<void()> before_failing_;
   std::atomic<int> tables_{0};
 };
 
@@ -113,16 +119,24 @@ TEST_CASE("to verify a map changes nothing", "[storage][rocks]") {
 // table, and reports a broken disk.
 TEST_CASE("a flush that fails while another one waits is repeated", "[storage][rocks][errors]") {
   const TemporaryFolder folder;
-  const auto files = std::make_shared<ShortOfDescriptors>(0, 1);
-  auto map = open_over(files, folder / "map");
+  std::promise<void> may_fail;
+  const auto files =
+      std::make_shared<ShortOfDescriptors>(0, 1, [&] { may_fail.get_future().wait(); });
+  std::atomic<bool> lost_a_table{false};
+  DiskMapOptions options;
+  options.log = [&](LogLevel, std::string_view, std::string_view line) {
+    if (line.find("No such file") != std::string_view::npos) lost_a_table = true;
+  };
+  auto map = open_over(files, folder / "map", options);
   check_done(commit_and_flush(*map, 1));
   while (files->tables() == 0) std::this_thread::yield();
   check_done(commit_and_flush(*map, 2));
-  while (map->durable_index() < Index{2}) {
-    const Result<void> committed = map->commit({2}, {});
-    if (!committed && committed.code() != Errc::storage_full) FAIL(committed.error().detail);
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  }
+  // The pool's other thread gets to this after the second flush, if that has been started.
+  rocksdb::Env::Default()->Schedule(
+      [](void* promise) { static_cast<std::promise<void>*>(promise)->set_value(); }, &may_fail,
+      rocksdb::Env::Priority::HIGH);
+  while (map->durable_index() < Index{2} && !lost_a_table) std::this_thread::yield();
+  CHECK_FALSE(lost_a_table);
   map.reset();
   CHECK(count_keys(*value_of(open_disk_map(folder / "map"))) == 2);
 }
@@ -133,8 +147,9 @@ TEST_CASE("a map closes while a flush waits to be repeated", "[storage][rocks][e
   const auto files = std::make_shared<ShortOfDescriptors>(0, 1'000);
   auto map = open_over(files, folder / "map");
   check_done(commit_and_flush(*map, 1));
-  while (files->tables() < 2) std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  std::this_thread::sleep_for(std::chrono::milliseconds(300));  // Into the pause before the third.
+  while (files->tables() < 2) std::this_thread::yield();
+  // By the end of this, the first retry has failed too, and RocksDB pauses before the next one.
+  make_durable(*value_of(open_disk_map(folder / "other")), 1);
   map.reset();
   CHECK(value_of(open_disk_map(folder / "map"))->durable_index() == Index{});
 }
