@@ -142,11 +142,13 @@ Bytes mark_at(BytesView wal, std::size_t offset) {
 }
 
 bool a_record_begins_behind(BytesView wal, std::size_t offset) {
-  // All of a file have one mark. If the first record is damaged, it is not known.
-  const Bytes known = mark_at(wal, 0);
-  const BytesView mark = known.empty() ? mark_begin : BytesView(known);
+  // All of a file have one mark. Any record counts if the first one is damaged, or if it has no
+  // mark, as in the files of release aa8bf2e.
+  Bytes mark = mark_at(wal, 0);
+  if (!mark.starts_with(mark_begin)) mark.clear();
   for (std::size_t at = offset + 1; at < wal.size(); ++at) {
-    if (fragment_at(wal, at) && mark_at(wal, at).starts_with(mark)) return true;
+    const Bytes found = mark_at(wal, at);
+    if (!found.empty() && found.starts_with(mark)) return true;
   }
   return false;
 }
