@@ -13,6 +13,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   api/tokens.cpp api/watch.cpp api/watchers.cpp
   http/client.cpp http/http_server.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp
+  legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/system.cpp
   ui/dashboard.cpp)

@@ -27,6 +27,7 @@
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/service.hpp"
 #include "kvserver/http/http_server.hpp"
+#include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/caretaker.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -100,7 +101,7 @@ class App {
     if (Failure failure = read_secrets()) return failure;
     if (Failure failure = open_folder()) return failure;
 
-    auto node = raft::Node::open(context_, node_options());
+    auto node = raft::Node::open(context_, node_options(), &legacy::converter());
     if (!node) return {exit_code_of(node.code()), node.error().detail};
     node_ = *std::move(node);
     return open_store();

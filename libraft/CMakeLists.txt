@@ -19,7 +19,7 @@ function(raft_layer name)
   endif()
 endfunction()
 
-foreach(folder util protocol core wire storage replica net node sim)
+foreach(folder util protocol core wire storage legacy replica net node sim)
   add_subdirectory(src/${folder})
 endforeach()
 
@@ -58,7 +58,7 @@ target_include_directories(libraft_core INTERFACE
 raft_archive(sim raft-cpp-sim LAYERS util protocol core wire storage replica sim)
 
 # The whole library. Debian has a C library named libraft, hence the name of the file.
-raft_archive(raft raft-cpp LAYERS util protocol core wire storage rocks replica net node)
+raft_archive(raft raft-cpp LAYERS util protocol core wire storage rocks legacy replica net node)
 target_link_libraries(libraft_raft INTERFACE
   Boost::headers OpenSSL::SSL RocksDB::rocksdb-shared Threads::Threads)
 

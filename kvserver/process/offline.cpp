@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include <libraft/offline.hpp>
+#include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/exit_code.hpp"
 
 namespace kv {
@@ -56,6 +57,13 @@ std::string losses(const raft::Inspection& found, raft::NodeId keep) {
   return text;
 }
 
+// Of a log without entries only the converter can tell whether it is old.
+raft::Result<void> convert_if_old(const std::string& data, const raft::Inspection& found) {
+  bool may_be_old = found.needs_conversion;
+  for (const auto& [id, group] : found.groups) may_be_old = may_be_old || group.last < group.first;
+  return may_be_old ? raft::legacy::convert(data, &legacy::converter()) : raft::Result<void>();
+}
+
 bool confirm() {
   if (::isatty(STDIN_FILENO) == 0) return false;
   std::cout << "Type yes to go on: " << std::flush;
@@ -102,6 +110,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   if (given.count("yes") == 0 && !confirm()) {
     return fail(exit_code::usage, "nothing was changed; to confirm, add --yes");
   }
+  if (const auto done = convert_if_old(data, *found); !done) return fail(done.error());
   const auto cluster = raft::recover(data, keep, machine);
   if (!cluster) return fail(cluster.error());
   std::cout << "founded cluster " << raft::to_string(*cluster)

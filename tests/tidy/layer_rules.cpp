@@ -21,9 +21,10 @@ const std::map<std::string, Names, std::less<>>& layers() {
       {"core", {"util", "protocol"}},
       {"wire", {"util", "protocol"}},
       {"storage", {"util", "protocol"}},
+      {"legacy", {"util", "protocol", "storage"}},
       {"replica", {"util", "protocol", "core", "storage"}},
       {"net", {"util", "protocol", "wire"}},
-      {"node", {"util", "protocol", "core", "wire", "storage", "replica", "net"}},
+      {"node", {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "net"}},
       {"sim", {"util", "protocol", "core", "wire", "storage", "replica"}},
   };
   return table;

@@ -29,6 +29,10 @@ class io_context;
 
 namespace raft {
 
+namespace legacy {
+class Converter;
+}
+
 /// One Raft group on this node; lives as long as the node. All members may be called from any
 /// thread. All work on every node: a follower forwards requests to the leader, one hop. While there
 /// is no leader, or leadership is handed over, requests wait until their deadline, by default
@@ -238,13 +242,22 @@ class Node {
 
   /// Opens and locks the data directory and listens. Everything of the node then runs on one
   /// strand of `context`, which must outlive the node and be run by the user, on as many threads as
-  /// they like. Blocks.
+  /// they like. Converts a directory of release aa8bf2e first. Blocks.
   /// Errors name the directory, file, key or address: invalid_argument (options, the files of TLS,
   /// or the address cannot be listened on, or others may write to the directory), busy (another
   /// process has the directory), corrupt, id_taken (the directory belongs to another node id),
   /// data_missing, newer_format, storage_full, storage_failed.
   LIBRAFT_ASIO_ABI
   static Result<std::unique_ptr<Node>> open(boost::asio::io_context& context, NodeOptions options);
+  /// The same on an executor. That of an io_context is as good as the context. Any other one, such
+  /// as a strand or that of a thread_pool, is slower: the node takes turns of a millisecond on it,
+  /// also while it is idle.
+  LIBRAFT_ASIO_ABI
+  static Result<std::unique_ptr<Node>> open(const Executor& executor, NodeOptions options);
+  /// For a program whose own formats have changed since release aa8bf2e: see <libraft/legacy.hpp>.
+  LIBRAFT_ASIO_ABI
+  static Result<std::unique_ptr<Node>> open(boost::asio::io_context& context, NodeOptions options,
+                                            const legacy::Converter* converter);
 
   /// Completes pending operations and joins the threads, which first finish a write or a call of a
   /// state machine. Does not need the executor to run.

@@ -45,6 +45,7 @@ struct LIBRAFT_STD_ABI Inspection {
   /// What is wrong, a sentence each. None: a node starts from this directory, as far as libraft's
   /// own files go.
   std::vector<std::string> findings{};
+  bool needs_conversion = false;  ///< The log is of release aa8bf2e; the next start converts it.
 };
 
 /// Reads and verifies everything, and goes on behind what is damaged. Changes nothing on disk.
@@ -62,8 +63,9 @@ std::string to_string(const Inspection&);
 ///
 /// One write decides: after a crash the node belongs to the old cluster or to the new one, and the
 /// call may be repeated. A lost identity is made anew from the log, which must name `node`. Errors:
-/// as inspect(); id_taken: the directory belongs to another node; conflict: no membership names it;
-/// what inspect() finds wrong beside the identity; newer_format, storage_full, storage_failed.
+/// as inspect(); id_taken: the directory belongs to another node; conflict: no membership names it,
+/// or it needs conversion; what inspect() finds wrong beside the identity; newer_format,
+/// storage_full, storage_failed.
 Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind machine);
 
 /// Verifies a file with the bytes of Group::async_backup(). Errors: data_missing: there is none;

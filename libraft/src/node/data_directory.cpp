@@ -4,6 +4,8 @@
 #include <random>
 #include <utility>
 
+#include "legacy/conversion.hpp"
+#include "legacy/folder_switch.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
 
@@ -26,18 +28,21 @@ DataDirectory::DataDirectory(std::string path, storage::DirectoryLock lock,
 // A node that a full disk has stopped must be able to start again: it makes room by compacting its
 // log.
 Result<std::unique_ptr<DataDirectory>> DataDirectory::open(const NodeOptions& options,
-                                                           const util::Log& log) {
-  auto opened = try_to_open(options, log);
+                                                           const util::Log& log,
+                                                           const legacy::Converter* converter) {
+  auto opened = try_to_open(options, log, converter);
   if (opened || opened.code() != Errc::storage_full) return opened;
   if (!storage::DiskSpace::give_up_reserve_of(log_folder_in(options.data_dir))) return opened;
   RAFT_LOG(log, warning, "gave up the reserve to start on a full disk: " + opened.error().detail);
-  return try_to_open(options, log);
+  return try_to_open(options, log, converter);
 }
 
-Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(const NodeOptions& options,
-                                                                  const util::Log& log) {
+Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
+    const NodeOptions& options, const util::Log& log, const legacy::Converter* converter) {
   auto lock = storage::DirectoryLock::acquire(options.data_dir);
   if (!lock) return lock.error();
+  if (const auto settled = legacy::settle_switch(options.data_dir); !settled)
+    return settled.error();
   auto files = storage::PosixFiles::open(options.data_dir);
   if (!files) return files.error();
   std::unique_ptr<DataDirectory> directory(
@@ -52,7 +57,8 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(const NodeOpti
   rocks.block_cache = options.block_cache;
   rocks.write_buffer_manager = options.write_buffer_manager;
   rocks.log = log;
-  auto engine = storage::RocksEngine::open(rocks);
+  auto engine =
+      legacy::open_converted(options.data_dir, rocks, converter, directory->identity()->boot);
   if (!engine) return engine.error();
   directory->engine_ = *std::move(engine);
   if (const auto begun = directory->begin_life(); !begun) return begun.error();

@@ -8,6 +8,7 @@
 #include <string>
 
 #include <libraft/error.hpp>
+#include <libraft/legacy.hpp>
 #include <libraft/options.hpp>
 #include "replica/ports.hpp"
 #include "storage/directory_lock.hpp"
@@ -29,11 +30,13 @@ std::string snapshots_folder_in(const std::string& data_dir);
 /// DIR/LOCK, DIR/identity, DIR/log/ (RocksDB), DIR/snapshots/.
 class DataDirectory final : public replica::IdentityKeeper {
  public:
-  /// Creates the directory if it is missing, and increments the boot number. Errors name the path:
+  /// Creates the directory if it is missing, converts it if it is of release aa8bf2e, and
+  /// increments the boot number. Errors name the path:
   /// busy, id_taken (it belongs to another node id), corrupt, data_missing, newer_format,
   /// storage_full (even with the reserve given up), storage_failed.
   static Result<std::unique_ptr<DataDirectory>> open(const NodeOptions& options,
-                                                     const util::Log& log);
+                                                     const util::Log& log,
+                                                     const legacy::Converter* converter = nullptr);
 
   std::shared_ptr<const storage::Identity> identity() const override RAFT_EXCLUDES(mutex_);
   Result<void> change_identity(const std::function<void(storage::Identity&)>& change) override
@@ -49,7 +52,8 @@ class DataDirectory final : public replica::IdentityKeeper {
                 std::unique_ptr<storage::PosixFiles> files);
 
   static Result<std::unique_ptr<DataDirectory>> try_to_open(const NodeOptions& options,
-                                                            const util::Log& log);
+                                                            const util::Log& log,
+                                                            const legacy::Converter* converter);
   Result<void> open_identity(NodeId node);
   Result<void> begin_life();
   storage::IdentityFile identity_file() const RAFT_EXCLUDES(mutex_);

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "node/foreign_executor.hpp"
 #include "node/node_impl.hpp"
 
 namespace raft {
@@ -23,6 +24,19 @@ util::Log log_of(const NodeOptions& options) {
 }  // namespace
 
 Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeOptions options) {
+  return open(context, std::move(options), nullptr);
+}
+
+Result<std::unique_ptr<Node>> Node::open(const Executor& executor, NodeOptions options) {
+  if (!executor) return Error{Errc::invalid_argument, "there is no executor"};
+  const node::ContextOnExecutor on = node::context_on(executor);
+  auto opened = open(*on.context, std::move(options));
+  if (opened) on.start();
+  return opened;
+}
+
+Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeOptions options,
+                                         const legacy::Converter* converter) {
   if (!options.id) return Error{Errc::invalid_argument, "a node's id is 1 or more"};
   if (options.data_dir.empty()) return Error{Errc::invalid_argument, "data_dir is empty"};
   if (options.advertise.empty()) {
@@ -34,7 +48,7 @@ Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeO
     }
   }
   util::Log log = log_of(options);
-  auto directory = node::DataDirectory::open(options, log.named("storage"));
+  auto directory = node::DataDirectory::open(options, log.named("storage"), converter);
   if (!directory) return directory.error();
   auto impl =
       std::make_unique<Impl>(context, std::move(options), std::move(log), *std::move(directory));

@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "legacy/folder_switch.hpp"
+#include "legacy/old_log.hpp"
 #include "node/data_directory.hpp"
 #include "replica/founding.hpp"
 #include "storage/boot_mark.hpp"
@@ -47,6 +49,12 @@ class Examination {
     storage::RocksOptions options;
     options.folder = node::log_folder_in(directory_);
     options.read_only = true;
+    if (legacy::is_switching(directory_)) {
+      found.needs_conversion = true;
+      return wrong({Errc::conflict,
+                    "the conversion from release aa8bf2e was interrupted; no data "
+                    "is lost, and the next start of the node completes it"});
+    }
     if (!std::filesystem::exists(options.folder + "/CURRENT")) {
       return wrong({Errc::data_missing, "the log " + options.folder + " is missing"});
     }
@@ -61,9 +69,11 @@ class Examination {
     }
     const auto groups = storage::find_groups(**engine);
     if (!groups) return wrong(groups.error());
+    const legacy::OldLog log(**engine);
+    found.needs_conversion = log.is_old().value_or(false);
     for (const GroupId group : *groups) {
       std::size_t findings = 0;
-      logs[group] = storage::LogStore(**engine, group).examine([&](const Error& error) {
+      logs[group] = storage::LogStore(log, group).examine([&](const Error& error) {
         wrong(error);
         return ++findings < findings_of_a_log_max;
       });
@@ -182,6 +192,8 @@ std::string to_string(const Inspection& inspection) {
             "\n";
   }
   for (const auto& [id, group] : inspection.groups) text += describe(id, group);
+  if (inspection.needs_conversion)
+    text += "written by release aa8bf2e; the next start converts it\n";
   for (const std::string& finding : inspection.findings) text += "wrong: " + finding + "\n";
   if (inspection.findings.empty()) text += "nothing is wrong\n";
   return text;
@@ -205,6 +217,12 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   examination.examine_data(identity);
   if (!examination.found.findings.empty()) {
     return Error{Errc::corrupt, examination.found.findings.front()};
+  }
+  // Only the program that owns the directory knows whether its commands need converting too.
+  if (examination.found.needs_conversion) {
+    return Error{Errc::conflict, directory +
+                                     " was written by release aa8bf2e: first start the node "
+                                     "once, or call legacy::convert(), which converts it"};
   }
   const std::map<GroupId, GroupFiles>& groups = examination.found.groups;
   const Member* const named = find_member(groups, node);

@@ -1,0 +1,136 @@
+#include "legacy/folder_switch.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <system_error>
+#include <vector>
+
+#include "storage/posix.hpp"
+#include "storage/posix_files.hpp"
+
+namespace raft::legacy {
+namespace {
+
+namespace fs = std::filesystem;
+
+// The work folder while the old files are beside it, and after they are gone.
+constexpr const char* building_name = "converted.tmp";
+constexpr const char* moving_name = "converted.move";
+// RocksDB's file that names the others. No release starts on a log without it.
+constexpr const char* current_name = "CURRENT";
+constexpr const char* decided_name = "CURRENT.aa8bf2e";
+
+bool is_there(const fs::path& path) {
+  std::error_code ignored;
+  return fs::exists(path, ignored);
+}
+
+Result<std::vector<fs::path>> list(const fs::path& folder) {
+  std::vector<fs::path> paths;
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    paths.push_back(at->path());
+  }
+  if (error) return storage::posix_error(error.value(), "list", folder);
+  std::sort(paths.begin(), paths.end());
+  return paths;
+}
+
+Result<void> sync_folder(const fs::path& folder) {
+  const auto files = storage::PosixFiles::open_present(folder);
+  return files ? (*files)->sync_folder() : files.error();
+}
+
+Result<void> remove_tree(const fs::path& path) {
+  std::error_code error;
+  fs::remove_all(path, error);
+  if (error) return storage::posix_error(error.value(), "remove", path);
+  return {};
+}
+
+Result<void> move_durably(const std::vector<fs::path>& paths, const fs::path& folder,
+                          const char* new_name = nullptr) {
+  for (const fs::path& path : paths) {
+    std::error_code error;
+    fs::rename(path, folder / (new_name != nullptr ? new_name : path.filename()), error);
+    if (error) return storage::posix_error(error.value(), "rename", path);
+  }
+  return sync_folder(folder);
+}
+
+bool is_replaced(const fs::path& path) {
+  const std::string name = path.filename();
+  if (path.parent_path().filename() == "snapshots") return name.starts_with("snapshot-");
+  return name != building_name && name != decided_name && name != "reserve" && name != "lost+found";
+}
+
+Result<void> remove_old_files(const fs::path& folder) {
+  const auto paths = list(folder);
+  if (!paths) return paths.error();
+  for (const fs::path& path : *paths) {
+    if (!is_replaced(path)) continue;
+    if (auto removed = remove_tree(path); !removed) return removed;
+  }
+  if (auto synced = sync_folder(folder); !synced) return synced;
+  return move_durably({folder / building_name}, folder, moving_name);
+}
+
+Result<void> move_new_files(const fs::path& folder) {
+  const fs::path work = folder / moving_name;
+  auto paths = list(work);
+  if (!paths) return paths.error();
+  const bool has_current = std::erase(*paths, work / current_name) > 0;
+  Result<void> done = move_durably(*paths, folder);
+  if (done && has_current) done = move_durably({work / current_name}, folder);
+  return done ? remove_tree(work) : done;
+}
+
+Result<void> switch_folder(const fs::path& folder) {
+  if (is_there(folder / building_name)) {
+    if (auto removed = remove_old_files(folder); !removed) return removed;
+  }
+  return is_there(folder / moving_name) ? move_new_files(folder) : Result<void>{};
+}
+
+Result<void> discard_work(const fs::path& folder) {
+  if (!is_there(folder / building_name)) return {};
+  const Result<void> removed = remove_tree(folder / building_name);
+  return removed ? sync_folder(folder) : removed;
+}
+
+}  // namespace
+
+Result<std::string> make_work_folder(const std::string& folder) {
+  std::string work = folder + "/" + building_name;
+  if (const auto made = storage::make_private_folder(work); !made) return made.error();
+  return work;
+}
+
+Result<void> decide_switch(const std::string& directory) {
+  const fs::path log = fs::path(directory) / "log";
+  return move_durably({log / current_name}, log, decided_name);
+}
+
+bool is_switching(const std::string& directory) {
+  return is_there(fs::path(directory) / "log" / decided_name);
+}
+
+Result<void> settle_switch(const std::string& directory) {
+  const fs::path log = fs::path(directory) / "log";
+  const bool is_decided = is_switching(directory);
+  if (!is_decided && !is_there(log / building_name)) return {};
+  // The process that decided may have ended before its sync.
+  if (auto synced = sync_folder(log); !synced) return synced;
+  auto folders = list(directory);
+  if (!folders) return folders.error();
+  // The log comes last: it keeps other releases out, and tells the next start to go on.
+  std::erase(*folders, log);
+  folders->push_back(log);
+  for (const fs::path& folder : *folders) {
+    if (auto done = is_decided ? switch_folder(folder) : discard_work(folder); !done) return done;
+  }
+  const Result<void> removed = remove_tree(log / decided_name);
+  return removed ? sync_folder(log) : removed;
+}
+
+}  // namespace raft::legacy
