@@ -5,17 +5,18 @@ add_library(kvserver_store OBJECT
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kvserver_store PUBLIC raft_util_headers PRIVATE libraft_flags)
 
-# The server: HTTP over the store and over libraft's public headers.
+# The server: the cache and HTTP over the store and over libraft's public headers.
 add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   app.cpp
-  api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp api/group_backend.cpp
-  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/problem.cpp api/routes.cpp api/service.cpp api/target.cpp
-  api/tokens.cpp api/watch.cpp api/watchers.cpp
-  http/client.cpp http/http_server.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
+  api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp
+  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/refusals.cpp api/routes.cpp api/service.cpp api/target.cpp
+  api/tokens.cpp api/watch.cpp
+  cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
+  http/client.cpp http/http_server.cpp http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
-  process/system.cpp
+  process/joining.cpp process/shutdown.cpp process/system.cpp
   ui/dashboard.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http
@@ -39,7 +40,7 @@ foreach(target kvserver_store kvserver_http)
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
     cmake_path(GET source PARENT_PATH folder)
-    if(folder MATCHES "kv|api|process" AND NOT source STREQUAL api/json.cpp)
+    if(folder MATCHES "kv|api|cache|process" AND NOT source STREQUAL api/json.cpp)
       set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder})
     endif()
   endforeach()

@@ -1,37 +1,35 @@
 #include "kvserver/app.hpp"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/redirect_error.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <chrono>
 #include <csignal>
 #include <cstdio>
-#include <cstdlib>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include <libraft/node.hpp>
-#include <libraft/offline.hpp>
-#include "kvserver/api/group_backend.hpp"
+#include "kvserver/api/documents.hpp"
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/service.hpp"
+#include "kvserver/cache/group_backend.hpp"
+#include "kvserver/cache/housekeeper.hpp"
 #include "kvserver/http/http_server.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/caretaker.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/find_cluster.hpp"
+#include "kvserver/process/joining.hpp"
+#include "kvserver/process/shutdown.hpp"
 #include "kvserver/process/system.hpp"
 
 namespace kv {
@@ -40,19 +38,11 @@ namespace {
 namespace asio = boost::asio;
 using boost::system::error_code;
 
-constexpr auto stop_grace = std::chrono::seconds(10);
-constexpr auto last_replies_grace = std::chrono::seconds(1);
-constexpr unsigned last_steps_seconds = 5;
-
 // What a command has besides key and value, generously.
 constexpr std::size_t command_overhead = key_bytes_max + 256;
 
 // Bodies of membership requests, however small values are.
 constexpr std::size_t document_bytes_max = std::size_t{4} << 10;
-
-const std::string ways_to_begin =
-    "To found a new cluster, add --bootstrap; to join one, add --join=HOST:PORT with the --http "
-    "address of any of its nodes";
 
 const std::string conflict_advice =
     "; to go on with that, start this node with --bootstrap instead of --join; to join, give it an "
@@ -63,33 +53,32 @@ class App {
   explicit App(const Configuration& configuration)
       : options_(configuration.options),
         log_(options_.log_format, options_.log_levels),
-        signals_(context_, SIGINT, SIGTERM),
+        shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
     for (const std::string& line : configuration.warnings) log_.warning(line);
   }
 
   int check() {
     if (const Failure failure = read_secrets()) return end(failure);
-    if (const Failure failure = verify_restore()) return end(failure);
+    if (const Failure failure = verify_restore(options_)) return end(failure);
     std::puts("the configuration is good");
     return exit_code::success;
   }
 
   int run() {
-    watch_signals();
+    watch_hangups();
     if (Failure failure = open()) return end(failure);
+    start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
-    return exit_code_;
+    return shutdown_.exit_code();
   }
 
  private:
-  using Condition = std::function<bool()>;
-
   // What may fail before anything runs, the cheapest first: nothing is written to a data directory
   // while a port is in use.
   Failure open() {
-    if (Failure failure = refuse_to_guess()) return failure;
+    if (Failure failure = refuse_to_guess(options_)) return failure;
     auto listener = HttpListener::open(options_.http);
     if (!listener) {
       return {
@@ -105,21 +94,6 @@ class App {
     if (!node) return {exit_code_of(node.code()), node.error().detail};
     node_ = *std::move(node);
     return open_store();
-  }
-
-  // A start with nothing to go on from, and nothing to begin with, leaves nothing behind either.
-  Failure refuse_to_guess() const {
-    const bool begins = options_.bootstrap || options_.join_wait || !options_.join.empty();
-    if (content_of(options_.data) == FolderContent::data) return {};
-    if (!begins) return {exit_code::usage, options_.data + " holds no data. " + ways_to_begin};
-    return verify_restore();
-  }
-
-  Failure verify_restore() const {
-    if (options_.restore.empty() || content_of(options_.data) == FolderContent::data) return {};
-    const auto backup = raft::verify_backup(options_.restore);
-    if (backup) return {};
-    return {exit_code::data_missing, "--restore: " + backup.error().detail};
   }
 
   Failure read_secrets() {
@@ -224,113 +198,14 @@ class App {
     return options;
   }
 
-  // Clients are answered from the start on: to find a cluster may take long, and a node that says
-  // nothing meanwhile looks dead to whoever watches it.
   asio::awaitable<void> begin() {
-    start_serving();
-    auto founding = co_await found();
-    if (!founding || stopping_) co_return;
-    if (!co_await start_group(*std::move(founding)) || stopping_) co_return;
+    auto founding = co_await joining_->decide();
+    if (!founding || shutdown_.has_begun()) co_return;
+    if (!co_await start_group(*std::move(founding)) || shutdown_.has_begun()) co_return;
+    caretaker_->start();
+    housekeeper_->start();
     greet();
     notify("READY=1");
-  }
-
-  // How this node comes into a cluster. Absent: it does not, and fail() has said why.
-  asio::awaitable<std::optional<raft::Founding>> found() {
-    const raft::NodeIdentity identity = node_->identity();
-    // Who was being taken in, which may have come to nothing, still asks whom it is told to ask.
-    const bool asks_again = identity.joining && !options_.join.empty();
-    if (identity.cluster && !asks_again) co_return go_on_in(identity);
-    if (!options_.join.empty()) co_return co_await join();
-    raft::Founding founding;
-    founding.bootstrap = options_.bootstrap;
-    founding.backup = options_.restore;
-    founding.wait_to_be_added = options_.join_wait;
-    // A node that waits to be added does so after a restart, too, without a word.
-    if (options_.bootstrap || options_.join_wait || identity.joining) co_return founding;
-    fail(exit_code::usage, data_ + " belongs to no cluster yet. " + ways_to_begin);
-    co_return std::nullopt;
-  }
-
-  // The directory belongs to a cluster, or is on its way into one: what was begun goes on, whatever
-  // the flags say. Only a founding that was interrupted still heeds --bootstrap: libraft knows.
-  raft::Founding go_on_in(const raft::NodeIdentity& identity) {
-    raft::Founding founding;
-    founding.bootstrap = options_.bootstrap;
-    founding.join_timeout = options_.join_timeout;
-    if (options_.join_wait) log_.info(ignored("--join", identity));
-    if (!options_.restore.empty()) log_.info(ignored("--restore", identity));
-    if (!options_.join.empty()) {
-      asio::co_spawn(node_->executor(), look_for_members(identity), asio::detached);
-    }
-    return founding;
-  }
-
-  // Somebody may mean another cluster than the one whose data this is. The node serves meanwhile:
-  // when all nodes start at once, the ones to ask are not up yet, and they wait for this one. When
-  // all have moved, only these addresses lead the members to each other.
-  asio::awaitable<void> look_for_members(raft::NodeIdentity identity) {
-    constexpr auto patience = std::chrono::seconds(5);
-    auto until = std::chrono::steady_clock::now() + patience;
-    asio::steady_timer pause(node_->executor());
-    for (bool was_told = false; !stopping_; was_told = true) {
-      const auto target = co_await ask_for_cluster(contacts_);
-      if (stopping_) co_return;
-      if (group_ == nullptr) until = std::chrono::steady_clock::now() + patience;
-      const bool is_alone = group_ != nullptr && is_only_member();
-      const bool is_led = group_ != nullptr && group_->status().leader;
-      if (target && target->cluster != identity.cluster) {
-        const std::string where =
-            data_ + " belongs to a node of cluster " + raft::to_string(identity.cluster) +
-            ", but --join leads to cluster " + raft::to_string(target->cluster) + "; ";
-        // The other cluster may be the error: one that a member has founded whose disk is lost.
-        // That one ends as soon as this node calls it, and then the members here have a leader.
-        if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
-          co_return fail(exit_code::identity, where +
-                                                  "start this node without --join, or give it an "
-                                                  "empty directory with --data");
-        }
-        if (!was_told) log_.warning(where + "this node stays with the members that it knows");
-      } else if (!was_told) {
-        log_.info(ignored("--join", identity) + (target ? "" : " (" + target.error().detail + ")"));
-      }
-      if (is_led) co_return;
-      if (target) {
-        for (const std::string& address : target->raft) node_->introduce_to(address);
-      }
-      error_code ignored;
-      pause.expires_after(std::chrono::seconds(1));
-      co_await pause.async_wait(asio::redirect_error(asio::use_awaitable, ignored));
-    }
-  }
-
-  bool is_only_member() const {
-    return group_->status().membership.membership->members.size() <= 1;
-  }
-
-  std::string ignored(const std::string& flag, const raft::NodeIdentity& identity) const {
-    return flag + " is ignored: " + data_ + " belongs to a node of cluster " +
-           raft::to_string(identity.cluster) + " already";
-  }
-
-  asio::awaitable<std::optional<raft::Founding>> join() {
-    const auto started = std::chrono::steady_clock::now();
-    auto target = co_await find_cluster(contacts_, options_.join_timeout, log_);
-    if (stopping_) co_return std::nullopt;
-    if (!target) {
-      fail(exit_code::unreachable, "nobody to join answers: " + target.error().detail);
-      co_return std::nullopt;
-    }
-    raft::Founding founding;
-    founding.cluster = target->cluster;
-    founding.join = std::move(target->raft);
-    // Some is left at least: 0 would mean for ever.
-    founding.join_timeout = std::max<raft::Duration>(
-        options_.join_timeout - (std::chrono::steady_clock::now() - started),
-        std::chrono::milliseconds(100));
-    log_.info("joining cluster " + raft::to_string(founding.cluster) + " through " +
-              founding.join.front());
-    co_return founding;
   }
 
   // To read the log and restore the store may take minutes, in which clients and signals are heard.
@@ -341,28 +216,27 @@ class App {
       group = node_->start_group(options, store_->machine());
       co_return;
     };
-    is_recovering_ = true;
+    shutdown_.set_recovering(true);
     co_await asio::co_spawn(recovery_, recover, asio::use_awaitable);
-    is_recovering_ = false;
+    shutdown_.set_recovering(false);
     if (!group) {
       const bool is_usage = group.code() == raft::Errc::invalid_argument;
-      std::string advice;
-      if (group.code() == raft::Errc::conflict) advice = conflict_advice;
-      fail(is_usage ? exit_code::usage : exit_code_of(group.code()), group.error().detail + advice);
+      const std::string advice = group.code() == raft::Errc::conflict ? conflict_advice : "";
+      shutdown_.fail(is_usage ? exit_code::usage : exit_code_of(group.code()),
+                     group.error().detail + advice);
       co_return false;
     }
     group_ = *group;
     backend_->attach(*group_);
-    caretaker_ =
-        std::make_unique<Caretaker>(*node_, *group_, *backend_, data_bytes_max_, counters_, log_);
-    caretaker_->start();
+    joining_->attach(*group_);
     co_return true;
   }
 
+  // Clients are answered from the start on: to find a cluster may take long, and a node that says
+  // nothing meanwhile looks dead to whoever watches it.
   void start_serving() {
     RouteLimits limits;
     limits.value_bytes_max = options_.value_bytes_max;
-    limits.data_bytes_max = data_bytes_max_;
     limits.host_names = options_.host_names;
     HttpLimits http_limits = within({}, descriptors_max_);
     http_limits.idle = options_.idle_timeout;
@@ -371,8 +245,10 @@ class App {
       log_.warning("at most " + std::to_string(http_limits.connections_max) +
                    " clients may connect: the limit of open files is low (ulimit -n, LimitNOFILE)");
     }
-    backend_ = std::make_unique<GroupBackend>(*node_, *store_, log_folder());
-    service_ = std::make_unique<Service>(*backend_, limits, counters_);
+    backend_ = std::make_unique<GroupBackend>(*node_, *store_,
+                                              [this] { return free_bytes(log_folder()); });
+    cache_ = std::make_unique<Cache>(*backend_, CacheLimits{data_bytes_max_});
+    service_ = std::make_unique<Service>(*cache_, limits, counters_);
     // Connections are served where the group runs, so that no request crosses threads.
     server_ = std::make_unique<HttpServer>(
         listener_->take(node_->executor()), *service_, counters_, http_limits,
@@ -380,6 +256,10 @@ class App {
     server_->set_tls(tls_);
     service_->set_tokens(tokens_);
     server_->start();
+    caretaker_ = std::make_unique<Caretaker>(*backend_, counters_, log_);
+    housekeeper_ = std::make_unique<Housekeeper>(*backend_, data_bytes_max_);
+    joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
+    shutdown_.watch({*node_, *cache_, *server_, counters_, *caretaker_, *housekeeper_});
   }
 
   void greet() const {
@@ -392,18 +272,6 @@ class App {
     log_.info(version_line() + " node " + raft::to_string(options_.node) + ": http " + listening_ +
               ", raft " + node_->address() + ", data " + data_ + ", " + role + ", last index " +
               raft::to_string(status.last_index));
-  }
-
-  void watch_signals() {
-    signals_.async_wait([this](error_code error, int signal) {
-      if (error) return;
-      log_.info(std::string(signal == SIGINT ? "SIGINT" : "SIGTERM") +
-                ": handing over and finishing; a second one ends at once");
-      // From now on these signals do what they do by default: they end the process.
-      signals_.clear();
-      stop();
-    });
-    watch_hangups();
   }
 
   void watch_hangups() {
@@ -429,74 +297,11 @@ class App {
     log_.info("SIGHUP: files of TLS and tokens reloaded");
   }
 
-  void stop() {
-    if (stopping_) return;
-    stopping_ = true;
-    notify("STOPPING=1");
-    // A restore cannot be interrupted. What it has done until now, the next start does again.
-    if (is_recovering_) {
-      log_.flush();
-      std::_Exit(exit_code_);
-    }
-    asio::co_spawn(node_->executor(), take_apart(), asio::detached);
-  }
-
-  // Requests under way are finished first, uploads included, then leadership is handed over. Those
-  // that wait for a leader in vain were not applied: they end with the node.
-  asio::awaitable<void> take_apart() {
-    const auto until = std::chrono::steady_clock::now() + stop_grace;
-    if (caretaker_) caretaker_->stop();
-    if (server_) {
-      service_->drain();
-      server_->drain();
-    }
-    const auto has_leader = [this] { return group_ != nullptr && group_->status().leader; };
-    const Condition is_answered = [&] { return !server_ || server_->has_ended() || !has_leader(); };
-    const Condition is_empty = [this] { return counters_.connections_open == 0; };
-    co_await wait(stop_grace, is_answered);
-    const raft::Duration rest = until - std::chrono::steady_clock::now();
-    const raft::Duration grace =
-        has_leader() ? std::max<raft::Duration>(rest, last_replies_grace) : raft::Duration(0);
-    error_code ignored;
-    co_await node_->async_stop(grace, asio::redirect_error(asio::use_awaitable, ignored));
-    co_await wait(last_replies_grace, is_empty);
-    if (server_) server_->close();
-    log_.info("stopped");
-    context_.stop();
-    // A snapshot that is being restored would hold the end up. The next start does that again.
-    if (exit_code_ != exit_code::success) co_return;
-    std::signal(SIGALRM, [](int) { std::_Exit(exit_code::success); });
-    ::alarm(last_steps_seconds);
-  }
-
-  // Until the condition holds, for so long at most.
-  asio::awaitable<void> wait(raft::Duration limit, const Condition& condition) {
-    const auto until = std::chrono::steady_clock::now() + limit;
-    asio::steady_timer pause(node_->executor());
-    while (!condition() && std::chrono::steady_clock::now() < until) {
-      error_code ignored;
-      pause.expires_after(std::chrono::milliseconds(5));
-      co_await pause.async_wait(asio::redirect_error(asio::use_awaitable, ignored));
-    }
-  }
-
-  void fail(int code, const std::string& text) {
-    log_.error(text);
-    if (exit_code_ == exit_code::success) exit_code_ = code;
-    stop();
-  }
-
   // What libraft says when the group cannot go on.
   void fail(const raft::Error& error) {
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
-    std::string advice;
-    if (error.code == raft::Errc::id_taken) advice = removal_advice();
-    if (error.code == raft::Errc::removed) advice = return_advice();
-    if (error.code == raft::Errc::timed_out) {
-      advice = "; others dial this node at " + node_->address() + ", which --advertise-raft sets";
-    }
-    fail(exit_code_of(error.code), why + advice);
+    shutdown_.fail(exit_code_of(error.code), why + joining_->advice(error.code));
   }
 
   int end(const Failure& failure) {
@@ -517,20 +322,6 @@ class App {
     return to_string(address);
   }
 
-  std::string removal_advice() const {
-    const std::string scheme = options_.tls ? "https://" : "http://";
-    const std::string where =
-        options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
-    return "; to give the id to this directory, remove that member first: curl -X DELETE " +
-           scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node);
-  }
-
-  // What a removed node knows is of a past that the cluster has left behind.
-  std::string return_advice() const {
-    return "; to come back as a new member, empty " + data_ +
-           " and start this node with --join=HOST:PORT, the --http address of any member";
-  }
-
   std::string log_folder() const { return data_ + "/log"; }
 
   const Options options_;
@@ -539,10 +330,8 @@ class App {
   // Connections count here until the context has dropped the last of them.
   HttpCounters counters_;
   asio::io_context context_{1};
-  asio::signal_set signals_;
+  Shutdown shutdown_;
   asio::signal_set hangups_;
-  int exit_code_ = exit_code::success;
-  bool stopping_ = false;
 
   // In the order in which they are made; each needs those above.
   std::unique_ptr<TemporaryFolder> temporary_;
@@ -557,11 +346,13 @@ class App {
   std::unique_ptr<raft::Node> node_;
   raft::Group* group_ = nullptr;
   std::unique_ptr<GroupBackend> backend_;
+  std::unique_ptr<Cache> cache_;
   std::unique_ptr<Service> service_;
   std::unique_ptr<HttpServer> server_;
   std::unique_ptr<Caretaker> caretaker_;
+  std::unique_ptr<Housekeeper> housekeeper_;
+  std::unique_ptr<Joining> joining_;
   asio::thread_pool recovery_{1};
-  bool is_recovering_ = false;
 };
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include "kvserver/app.hpp"
 #include "kvserver/process/commands.hpp"
 #include "kvserver/process/options.hpp"
-#include "kvserver/process/system.hpp"
 
 int main(int count, char** words) {
   const std::vector<std::string> arguments(words + (count > 0 ? 1 : 0), words + count);
@@ -15,7 +14,6 @@ int main(int count, char** words) {
     return kv::run_bench({arguments.begin() + 1, arguments.end()});
   }
   if (const auto code = kv::run_offline(arguments)) return *code;
-  kv::keep_freed_memory(words);  // Before files are read: one may be a pipe.
   const auto parsed = kv::parse_options(arguments);
   if (const auto* early = std::get_if<kv::EarlyExit>(&parsed)) {
     std::fputs(early->text.c_str(), early->code == 0 ? stdout : stderr);

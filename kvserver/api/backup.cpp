@@ -11,18 +11,13 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t part_bytes = std::size_t{64} << 10;
-constexpr long backups_max = 4;
 
 // Reads one part after the other on another thread, since the store may be on a disk. A part that
 // is being read when the client leaves is not waited for: that disk may hang.
 class BackupStream final : public BodyStream, public std::enable_shared_from_this<BackupStream> {
  public:
-  BackupStream(Backend& backend, std::shared_ptr<const void> place,
-               std::shared_ptr<raft::SnapshotReader> backup)
-      : executor_(backend.executor()),
-        readers_(backend.readers()),
-        place_(std::move(place)),
-        backup_(std::move(backup)) {}
+  BackupStream(Backend& backend, Backup backup)
+      : executor_(backend.executor()), readers_(backend.readers()), backup_(std::move(backup)) {}
 
   void start(std::function<void()> wake) override {
     wake_ = std::move(wake);
@@ -44,7 +39,7 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 
  private:
   void fetch() {
-    asio::post(readers_, [executor = executor_, backup = backup_, weak = weak_from_this()] {
+    asio::post(readers_, [executor = executor_, backup = backup_.bytes, weak = weak_from_this()] {
       asio::post(executor, [weak, part = backup->read(part_bytes)] {
         const auto self = weak.lock();
         if (!self) return;
@@ -56,8 +51,7 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 
   const asio::any_io_executor executor_;
   asio::thread_pool& readers_;
-  const std::shared_ptr<const void> place_;
-  const std::shared_ptr<raft::SnapshotReader> backup_;
+  const Backup backup_;
   std::function<void()> wake_;
   std::optional<Result<Bytes>> part_;  // Absent while it is read.
 };
@@ -65,20 +59,10 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 }  // namespace
 
 Answer back_up(Service& service, Call& call) {
-  const raft::ReadLevel level = call.level();
-  const raft::Duration timeout = call.time_left();
-  service.refuse_if_draining();
-  // A store in memory keeps what is overwritten meanwhile, for each of them.
-  const long places = service.store().machine().may_block() ? backups_max : 1;
-  if (service.backup_places().use_count() > places) {
-    throw Problem{ProblemCode::overloaded, "no more backups can be read at once"};
-  }
-  auto place = service.backup_places();
-  auto backup = co_await service.backend().back_up(level, timeout);
+  Backup backup = co_await service.cache().back_up(call.reading());
   Response response;
   response.content_type = octet_stream;
-  response.stream =
-      std::make_shared<BackupStream>(service.backend(), std::move(place), std::move(backup));
+  response.stream = std::make_shared<BackupStream>(service.cache().backend(), std::move(backup));
   co_return response;
 }
 

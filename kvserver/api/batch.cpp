@@ -7,6 +7,7 @@
 
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
+#include "kvserver/api/refusals.hpp"
 
 namespace kv {
 namespace {
@@ -113,10 +114,14 @@ Answer batch(Service& service, Call& call) {
     }
   }
   try {
-    co_return results_of(co_await service.write(call, std::move(command)));
-  } catch (Problem& problem) {
-    if (size == 1 && problem.current_index) problem.operation = 0;  // As in a larger batch.
-    throw;
+    co_return results_of(co_await service.write(call, command));
+  } catch (const Refusal& refusal) {
+    using Cause = Refusal::Cause;
+    if (refusal.cause != Cause::condition && refusal.cause != Cause::too_large) throw;
+    Problem problem = problem_from(refusal, service.cache().backend());
+    problem.operation = refusal.operation;
+    if (size > 1) problem.detail.insert(0, "operation " + std::to_string(refusal.operation) + ": ");
+    throw problem;
   }
 }
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <boost/beast/core/string.hpp>
 
-#include "kvserver/api/problem.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/http/problem.hpp"
 
 namespace kv {
 namespace {

@@ -123,9 +123,9 @@ raft::Duration left_until(LogTime expires, LogTime now) {
   return std::max(expires.since_founding - now.since_founding, raft::Duration(1));
 }
 
-void add_freshness(Response& response, raft::ReadLevel level, Index applied) {
-  response.add("X-KV-Consistency", level_names[static_cast<std::size_t>(level)]);
-  response.add("X-KV-Applied-Index", applied.value);
+void add_freshness(Response& response, const Access& access) {
+  response.add("X-KV-Consistency", level_names[static_cast<std::size_t>(access.level)]);
+  response.add("X-KV-Applied-Index", access.as_of.value_or(Index{}).value);
 }
 
 const Route& Call::find_route() {
@@ -182,10 +182,15 @@ raft::Duration Call::duration(std::string_view name, raft::Duration fallback,
                     std::string(name) + "=500ms");
 }
 
-raft::Duration Call::time_left() {
-  const auto now = Clock::now();
-  if (deadline_ == Clock::time_point{}) deadline_ = now + timeout();
-  return std::max(deadline_ - now, raft::Duration(1));
+Access& Call::reading(raft::Duration default_timeout) {
+  access.level = level();
+  access.timeout = duration("timeout", default_timeout);
+  return access;
+}
+
+Access& Call::writing() {
+  access.session = session();
+  return reading();
 }
 
 std::optional<Index> Call::index(std::string_view name) const {

@@ -9,9 +9,10 @@
 #include <vector>
 
 #include <libraft/request.hpp>
-#include "kvserver/api/problem.hpp"
 #include "kvserver/api/routes.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/cache/access.hpp"
+#include "kvserver/http/problem.hpp"
 #include "kvserver/http/request.hpp"
 #include "kvserver/http/response.hpp"
 #include "kvserver/kv/command.hpp"
@@ -27,8 +28,6 @@ struct RouteLimits {
   std::size_t page_keys = 1000;  ///< Without `?limit=`.
   std::size_t page_keys_max = 10'000;
   raft::Duration wait = std::chrono::seconds(30);  ///< Of a long poll, without `?wait=`.
-  std::size_t watchers_max = 1024;                 ///< Watches and long polls together.
-  std::uint64_t data_bytes_max = 0;                ///< `--max-data`; 0: no bound.
   std::vector<std::string> host_names{};           ///< See check_page().
 };
 
@@ -41,13 +40,11 @@ raft::Duration left_until(LogTime expires, LogTime now);
 /// `"17"`, the strong tag of a value that the entry at index 17 wrote.
 std::string etag(Index change_index);
 /// How fresh the reply to a read is.
-void add_freshness(Response& response, raft::ReadLevel level, Index applied);
+void add_freshness(Response& response, const Access& access);
 
 /// Lives until the reply. Whatever is wrong with the request is thrown as a Problem.
 class Call {
  public:
-  using Clock = std::chrono::steady_clock;
-
   /// All of them outlive it.
   Call(Request& from, Client& by, const RouteLimits& bounds)
       : request(from), client(by), limits(bounds) {}
@@ -63,8 +60,7 @@ class Call {
   Request& request;  ///< Its body may be moved away.
   Client& client;
   const RouteLimits& limits;
-  std::optional<raft::EntryId> entry;  ///< Of what the call has written.
-  std::optional<Index> as_of;          ///< What was read shows at least all changes up to it.
+  Access access;  ///< See reading() and writing().
 
   /// Null: absent.
   const std::string* text(std::string_view name) const { return query.find(name); }
@@ -79,12 +75,10 @@ class Call {
   bool redirects(const Route& route) const;
   raft::ReadLevel level() const;
 
-  raft::Duration timeout() const { return duration("timeout", default_timeout); }
-  raft::Duration default_timeout = limits.timeout;
-  /// Until the deadline, which the first call of this sets. At least a moment: 0 would mean that
-  /// there is none.
-  raft::Duration time_left();
-  bool is_late() const { return Clock::now() >= deadline_; }
+  /// `access` with what the request says of timeout and consistency; for a write also the session.
+  Access& reading() { return reading(limits.timeout); }
+  Access& reading(raft::Duration default_timeout);
+  Access& writing();
 
   /// From the path, or from `?key=` where that has none.
   Bytes key() const;
@@ -99,11 +93,10 @@ class Call {
   void check_unconditional() const;
   /// Of a read, If-None-Match: the changes for which 304 is enough. Index 0 stands for all.
   std::vector<Index> known_changes() const;
-  /// From Idempotency-Key.
-  raft::Session session() const;
 
  private:
-  Clock::time_point deadline_{};
+  /// From Idempotency-Key.
+  raft::Session session() const;
 };
 
 /// The index of an entry, as the parameter or header field of that name has it.

@@ -45,6 +45,11 @@ raft::Member parse_member(const json::value& value) {
   return member;
 }
 
+Problem no_member(raft::NodeId id) {
+  return {ProblemCode::not_found,
+          "node " + raft::to_string(id) + " is no member; GET /v1/cluster lists them"};
+}
+
 Response done() {
   Response response;
   response.status = 204;
@@ -52,7 +57,8 @@ Response done() {
 }
 
 asio::awaitable<void> add(Service& service, Call& call, const raft::Member& member) {
-  const auto added = co_await service.finish(call, service.backend().add_member(member));
+  const auto added =
+      co_await service.cache().finish(call.access, service.cache().backend().add_member(member));
   if (added) co_return;
   const std::string id = raft::to_string(member.id);
   const std::string& why = added.error().detail;
@@ -66,14 +72,15 @@ asio::awaitable<void> add(Service& service, Call& call, const raft::Member& memb
                                              (why.empty() ? "" : " (" + why + ")") +
                                              "; start it there first, with --join=wait"};
   }
-  throw service.backend().failure(added.error(), {});
+  throw Refusal(added.error(), Attempt{});
 }
 
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
-  auto changed = co_await service.finish(call, service.backend().change_membership(change));
+  auto changed = co_await service.cache().finish(
+      call.access, service.cache().backend().change_membership(change));
   const bool is_cut_off = !changed && changed.code() == raft::Errc::unknown_outcome;
-  if (is_cut_off && service.backend().status().is_removed) co_return raft::Result<void>();
+  if (is_cut_off && service.cache().backend().status().is_removed) co_return raft::Result<void>();
   co_return changed;
 }
 
@@ -94,8 +101,8 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
 Answer add_member(Service& service, Call& call) {
   call.check_unconditional();
   const raft::Member member = parse_member(parse_body(call.request.body));
-  call.default_timeout = call.limits.membership_timeout;
-  const auto members = co_await service.members(call);
+  call.reading(call.limits.membership_timeout);
+  const auto members = co_await service.cache().members(call.access);
   const raft::Member* const present = members.membership->find(member.id);
   const std::string id = raft::to_string(member.id);
   // A voter stays one when it is added again, so "created" would be wrong.
@@ -126,9 +133,9 @@ Answer replace_voters(Service& service, Call& call) {
   }
   const Condition condition = call.condition();
   const auto* const expected = std::get_if<Unchanged>(&condition);
-  call.default_timeout = call.limits.membership_timeout;
+  call.reading(call.limits.membership_timeout);
 
-  auto members = co_await service.members(call);
+  auto members = co_await service.cache().members(call.access);
   const std::vector<Index>& tags = call.expected;
   if (expected != nullptr && expected->since != members.index &&
       std::find(tags.begin(), tags.end(), members.index) == tags.end()) {
@@ -142,9 +149,9 @@ Answer replace_voters(Service& service, Call& call) {
     const bool is_new = members.membership->find(member.id) == nullptr;
     if (is_new) co_await add(service, call, member);
   }
-  asio::steady_timer pause(service.backend().executor());
+  asio::steady_timer pause(service.cache().backend().executor());
   for (;;) {
-    members = co_await service.members(call);
+    members = co_await service.cache().members(call.access);
     if (members.membership->voters() != voters) {
       throw Problem{ProblemCode::conflict, "another request has changed the voters meanwhile"};
     }
@@ -152,8 +159,8 @@ Answer replace_voters(Service& service, Call& call) {
     const auto changed = co_await change_members(service, call, change);
     if (changed) co_return done();
     // The leader says so while they are catching up.
-    const bool may_succeed = changed.code() == raft::Errc::conflict && !call.is_late();
-    if (!may_succeed) throw service.backend().failure(changed.error(), {});
+    const bool may_succeed = changed.code() == raft::Errc::conflict && !call.access.is_late();
+    if (!may_succeed) throw Refusal(changed.error(), Attempt{});
     pause.expires_after(retry_interval);
     co_await pause.async_wait(asio::deferred);
   }
@@ -163,14 +170,14 @@ Answer remove_member(Service& service, Call& call) {
   call.check_unconditional();
   const raft::NodeId id{raft::parse_number(call.rest).value_or(0)};
   if (!id) throw bad_request("a node id is a number from 1, as in members/4");
-  call.default_timeout = call.limits.membership_timeout;
-  const auto members = co_await service.members(call);
+  call.reading(call.limits.membership_timeout);
+  const auto members = co_await service.cache().members(call.access);
   // For libraft the removal of a stranger is done already.
   if (members.membership->find(id) == nullptr) throw no_member(id);
   raft::MembershipChange removal;
   removal.remove.push_back(id);
   const auto removed = co_await change_members(service, call, removal);
-  if (!removed) throw service.backend().failure(removed.error(), {});
+  if (!removed) throw Refusal(removed.error(), Attempt{});
   co_return done();
 }
 
@@ -183,10 +190,11 @@ Answer transfer_leadership(Service& service, Call& call) {
     if (!id) throw bad_request(R"(to is the id of a voter, for example {"to":2})");
     to = {*id};
   }
-  const auto members = co_await service.members(call);
+  const auto members = co_await service.cache().members(call.reading());
   if (to && members.membership->find(to) == nullptr) throw no_member(to);
-  const auto moved = co_await service.finish(call, service.backend().transfer_leadership(to));
-  if (!moved) throw service.backend().failure(moved.error(), {});
+  const auto moved = co_await service.cache().finish(
+      call.access, service.cache().backend().transfer_leadership(to));
+  if (!moved) throw Refusal(moved.error(), Attempt{});
   co_return done();
 }
 

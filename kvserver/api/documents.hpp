@@ -1,35 +1,15 @@
 // What a node says about itself and its cluster, as JSON and as lines of health. Pure functions.
 #pragma once
 
-#include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
-#include <libraft/node.hpp>
-#include "kvserver/api/problem.hpp"
+#include "kvserver/cache/facts.hpp"
 #include "kvserver/http/http_counters.hpp"
+#include "kvserver/http/problem.hpp"
 #include "kvserver/http/response.hpp"
-#include "kvserver/kv/records.hpp"
 
 namespace kv {
-
-/// Everything that the documents are made from, taken at one moment.
-struct Facts {
-  raft::Status status;
-  raft::TransportStatus transport;
-  raft::NodeIdentity identity;
-  State state;
-  std::uint64_t data_bytes_max = 0;  ///< This node's own `--max-data`.
-  std::uint64_t hits = 0;            ///< Of keys that were read here,
-  std::uint64_t misses = 0;          ///< and of keys that were not there.
-  std::uint64_t watchers = 0;
-  std::uint64_t watch_overflows = 0;
-  std::optional<std::uint64_t> free_bytes{};  ///< On the disk of the log.
-  raft::Duration uptime{0};
-  bool draining = false;
-  bool is_current = false;  ///< For `/readyz`: it has just applied what the leader had committed.
-};
 
 /// `/v1/status`.
 Response status_document(const Facts& facts);

@@ -1,5 +1,5 @@
 // One function for each operation of the table in routes.cpp, a file for each group of them. They
-// read what the call says, carry it out, and return the reply. A Problem is thrown.
+// read what the call says, ask the cache, and return the reply. They throw a Problem or a Refusal.
 #pragma once
 
 #include "kvserver/api/call.hpp"
@@ -23,9 +23,5 @@ Handler back_up;
 Handler show_help, show_version, show_openapi;
 // ui/dashboard.cpp
 Handler show_dashboard;
-
-/// Returns once an entry from `from` on has changed the key, `wait` is over or the client has gone.
-boost::asio::awaitable<void> wait_for_key(Service&, Call&, const Bytes& key, Index from,
-                                          raft::Duration wait);
 
 }  // namespace kv

@@ -7,8 +7,8 @@
 #include <boost/json/parse.hpp>
 #include <boost/locale/utf.hpp>
 
-#include "kvserver/api/problem.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/http/problem.hpp"
 
 namespace kv {
 namespace {

@@ -33,7 +33,7 @@ const Response& absent_response(Style style) {
 
 Response found_response(Service& service, Style style, const std::vector<Index>& known, Item item) {
   const Index change = item.change_index;
-  const raft::Duration ttl = left_until(item.expires, service.store().now());
+  const raft::Duration ttl = left_until(item.expires, service.cache().now());
   Response response = value_response(style, std::move(item.value), change, ttl);
   const bool is_known = std::any_of(known.begin(), known.end(), [&](Index index) {
     return index == Index{0} || index == change;
@@ -47,14 +47,22 @@ Response found_response(Service& service, Style style, const std::vector<Index>&
   return response;
 }
 
+boost::asio::awaitable<void> poll_value(Service& service, Call& call, Lookup& lookup, Index after,
+                                        raft::Duration wait) {
+  const Poll poll{after, wait, [&call](std::function<void()> leave) {
+                    return call.client.on_leaving(std::move(leave));
+                  }};
+  co_await service.cache().poll(lookup, poll);
+}
+
 // `value` is a part of the call.
 Answer put(Service& service, Call& call, BytesView value) {
   const Bytes key = call.key();
   const Condition condition = call.condition();
   call.check_value(value);
   const raft::Duration ttl = call.ttl();
-  Command command{{Kind::put, key, value, condition, ttl}};
-  const Replies replies = co_await service.write(call, std::move(command));
+  const Command command{{Kind::put, key, value, condition, ttl}};
+  const Replies replies = co_await service.write(call, command);
   Response response;
   if (call.style == Style::text) {
     response = text_response(200, "ok\n");
@@ -69,7 +77,7 @@ Answer put(Service& service, Call& call, BytesView value) {
 }  // namespace
 
 Answer get_value(Service& service, Call& call) {
-  const Bytes key = call.key();
+  Lookup lookup{call.access, call.key()};
   const std::vector<Index> known = call.known_changes();
   const auto after = call.index("index");
   const raft::Duration wait = call.duration("wait", call.limits.wait, {});
@@ -78,35 +86,16 @@ Answer get_value(Service& service, Call& call) {
         "wait needs the index after which a change counts, for example "
         "/v1/kv/name?index=17&wait=30s");
   }
-  Index next;
-  std::optional<Item> item;
-  const Service::Look look = [&](const Store& store) -> raft::Result<void> {
-    // First: later changes are found by waiting.
-    next = service.watchers().history().next();
-    call.as_of = store.applied();
-    auto found = store.get(key);
-    if (!found) return found.error();
-    item = *std::move(found);
-    return {};
-  };
-  const raft::ReadLevel level = call.level();
-  co_await service.read(call, level, look);
-  if (after && !service.is_foreign(call, *after) && !(item && item->change_index > *after)) {
-    // A key that is there tells its last change itself. Of one that is not, only the history knows
-    // whether it was deleted since.
-    const Index from = item ? std::max(next, after->next()) : after->next();
-    co_await wait_for_key(service, call, key, from, wait);
-    co_await service.read(call, raft::ReadLevel::stale, look);
-  }
-  service.count_lookup(item.has_value());
-  Response response;
-  if (item) {
-    call.as_of = std::max(*call.as_of, item->change_index);
-    response = found_response(service, call.style, known, *std::move(item));
+  call.reading();
+  if (after) {
+    co_await poll_value(service, call, lookup, *after, wait);
   } else {
-    response = absent_response(call.style);
+    co_await service.cache().get(lookup);
   }
-  add_freshness(response, level, *call.as_of);
+  Response response = lookup.item
+                          ? found_response(service, call.style, known, *std::move(lookup.item))
+                          : absent_response(call.style);
+  add_freshness(response, call.access);
   co_return response;
 }
 
@@ -142,9 +131,9 @@ Answer update_value(Service& service, Call& call) {
   if (!counts && call.text("ttl") == nullptr) {
     throw bad_request("touch needs the new ttl, for example op=touch&ttl=60; 0: for ever");
   }
-  Command command{{counts ? Kind::increment : Kind::touch, key,
-                   counts ? BytesView(amount) : BytesView(), call.condition(), call.ttl()}};
-  Replies replies = co_await service.write(call, std::move(command));
+  const Command command{{counts ? Kind::increment : Kind::touch, key,
+                         counts ? BytesView(amount) : BytesView(), call.condition(), call.ttl()}};
+  Replies replies = co_await service.write(call, command);
   Reply& reply = replies.front();
   if (reply.outcome == Outcome::not_found) throw no_such_key();
   Response response =
@@ -156,8 +145,8 @@ Answer update_value(Service& service, Call& call) {
 Answer delete_value(Service& service, Call& call) {
   const Bytes key = call.key();
   const bool is_strict = call.flag("strict");
-  Command command{{Kind::erase, key, {}, call.condition()}};
-  const Replies replies = co_await service.write(call, std::move(command));
+  const Command command{{Kind::erase, key, {}, call.condition()}};
+  const Replies replies = co_await service.write(call, command);
   if (is_strict && replies.front().outcome == Outcome::not_found) throw no_such_key();
   if (call.style == Style::text) co_return text_response(200, "ok\n");
   Response response;

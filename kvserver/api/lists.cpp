@@ -15,19 +15,10 @@ namespace {
 namespace asio = boost::asio;
 namespace json = boost::json;
 
-constexpr std::size_t page_bytes = std::size_t{1} << 20;
+using Shown = Listing::Shown;
+
+// Others do not have to wait for long while so many keys are counted.
 constexpr std::size_t counted_max = 50'000;
-
-enum class Shown : std::uint8_t { items, keys, count };
-
-// What a reply shows, all as of one moment.
-struct Listing {
-  Shown shown = Shown::items;
-  std::size_t count = 0;
-  std::vector<Bytes> keys;
-  std::vector<std::optional<Item>> items;  // Those that are shown, or absent.
-  std::optional<Bytes> next;               // There are more keys behind this one.
-};
 
 json::object object_of(BytesView key, const Item& item, LogTime now) {
   json::object object;
@@ -52,17 +43,17 @@ std::string text_of(const Listing& listing, std::size_t at, LogTime now) {
 
 // A thousand items take milliseconds to write: others on the strand have their turn in between.
 Answer show(Service& service, const Call& call, const Listing& listing) {
-  const LogTime now = service.store().now();
-  std::string body = "{\"index\":" + raft::to_string(*call.as_of);
+  const LogTime now = service.cache().now();
+  std::string body = "{\"index\":" + raft::to_string(*call.access.as_of);
   body.append(",\"count\":").append(std::to_string(listing.count));
   if (listing.shown != Shown::count) body.append(",\"items\":[");
-  auto until = Call::Clock::now() + turn;
+  auto until = Access::Clock::now() + turn;
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     if (at != 0) body.push_back(',');
     body.append(text_of(listing, at, now));
-    if (Call::Clock::now() < until) continue;
-    co_await asio::post(service.backend().executor(), asio::deferred);
-    until = Call::Clock::now() + turn;
+    if (Access::Clock::now() < until) continue;
+    co_await asio::post(service.cache().backend().executor(), asio::deferred);
+    until = Access::Clock::now() + turn;
   }
   if (listing.shown != Shown::count) body.push_back(']');
   if (listing.next) {
@@ -72,59 +63,22 @@ Answer show(Service& service, const Call& call, const Listing& listing) {
     body.push_back('"');
   }
   Response response = json_response(200, body + "}\n");
-  add_freshness(response, call.level(), *call.as_of);
+  add_freshness(response, call.access);
   co_return response;
 }
 
 Answer get_several(Service& service, Call& call) {
-  Listing listing;
+  std::vector<Bytes> keys;
   for (const auto& [name, value] : call.query.parameters()) {
     if (name == "key") {
       call.check_key(value);
-      listing.keys.push_back(value);
+      keys.push_back(value);
     } else if (name != "consistency" && name != "timeout" && name != "forward") {
       throw bad_request("key=A&key=B asks for these keys alone, without " + name);
     }
   }
-  const Service::Look look = [&](const Store& store) -> raft::Result<void> {
-    call.as_of = store.applied();
-    auto items = store.get(listing.keys);
-    if (!items) return items.error();
-    listing.items = *std::move(items);
-    return {};
-  };
-  co_await service.read(call, call.level(), look);
-  for (const std::optional<Item>& item : listing.items) {
-    service.count_lookup(item.has_value());
-    listing.count += item ? 1 : 0;
-  }
+  const Listing listing = co_await service.cache().get(call.reading(), std::move(keys));
   co_return co_await show(service, call, listing);
-}
-
-// As many keys as asked for, or about a mebibyte, or when they are only counted, so many that
-// others do not have to wait for long.
-raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
-                        Listing& listing) {
-  Bytes last;
-  std::size_t bytes = 0;
-  auto go_on_behind = store.scan(range, [&](BytesView key, const ItemView& item) {
-    if (listing.count == limit || bytes >= page_bytes) {
-      listing.next = std::move(last);
-      return false;
-    }
-    ++listing.count;
-    last = key;
-    if (listing.shown == Shown::count) return true;
-    listing.keys.emplace_back(key);
-    bytes += key.size();
-    if (listing.shown == Shown::keys) return true;
-    listing.items.emplace_back(copy(item));
-    bytes += item.value.size();
-    return true;
-  });
-  if (!go_on_behind) return go_on_behind.error();
-  if (*go_on_behind) listing.next = **std::move(go_on_behind);
-  return {};
 }
 
 }  // namespace
@@ -134,13 +88,12 @@ Answer list_keys(Service& service, Call& call) {
   const Bytes prefix = call.prefix();
   Range range{prefix, std::nullopt, call.flag("reverse")};
   std::size_t limit = call.number("limit", call.limits.page_keys, call.limits.page_keys_max);
-  Listing listing;
-  if (call.flag("keys")) listing.shown = Shown::keys;
+  Shown shown = call.flag("keys") ? Shown::keys : Shown::items;
   if (call.flag("count")) {
-    if (listing.shown == Shown::keys || call.text("limit") != nullptr) {
+    if (shown == Shown::keys || call.text("limit") != nullptr) {
       throw bad_request("count=true goes without keys and limit: it tells only how many there are");
     }
-    listing.shown = Shown::count;
+    shown = Shown::count;
     limit = counted_max;
   }
   Bytes after;
@@ -152,15 +105,10 @@ Answer list_keys(Service& service, Call& call) {
     }
     range.after = after;
   }
-  const Service::Look look = [&](const Store& store) {
-    call.as_of = store.applied();
-    return fill(store, range, limit, listing);
-  };
-  co_await service.scan(call, look);
+  const Listing listing = co_await service.cache().list(call.reading(), range, shown, limit);
   co_return co_await show(service, call, listing);
 }
 
-// Slice by slice, so that no entry takes long to apply.
 Answer delete_prefix(Service& service, Call& call) {
   call.check_unconditional();
   const std::string* confirm = call.text("confirm");
@@ -171,20 +119,7 @@ Answer delete_prefix(Service& service, Call& call) {
   if (call.request.headers.idempotency_key) {
     throw bad_request("a prefix is deleted in several steps, without Idempotency-Key");
   }
-  const Command command{{Kind::erase_prefix, prefix}};
-  std::int64_t count = 0;
-  try {
-    for (Index left{1}; left != Index{};) {
-      const Replies replies = co_await service.write(call, command);
-      count += parse_integer(replies.front().value).value_or(0);
-      left = replies.front().change_index;
-    }
-  } catch (Problem& problem) {
-    if (count == 0) throw;
-    problem.detail += "; " + std::to_string(count) + " keys have been deleted";
-    problem.applied = Effect::unknown;
-    throw;
-  }
+  const std::int64_t count = co_await service.cache().erase_prefix(call.writing(), prefix);
   co_return json_response(200, "{\"deleted\":" + std::to_string(count) + "}\n");
 }
 

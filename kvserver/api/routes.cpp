@@ -1,7 +1,5 @@
 #include "kvserver/api/routes.hpp"
 
-#include <chrono>
-
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
 
@@ -26,26 +24,17 @@ std::string allowed_methods(std::string_view path) {
 // What a node says about itself.
 template <Response (*document)(const Facts&)>
 Answer show(Service& service, Call&) {
-  co_return document(service.facts());
+  co_return document(service.cache().facts());
 }
 
-// A node cannot tell by itself how far it is behind: the leader must.
 template <Response (*document)(const Facts&)>
 Answer show_readiness(Service& service, Call&) {
-  constexpr auto patience = std::chrono::seconds(1);
-  Facts facts = service.facts();
-  try {
-    if (facts.status.leader) {
-      co_await service.backend().read(raft::ReadLevel::linearizable, patience, {});
-      facts.is_current = true;
-    }
-  } catch (const Problem&) {
-  }
+  const Facts facts = co_await service.cache().confirmed_facts();
   co_return document(facts);
 }
 
 Answer show_metrics(Service& service, Call&) {
-  Response response = text_response(200, metrics_text(service.facts(), service.counters()));
+  Response response = text_response(200, metrics_text(service.cache().facts(), service.counters()));
   response.content_type = "text/plain; version=0.0.4; charset=utf-8";
   co_return response;
 }
@@ -84,12 +73,6 @@ constexpr Parameter all_parameters[] = {
 };
 
 }  // namespace
-
-std::string_view to_string(RouteClass route) {
-  static constexpr std::array<std::string_view, route_class_count> names{
-      "plain", "kv", "watch", "cluster", "status", "health", "metrics", "other"};
-  return names[static_cast<std::size_t>(route)];
-}
 
 std::span<const Route> routes() {
   using enum RouteClass;

@@ -11,7 +11,7 @@
 #include <iterator>
 #include <sstream>
 
-#include "kvserver/api/problem.hpp"
+#include "kvserver/http/problem.hpp"
 
 namespace kv {
 namespace {

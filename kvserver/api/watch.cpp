@@ -1,39 +1,18 @@
-// Waiting for changes: `/v1/watch`, a reply without an end, and long polls of one key.
-#include <boost/asio/as_tuple.hpp>
-#include <boost/asio/deferred.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
+// `/v1/watch`: a reply without an end.
 #include <utility>
 
 #include "kvserver/api/handlers.hpp"
+#include "kvserver/api/refusals.hpp"
 
 namespace kv {
 namespace {
-
-namespace asio = boost::asio;
-
-// Whether there is room for one more who waits, and the history reaches back so far.
-void check_watch(Service& service, const Call& call, Index from) {
-  service.refuse_if_draining();
-  if (service.watchers().size() >= call.limits.watchers_max) {
-    throw Problem{ProblemCode::overloaded, "too many watches and long polls are open"};
-  }
-  const Index oldest = service.watchers().history().oldest();
-  if (from >= oldest && !service.is_foreign(call, from.prev())) return;
-  Problem problem{ProblemCode::compacted,
-                  "changes are held from index " + raft::to_string(oldest) +
-                      " on; read the present state, then watch from the index behind its "
-                      "X-Raft-Index"};
-  problem.oldest_index = oldest;
-  throw problem;
-}
 
 // Keeps no queue of its own but a place in the history. If the history forgets that place, the last
 // thing that the client hears is that.
 class WatchStream final : public BodyStream {
  public:
   WatchStream(Service& service, KeyFilter filter, Index from, EventFormat format)
-      : watchers_(service.watchers()),
+      : watchers_(service.cache().watchers()),
         events_(service.events()),
         filter_(std::move(filter)),
         next_(from),
@@ -78,8 +57,6 @@ class WatchStream final : public BodyStream {
 
 }  // namespace
 
-// What this node applies, in its order: any node's answer is as good. But where "from now on"
-// begins, and whether an index is still to come, only the leader knows.
 Answer watch_changes(Service& service, Call& call) {
   const RequestHeaders& headers = call.request.headers;
   KeyFilter filter{call.prefix(), true};
@@ -97,17 +74,14 @@ Answer watch_changes(Service& service, Call& call) {
   const bool is_event_source =
       format == EventFormat::sse &&
       (headers.last_event_id || headers.accept.value_or("") == "text/event-stream");
-  const ChangeHistory& history = service.watchers().history();
   Response response;
   response.content_type = content_type(format);
   try {
-    const bool is_known = from && *from <= history.next();
-    co_await service.read(call, is_known ? raft::ReadLevel::stale : call.level(), {});
-    if (!from) from = history.next();
-    check_watch(service, call, *from);
+    from = co_await service.cache().begin_watch(call.reading(), from);
     response.add("X-KV-Watch-From", from->value);
-  } catch (const Problem& problem) {
+  } catch (const Refusal& refusal) {
     if (!is_event_source) throw;
+    const Problem problem = problem_from(refusal, service.cache().backend());
     if (problem.code == ProblemCode::compacted) {
       from = Index{0};  // The stream says the same.
     } else if (is_retryable(problem)) {
@@ -119,35 +93,6 @@ Answer watch_changes(Service& service, Call& call) {
   }
   response.stream = std::make_shared<WatchStream>(service, std::move(filter), *from, format);
   co_return response;
-}
-
-asio::awaitable<void> wait_for_key(Service& service, Call& call, const Bytes& key, Index from,
-                                   raft::Duration wait) {
-  check_watch(service, call, from);
-  Watchers& watchers = service.watchers();
-  const KeyFilter filter{key};
-  asio::steady_timer timer(service.backend().executor(), wait);
-  const auto registration = watchers.add([&timer] { timer.cancel(); });
-  bool is_over = false;
-  const auto leave = [&timer, &is_over] {
-    is_over = true;
-    timer.cancel();
-  };
-  if (!call.client.on_leaving(leave)) co_return;
-  while (!is_over && !watchers.is_closed()) {
-    const auto page = watchers.history().read(from, filter, 1);
-    if (!page || !page->entries.empty()) break;
-    from = page->next;
-    if (!page->at_end) {
-      // Others have their turn between two parts of the history.
-      co_await asio::post(service.backend().executor(), asio::deferred);
-      continue;
-    }
-    const auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::deferred));
-    is_over = is_over || !cancelled;
-  }
-  call.client.on_leaving(nullptr);
-  service.refuse_if_draining();
 }
 
 }  // namespace kv

@@ -214,7 +214,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   std::vector<std::shared_ptr<HttpSession>> spares_;
 };
 
-HttpServer::HttpServer(Acceptors acceptors, Service& service, HttpCounters& counters,
+HttpServer::HttpServer(Acceptors acceptors, Responder& service, HttpCounters& counters,
                        const HttpLimits& limits, HttpLog log)
     : impl_(std::make_shared<Impl>(std::move(acceptors),
                                    new HttpShared{service, counters, limits, std::move(log)})) {}

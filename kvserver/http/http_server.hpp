@@ -44,7 +44,7 @@ HttpLimits within(HttpLimits limits, std::size_t descriptors_max);
 class HttpServer {
  public:
   /// The service and the counters outlive it, and all connections.
-  HttpServer(Acceptors acceptors, Service& service, HttpCounters& counters,
+  HttpServer(Acceptors acceptors, Responder& service, HttpCounters& counters,
              const HttpLimits& limits, HttpLog log);
   /// Closes everything. Handlers that are still queued then do nothing.
   ~HttpServer();

@@ -19,6 +19,8 @@ namespace http = boost::beast::http;
 
 // Of a chunk's head, or of the trailers, while their end has not come.
 constexpr std::size_t unfinished_bytes_max = std::size_t{4} << 10;
+// What a connection at rest keeps of the memory for heads.
+constexpr std::size_t kept_head_bytes_max = 1024;
 
 std::string_view view(beast::string_view text) { return {text.data(), text.size()}; }
 
@@ -56,10 +58,9 @@ bool has_folded_line(std::string_view head) {
 
 }  // namespace
 
-// Holds the bytes of the request, and views of the fields that we use.
+// Holds views of the fields that we use, and the body.
 struct RequestReader::Parser final : http::basic_parser<true> {
-  Parser(std::string_view bytes, const ReadLimits& limits)
-      : head(bytes), fields_max(limits.fields_max) {
+  explicit Parser(const ReadLimits& limits) : fields_max(limits.fields_max) {
     eager(true);
     header_limit(static_cast<std::uint32_t>(limits.head_bytes_max) + 1);
     body_limit(limits.body_bytes_max);
@@ -67,7 +68,6 @@ struct RequestReader::Parser final : http::basic_parser<true> {
 
   std::optional<Problem> unfit_fields() const;
 
-  const std::string head;
   const std::size_t fields_max;
   Request request;
   bool is_http_1_0 = false;
@@ -196,7 +196,14 @@ std::optional<Problem> RequestReader::Parser::unfit_fields() const {
   return std::nullopt;
 }
 
-RequestReader::RequestReader(const ReadLimits& limits) : limits_(limits) {}
+// A connection keeps this from request to request, which saves two allocations for each.
+struct RequestReader::Memory {
+  std::string head;
+  std::optional<Parser> parser;
+};
+
+RequestReader::RequestReader(const ReadLimits& limits)
+    : limits_(limits), memory_(std::make_unique<Memory>()) {}
 RequestReader::~RequestReader() = default;
 
 std::size_t RequestReader::read(std::string_view bytes) {
@@ -243,9 +250,10 @@ void RequestReader::parse_head(std::string_view head) {
     fail(bad_request("folded header lines are not accepted"));
     return;
   }
-  parser_ = std::make_unique<Parser>(head, limits_);
+  memory_->head = head;
+  parser_ = &memory_->parser.emplace(limits_);
   beast::error_code error;
-  const std::size_t used = parser_->put({parser_->head.data(), head.size()}, error);
+  const std::size_t used = parser_->put({memory_->head.data(), head.size()}, error);
   if (error == http::error::header_limit) {
     fail(head_too_large(limits_));
   } else if (error && error != http::error::body_limit) {
@@ -281,7 +289,9 @@ std::size_t RequestReader::fail(Problem problem) {
 }
 
 void RequestReader::next() {
-  parser_.reset();
+  parser_ = nullptr;
+  memory_->parser.reset();
+  if (memory_->head.capacity() > kept_head_bytes_max) std::string().swap(memory_->head);
   problem_.reset();
 }
 

@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-#include "kvserver/api/problem.hpp"
+#include "kvserver/http/problem.hpp"
 #include "kvserver/http/request.hpp"
 
 namespace kv {
@@ -46,6 +46,7 @@ class RequestReader {
 
  private:
   struct Parser;
+  struct Memory;
 
   std::size_t read_head(std::string_view bytes);
   std::size_t read_body(std::string_view bytes);
@@ -53,8 +54,9 @@ class RequestReader {
   void parse_head(std::string_view head);
 
   const ReadLimits limits_;
-  std::unique_ptr<Parser> parser_;  ///< Once the head has come.
-  std::size_t scanned_ = 0;         ///< So many bytes contain no end of a head.
+  const std::unique_ptr<Memory> memory_;
+  Parser* parser_ = nullptr;  ///< In `memory_`, once the head has come.
+  std::size_t scanned_ = 0;   ///< So many bytes contain no end of a head.
   std::optional<Problem> problem_;
 };
 

@@ -43,6 +43,12 @@ Method method_of(std::string_view name) {
   return static_cast<Method>(std::find(methods.begin(), methods.end() - 1, name) - methods.begin());
 }
 
+std::string_view to_string(RouteClass route) {
+  static constexpr std::array<std::string_view, route_class_count> names{
+      "plain", "kv", "watch", "cluster", "status", "health", "metrics", "other"};
+  return names[static_cast<std::size_t>(route)];
+}
+
 void Response::add(std::string_view name, std::string_view value) {
   if (fields.empty()) fields.reserve(field_bytes);
   fields.append(name).append(": ").append(value).append("\r\n");
@@ -76,7 +82,7 @@ std::string common_fields(std::time_t second) {
 }
 
 void append_response(std::string& out, const Response& response, const Envelope& envelope) {
-  const Position& position = envelope.position;
+  const RaftFields& position = envelope.position;
   out.reserve(out.size() + 512 + (envelope.head_only ? 0 : response.body.size()));
   out.append("HTTP/1.1 ").append(std::to_string(response.status)).push_back(' ');
   out.append(http::obsolete_reason(http::int_to_status(response.status)));
@@ -92,9 +98,9 @@ void append_response(std::string& out, const Response& response, const Envelope&
     }
   }
   out.append(response.fields);
-  append_field(out, "X-Raft-Index: ", position.applied.value);
+  append_field(out, "X-Raft-Index: ", position.index.value);
   append_field(out, "X-Raft-Term: ", position.term.value);
-  append_field(out, "X-Raft-Node: ", position.self.value);
+  append_field(out, "X-Raft-Node: ", position.node.value);
   append_field(out, "X-Raft-Leader: ", position.leader.value);
   out.append("X-Request-Id: ");
   append_hex(out, envelope.request_id);

@@ -69,17 +69,17 @@ inline constexpr std::string_view problem_json = "application/problem+json";
 Response text_response(unsigned status, std::string body);
 Response json_response(unsigned status, std::string body);
 
-/// Where this node stands. Cheap enough to be told with every reply.
-struct Position {
-  raft::NodeId self;
+/// The X-Raft header fields, which every reply has.
+struct RaftFields {
+  raft::NodeId node;
   raft::NodeId leader;  ///< 0 while unknown.
   raft::Term term;
-  raft::Index applied;
+  raft::Index index;
 };
 
 /// What a reply's head says beyond the response itself.
 struct Envelope {
-  Position position;
+  RaftFields position;
   std::uint64_t request_id = 0;
   std::string_view common_fields;  ///< See common_fields().
   bool head_only = false;          ///< Answers HEAD: the head as for GET, no body.

@@ -34,11 +34,8 @@ constexpr std::size_t stream_part_bytes = std::size_t{64} << 10;
 constexpr std::size_t rest_bytes_max = std::size_t{16} << 10;
 // Of a reply, the kernel takes so much more than the client has room for.
 constexpr int kernel_bytes_max = 128 << 10;
-
-bool asks_for_health(std::string_view target) {
-  const std::string_view path = target.substr(0, target.find('?'));
-  return path == "/livez" || path == "/readyz";
-}
+// How long a pipeline of requests is served before others on the executor have their turn.
+constexpr auto pipeline_turn = std::chrono::milliseconds(1);
 
 // A coroutine without a timer of its own: the server looks at all deadlines now and then. One
 // request is handled at a time; further ones wait unread in the buffer or in the kernel, which
@@ -109,34 +106,34 @@ class Session final : public HttpSession,
         flush_soon();
         const auto until = shared_->now + limits_.write_grace;
         while (phase_ == Phase::waiting) {
-          Call call(reader_.request(), *this, shared_->service.limits());
           Response response;
+          std::optional<Problem> problem;
           try {
-            response = co_await shared_->service.serve(call);
-          } catch (const Problem& problem) {
-            response = to_response(problem, call.style);
+            response = co_await dialog_->serve(reader_.request());
+          } catch (const Problem& thrown) {
+            problem = thrown;
           } catch (const std::exception& error) {
-            shared_->log(raft::LogLevel::error, std::string("a request failed: ") + error.what());
-            response = to_response({ProblemCode::internal, "unexpected error", Effect::unknown},
-                                   call.style);
+            problem = explain(error);
           }
+          const Dialog::Receipt receipt = dialog_->receipt();
+          if (problem) response = to_response(*problem, receipt.style);
           // A large reply for which there is no room is thrown away, and made again once there is.
           if (const std::size_t bytes = response.body.size(); is_too_much(bytes)) {
             response = {};
-            if (!call.entry && shared_->now <= until) {
+            if (!receipt.has_written && shared_->now <= until) {
               co_await wait_for_room(bytes, until);
               continue;
             }
-            const Effect effect = call.entry ? Effect::yes : Effect::no;
-            const Problem problem{ProblemCode::overloaded, "too many replies are not read", effect};
-            response = to_response(problem, Style::json);
+            const Effect effect = receipt.has_written ? Effect::yes : Effect::no;
+            const Problem unread{ProblemCode::overloaded, "too many replies are not read", effect};
+            response = to_response(unread, Style::json);
           }
-          if (phase_ == Phase::waiting) reply(call, std::move(response));
+          if (phase_ == Phase::waiting) reply(receipt, std::move(response));
         }
         reader_.next();
       }
       // A pipeline of requests that are answered at once must not keep the node from its peers.
-      if (in_.size() != 0 && Clock::now() - turn_began_ > turn) {
+      if (in_.size() != 0 && Clock::now() - turn_began_ > pipeline_turn) {
         co_await asio::post(socket_.get_executor(), asio::deferred);
         turn_began_ = Clock::now();
       }
@@ -230,7 +227,9 @@ class Session final : public HttpSession,
     is_http_1_0_ = reader_.has_head() && reader_.is_http_1_0();
     if (reader_.problem()) return fail(*reader_.problem());
     if (!reader_.has_head()) return false;
-    if (is_spare_ && !asks_for_health(reader_.request().target)) return refuse();
+    if (is_spare_ && !shared_->service.is_health_check(reader_.request().target)) {
+      return refuse();
+    }
     reader_.request().is_encrypted = tls_.has_value();
     keeps_alive_ = reader_.keeps_alive() && !is_spare_;
     charged_ += body_bytes() - before;
@@ -298,23 +297,25 @@ class Session final : public HttpSession,
            counters_.reply_bytes_unsent + bytes > limits_.all_reply_bytes_max;
   }
 
-  void reply(const Call& call, Response response) {
+  Problem explain(const std::exception& error) const {
+    if (auto problem = dialog_->explain(error)) return *std::move(problem);
+    shared_->log(raft::LogLevel::error, std::string("a request failed: ") + error.what());
+    return {ProblemCode::internal, "unexpected error", Effect::unknown};
+  }
+
+  void reply(const Dialog::Receipt& receipt, Response response) {
     const bool ends_with_connection = response.stream != nullptr && is_http_1_0_;
     keeps_alive_ =
         keeps_alive_ && !response.close && !ends_with_connection && !shared_->service.draining();
-    counters_.count(call.group, response.status);
-    Position position = shared_->service.position();
-    if (call.as_of) position.applied = *call.as_of;
-    if (call.entry) position.term = call.entry->term;
-    if (call.entry) position.applied = call.entry->index;
-    append(response, keeps_alive_, position);
+    counters_.count(receipt.group, response.status);
+    append(response, keeps_alive_, receipt.position);
     release();
     since_ = shared_->now;
     stream_ = std::move(response.stream);
     phase_ = stream_ ? Phase::streaming : keeps_alive_ ? Phase::reading : Phase::ending;
   }
 
-  void append(const Response& response, bool keep_alive, const Position& position) {
+  void append(const Response& response, bool keep_alive, const RaftFields& position) {
     Envelope envelope;
     envelope.position = position;
     envelope.request_id = shared_->next_request_id++;
@@ -563,6 +564,7 @@ class Session final : public HttpSession,
 
   // The request under way.
   RequestReader reader_;
+  const std::unique_ptr<Dialog> dialog_ = shared_->service.connect(*this);
   bool is_head_ = false;
   bool is_http_1_0_ = false;
   bool keeps_alive_ = true;      // After its reply.

@@ -10,9 +10,9 @@
 #include <string>
 
 #include <libraft/options.hpp>
-#include "kvserver/api/service.hpp"
 #include "kvserver/http/http_counters.hpp"
 #include "kvserver/http/request_reader.hpp"
+#include "kvserver/http/responder.hpp"
 #include "kvserver/http/tls.hpp"
 
 namespace kv {
@@ -57,7 +57,7 @@ using HttpLog = std::function<void(raft::LogLevel, const std::string&)>;
 struct HttpShared {
   using Clock = std::chrono::steady_clock;
 
-  Service& service;
+  Responder& service;
   HttpCounters& counters;
   const HttpLimits limits;
   const HttpLog log;

@@ -65,8 +65,8 @@ Result<void> Machine::load(std::optional<Index> applied) {
   if (!state) return state.error();
   state_ = *state;
   state_.applied = applied.value_or(state_.applied);
+  publish_state();
   history_.begin(state_.applied);
-  publish();
   return {};
 }
 
@@ -337,12 +337,17 @@ void Machine::save(Index applied) {
 }
 
 void Machine::publish() {
-  {
-    const std::lock_guard lock(mutex_);
-    published_ = state_;
+  publish_state();  // First: the history names no entry beyond applied().
+  history_.publish();
+}
+
+void Machine::publish_state() {
+  const std::lock_guard lock(mutex_);
+  // A commit of entries that the machine has not seen tells no new time.
+  if (state_.time != published_.time || published_at_.count() == 0) {
     published_at_ = time_since_boot();
   }
-  history_.publish();
+  published_ = state_;
 }
 
 Index Machine::applied() const {

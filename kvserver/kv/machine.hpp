@@ -54,6 +54,7 @@ class Machine {
  private:
   using Found = std::optional<ItemView>;
 
+  void publish_state();
   Replies execute(const Command& command);
   Reply check(const Operation& operation, const Found& item) const;
   Reply carry_out(const Operation& operation, const Found& item);
@@ -84,7 +85,7 @@ class Machine {
 
   mutable std::mutex mutex_;
   State published_;
-  raft::Duration published_at_{0};  // Since the computer was booted.
+  raft::Duration published_at_{0};  // When its time was new, since the computer was booted.
 };
 
 }  // namespace kv

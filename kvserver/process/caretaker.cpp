@@ -9,9 +9,6 @@ namespace kv {
 namespace {
 
 constexpr auto look_interval = std::chrono::seconds(1);
-constexpr auto tick_interval = std::chrono::milliseconds(100);
-// Without entries no key expires: a disk that stood still must not keep them alive.
-constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr unsigned leaderless_interval = 5;  // Looks.
 constexpr unsigned recovery_looks = 5;
 
@@ -40,28 +37,11 @@ SpaceWatch::News SpaceWatch::look(bool is_full) {
   return is_full ? News::short_of_space : News::recovered;
 }
 
-Caretaker::Caretaker(raft::Node& node, raft::Group& group, Backend& backend,
-                     std::uint64_t data_bytes_max, const HttpCounters& http,
-                     const raft::LogWriter& log)
-    : node_(node),
-      group_(group),
-      backend_(backend),
-      data_bytes_max_(data_bytes_max),
-      http_(http),
-      log_(log),
-      timer_(node.executor()),
-      tick_timer_(node.executor()) {}
+Caretaker::Caretaker(const Backend& backend, const HttpCounters& http, const raft::LogWriter& log)
+    : backend_(backend), http_(http), log_(log), timer_(backend.executor()) {}
 
-void Caretaker::start() {
-  wait();
-  wait_for_tick(tick_interval);
-}
-
-void Caretaker::stop() {
-  has_stopped_ = true;
-  timer_.cancel();
-  tick_timer_.cancel();
-}
+void Caretaker::start() { wait(); }
+void Caretaker::stop() { timer_.cancel(); }
 
 void Caretaker::wait() {
   timer_.expires_after(look_interval);
@@ -71,7 +51,7 @@ void Caretaker::wait() {
 }
 
 void Caretaker::look() {
-  const raft::Status status = group_.status();
+  const raft::Status status = backend_.status();
   tell_leaderless(status);
   tell_progress(status);
   tell_space(status);
@@ -83,7 +63,7 @@ void Caretaker::tell_leaderless(const raft::Status& status) {
   const bool is_leaderless = status.is_member && !status.leader;
   leaderless_ = is_leaderless ? leaderless_ + 1 : 0;
   if (!is_leaderless || leaderless_ % leaderless_interval != 0) return;
-  log_.warning(leaderless_line(node_.transport_status()));
+  log_.warning(leaderless_line(backend_.transport_status()));
 }
 
 void Caretaker::tell_progress(const raft::Status& status) {
@@ -115,33 +95,6 @@ void Caretaker::tell_certificate() {
       now < end ? "ends in " + std::to_string((end - now) / day) + " days" : "has expired";
   log_.warning(http_.certificate.name + " " + when +
                "; put a new one in its place and send SIGHUP");
-}
-
-void Caretaker::wait_for_tick(raft::Duration interval) {
-  if (has_stopped_) return;
-  tick_timer_.expires_after(interval);
-  tick_timer_.async_wait([this](boost::system::error_code cancelled) {
-    if (!cancelled) tick();
-  });
-}
-
-// Keys expire and are evicted with the entries of the log. Where nothing is written, or not enough,
-// the leader adds empty ones. They take a tenth of the time as a rule, however many keys are due.
-void Caretaker::tick() {
-  const Position position = backend_.position();
-  const Store& store = backend_.store();
-  const auto command = position.leader == position.self
-                           ? next_tick(store.state(), store.now(), data_bytes_max_)
-                           : std::nullopt;
-  if (!command) return wait_for_tick(tick_interval);
-  raft::ProposeOptions options;
-  options.deadline = std::chrono::seconds(5);
-  const auto begun = std::chrono::steady_clock::now();
-  group_.async_propose(*command, std::move(options),
-                       [this, begun](boost::system::error_code error, const raft::Applied&) {
-                         const raft::Duration taken = std::chrono::steady_clock::now() - begun;
-                         wait_for_tick(error ? tick_interval : std::min(9 * taken, pause_max));
-                       });
 }
 
 }  // namespace kv

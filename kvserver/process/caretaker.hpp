@@ -1,6 +1,5 @@
-// What a running node does by itself now and then: says why there is no leader, how far a snapshot
-// has come, and when space is short or its certificate ends, and as the leader lets time pass for
-// the store.
+// What a running node logs by itself now and then: why there is no leader, how far a snapshot has
+// come, and when space is short or its certificate ends.
 #pragma once
 
 #include <boost/asio/steady_timer.hpp>
@@ -9,7 +8,7 @@
 
 #include <libraft/log_writer.hpp>
 #include <libraft/node.hpp>
-#include "kvserver/api/backend.hpp"
+#include "kvserver/cache/backend.hpp"
 #include "kvserver/http/http_counters.hpp"
 
 namespace kv {
@@ -33,8 +32,7 @@ class SpaceWatch {
 class Caretaker {
  public:
   /// All outlive it.
-  Caretaker(raft::Node& node, raft::Group& group, Backend& backend, std::uint64_t data_bytes_max,
-            const HttpCounters& http, const raft::LogWriter& log);
+  Caretaker(const Backend& backend, const HttpCounters& http, const raft::LogWriter& log);
 
   void start();
   void stop();
@@ -46,18 +44,11 @@ class Caretaker {
   void tell_progress(const raft::Status& status);
   void tell_space(const raft::Status& status);
   void tell_certificate();
-  void wait_for_tick(raft::Duration interval);
-  void tick();
 
-  raft::Node& node_;
-  raft::Group& group_;
-  Backend& backend_;
-  const std::uint64_t data_bytes_max_;
+  const Backend& backend_;
   const HttpCounters& http_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
-  boost::asio::steady_timer tick_timer_;
-  bool has_stopped_ = false;
   SpaceWatch space_;
   unsigned leaderless_ = 0;             // Looks in a row without a leader.
   std::uint64_t certificate_told_ = 0;  // For the last time, in seconds since 1970.

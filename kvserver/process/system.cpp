@@ -1,6 +1,5 @@
 #include "kvserver/process/system.hpp"
 
-#include <sys/auxv.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -51,18 +50,6 @@ std::size_t raise_descriptor_limit() {
   ::getrlimit(RLIMIT_NOFILE, &limit);
   const rlimit raised{limit.rlim_max, limit.rlim_max};
   return ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
-}
-
-void keep_freed_memory(char** arguments) {
-  constexpr const char* tunables = "GLIBC_TUNABLES";
-  // With capabilities of its own a program does not get such variables.
-  if (std::getenv(tunables) != nullptr || ::getauxval(AT_SECURE) != 0) return;
-  std::error_code error;
-  const fs::path program = fs::read_symlink("/proc/self/exe", error);
-  // It is another one if this one was started through a loader.
-  if (program.filename() != fs::path(*arguments).filename()) return;
-  ::setenv(tunables, "glibc.malloc.tcache_count=256", 1);
-  ::execv(program.c_str(), arguments);
 }
 
 void notify(std::string_view state) {

@@ -14,12 +14,6 @@ std::uint64_t usable_memory();
 /// select(), to the hard one. Returns the limit in force.
 std::size_t raise_descriptor_limit();
 
-/// Begins the program anew, with more room for freed memory: glibc keeps only seven pieces of a
-/// size for each thread, and lets only the environment change that. With hundreds of requests under
-/// way a fifth of the time would go into `malloc`. Does nothing if GLIBC_TUNABLES is set: then that
-/// counts. Returns if there is nothing to do, or if it cannot be done.
-void keep_freed_memory(char** arguments);
-
 /// Tells the service manager how the start and the end go on: sends "READY=1" and the like to the
 /// socket that NOTIFY_SOCKET names (sd_notify(3)). Without one, or on an error, nothing happens.
 void notify(std::string_view state);

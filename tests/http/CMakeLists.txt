@@ -2,6 +2,7 @@ raft_test(http_test APART
   SOURCES
     backup_test.cpp
     browser_policy_test.cpp
+    cache_test.cpp
     data_folder_test.cpp
     documents_test.cpp
     fake_backend.cpp

@@ -15,7 +15,7 @@ void FakeBackend::set_members(const std::vector<raft::NodeId>& voters) {
   state.membership = {{5}, std::move(membership)};
 }
 
-std::string FakeBackend::http_address(raft::NodeId id) const {
+std::string FakeBackend::client_address(raft::NodeId id) const {
   const auto found = addresses.find(id);
   return found == addresses.end() ? "" : found->second;
 }
@@ -57,26 +57,32 @@ kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
   co_await turn();
   if (failure) co_return *failure;
   raft::Applied applied;
-  applied.reply = apply_bytes(command);
+  const auto session = std::pair(options.back().session.client, options.back().session.sequence);
+  const auto known = session.first.empty() ? replies_.end() : replies_.find(session);
+  const bool is_repeated = remembers_sessions && known != replies_.end();
+  if (is_repeated) state.applied = where.applied = where.applied.next();
+  applied.reply = is_repeated ? known->second : apply_bytes(command);
+  replies_[session] = applied.reply;
   applied.id = {where.term, where.applied};
   co_return applied;
 }
 
-asio::awaitable<void> FakeBackend::read(raft::ReadLevel level, raft::Duration, const Look& look) {
+asio::awaitable<void> FakeBackend::read(raft::ReadLevel level, raft::Duration deadline, Look look) {
+  read_deadlines.push_back(deadline);
   if (level != raft::ReadLevel::stale) {
     ++barriers;
     if (at_barrier) at_barrier();
     co_await turn();
-    if (failure) throw Backend::failure({*failure}, {.is_write = false});
+    if (failure) throw kv::Refusal({*failure}, {.is_write = false});
   }
   const auto looked = look ? look(*store_) : raft::Result<void>();
-  if (!looked) throw Backend::failure(looked.error(), {.is_write = false});
+  if (!looked) throw kv::Refusal(looked.error(), {.is_write = false});
 }
 
 asio::awaitable<std::unique_ptr<raft::SnapshotReader>> FakeBackend::back_up(raft::ReadLevel,
                                                                             raft::Duration) {
   co_await turn();
-  if (failure) throw Backend::failure({*failure}, {.is_write = false});
+  if (failure) throw kv::Refusal({*failure}, {.is_write = false});
   co_return std::move(backup);
 }
 

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "kvserver/api/backend.hpp"
+#include "kvserver/cache/backend.hpp"
 #include "kvserver/kv/command.hpp"
 
 namespace http_test {
@@ -27,6 +27,7 @@ class FakeBackend final : public kv::Backend {
   std::optional<raft::Error> refusal;  ///< Of changes of the cluster only.
   std::function<void()> at_barrier;    ///< What is learned by then.
   bool holding = false;
+  bool remembers_sessions = false;               ///< A repeated proposal gets the first reply.
   std::unique_ptr<raft::SnapshotReader> backup;  ///< Given once.
   kv::Position where{{1}, {1}, {7}, {40}};
   raft::Duration time{0};  ///< The log's.
@@ -37,6 +38,7 @@ class FakeBackend final : public kv::Backend {
   std::vector<raft::Bytes> commands;
   std::vector<raft::ProposeOptions> options;
   std::size_t barriers = 0;
+  std::vector<raft::Duration> read_deadlines;
   std::vector<raft::Member> added;
   std::vector<raft::MembershipChange> changes;
   std::vector<raft::NodeId> transfers;
@@ -64,11 +66,11 @@ class FakeBackend final : public kv::Backend {
   boost::asio::any_io_executor executor() const override { return context_.get_executor(); }
   boost::asio::thread_pool& readers() override { return readers_; }
   kv::Position position() const override { return where; }
-  std::string http_address(raft::NodeId id) const override;
+  std::string client_address(raft::NodeId id) const override;
   kv::Store& store() override { return *store_; }
   Task<raft::Applied> propose(kv::Bytes command, raft::ProposeOptions with) override;
   boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
-                                    const Look& look) override;
+                                    Look look) override;
   boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) override;
   Task<> add_member(raft::Member member) override;
@@ -86,7 +88,8 @@ class FakeBackend final : public kv::Backend {
 
   boost::asio::io_context& context_;
   std::unique_ptr<kv::Store> store_ = kv::Store::in_memory(std::size_t{1} << 20);
-  std::deque<std::shared_ptr<boost::asio::steady_timer>> held_;  // They never expire.
+  std::deque<std::shared_ptr<boost::asio::steady_timer>> held_;           // They never expire.
+  std::map<std::pair<raft::Bytes, std::uint64_t>, raft::Bytes> replies_;  // By session.
   boost::asio::thread_pool readers_{1};
 };
 

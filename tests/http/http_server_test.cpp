@@ -268,7 +268,7 @@ TEST_CASE("draining finishes what is under way and ends the rest", "[http][serve
   busy.send(put("/v1/kv/k", "v"));
   RawClient idle = f.client();
   REQUIRE(f.run_until([&] { return f.backend.held() == 1 && f.counters.connections_open == 2; }));
-  f.service.drain();
+  f.cache.drain();
   f.server->drain();
   CHECK(idle.is_closed_by_server());
   CHECK_FALSE(f.server->has_ended());

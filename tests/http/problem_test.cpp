@@ -1,6 +1,6 @@
 // Errors as clients see them: golden bodies, and for every failure of libraft whether the request
 // has taken effect. Catches an error that says "failed" where the truth is "unknown".
-#include "kvserver/api/problem.hpp"
+#include "kvserver/http/problem.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -16,8 +16,8 @@ kv::HttpLimits impatient() {
   return limits;
 }
 
-ServerFixture::ServerFixture(const kv::HttpLimits& http, const kv::RouteLimits& routes)
-    : service(backend, routes, counters) {
+ServerFixture::ServerFixture(const kv::HttpLimits& http, const kv::CacheLimits& bounds)
+    : cache(backend, bounds), service(cache, {}, counters) {
   auto listener = kv::HttpListener::open({"127.0.0.1", 0});
   const std::string address = (*listener)->address();
   port = static_cast<unsigned short>(std::stoi(address.substr(address.rfind(':') + 1)));

@@ -7,6 +7,7 @@
 
 #include "http/fake_backend.hpp"
 #include "http/raw_client.hpp"
+#include "kvserver/api/service.hpp"
 #include "kvserver/http/http_server.hpp"
 
 namespace http_test {
@@ -16,7 +17,7 @@ kv::HttpLimits impatient();
 
 class ServerFixture {
  public:
-  explicit ServerFixture(const kv::HttpLimits& http = {}, const kv::RouteLimits& routes = {});
+  explicit ServerFixture(const kv::HttpLimits& http = {}, const kv::CacheLimits& bounds = {});
 
   RawClient client() { return RawClient(context, port); }
   bool run_until(const std::function<bool()>& condition) {
@@ -26,6 +27,7 @@ class ServerFixture {
   kv::HttpCounters counters;
   boost::asio::io_context context{1};
   FakeBackend backend{context};
+  kv::Cache cache;
   kv::Service service;
   unsigned short port = 0;
   std::unique_ptr<kv::HttpServer> server;

@@ -12,6 +12,7 @@
 
 #include "http/fake_backend.hpp"
 #include "http/raw_client.hpp"
+#include "kvserver/api/refusals.hpp"
 #include "kvserver/api/service.hpp"
 
 namespace http_test {
@@ -30,7 +31,8 @@ struct PatientClient final : Client {
 };
 
 struct Fixture {
-  explicit Fixture(const RouteLimits& limits = {}) : service(backend, limits, counters) {}
+  explicit Fixture(const RouteLimits& limits = {}, const CacheLimits& bounds = {})
+      : cache(backend, bounds), service(cache, limits, counters) {}
 
   /// Goes on until the request waits for something.
   std::shared_ptr<PatientClient> begin(Request request) {
@@ -45,6 +47,8 @@ struct Fixture {
       client->response = co_await service.serve(client->call);
     } catch (const Problem& problem) {
       client->response = to_response(problem, client->call.style);
+    } catch (const Refusal& refusal) {
+      client->response = to_response(problem_from(refusal, backend), client->call.style);
     }
   }
   std::shared_ptr<PatientClient> finish(std::shared_ptr<PatientClient> client) {
@@ -60,6 +64,7 @@ struct Fixture {
   std::size_t turns = 0;  ///< Of the context, in the last begin().
   FakeBackend backend{context};
   HttpCounters counters;
+  Cache cache;
   Service service;
 };
 

@@ -12,7 +12,7 @@ TEST_CASE("what is set can be got", "[http][service]") {
   const auto set = f.finish(f.begin({Method::get, "/set?key=test1&value=writetoleader", {}, {}}));
   CHECK(set->response->status == 200);
   CHECK(set->response->body == "ok\n");
-  CHECK(set->call.entry == raft::EntryId{{7}, {41}});
+  CHECK(set->call.access.entry == raft::EntryId{{7}, {41}});
   const Response got = f.serve(Method::get, "/get?key=test1");
   CHECK(got.status == 200);
   CHECK(got.body == "writetoleader\n");
@@ -100,8 +100,8 @@ TEST_CASE("several keys are read at once", "[http][service]") {
         R"({"key":"c","value":"3","create_index":42,"change_index":42,"version":1},null,)"
         R"({"key":"a","value":"1","create_index":41,"change_index":41,"version":1}]})"
         "\n");
-  CHECK(f.service.facts().hits == 2);
-  CHECK(f.service.facts().misses == 1);
+  CHECK(f.cache.facts().hits == 2);
+  CHECK(f.cache.facts().misses == 1);
 }
 
 TEST_CASE("a batch does all or nothing and says why not", "[http][service][batch]") {
@@ -367,7 +367,7 @@ TEST_CASE("any one of several ETags is enough for a write", "[http][service]") {
 
 TEST_CASE("a draining node finishes its work and is not ready", "[http][service][O10]") {
   Fixture f;
-  f.service.drain();
+  f.cache.drain();
   CHECK(f.serve(Method::put, "/v1/kv/k", "v").status == 201);
   CHECK(f.serve(Method::get, "/livez").status == 200);
   CHECK(f.serve(Method::get, "/readyz").body.find("[-]serving shutting down") != std::string::npos);
@@ -402,9 +402,10 @@ TEST_CASE("a reply tells the index that it shows", "[http][service]") {
   f.backend.put("k", "1");
   const auto client = f.finish(f.begin({Method::get, "/v1/kv?prefix=", {}, {}}));
   f.backend.put("k", "2");
-  REQUIRE(client->call.as_of);
-  CHECK(header(*client->response, "X-KV-Applied-Index") == raft::to_string(*client->call.as_of));
-  CHECK(client->response->body.find("\"index\":" + raft::to_string(*client->call.as_of)) !=
+  REQUIRE(client->call.access.as_of);
+  CHECK(header(*client->response, "X-KV-Applied-Index") ==
+        raft::to_string(*client->call.access.as_of));
+  CHECK(client->response->body.find("\"index\":" + raft::to_string(*client->call.access.as_of)) !=
         std::string::npos);
 }
 

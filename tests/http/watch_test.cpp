@@ -340,7 +340,7 @@ TEST_CASE("a watcher that leaves is forgotten", "[http][watch]") {
 }
 
 TEST_CASE("there is a limit to watchers", "[http][watch]") {
-  kv::RouteLimits limits;
+  kv::CacheLimits limits;
   limits.watchers_max = 2;
   Watched f({}, limits);
   RawClient first = f.client();
@@ -364,7 +364,7 @@ TEST_CASE("a node that shuts down ends watches and polls", "[http][watch][O10]")
   CHECK(watcher.ask(get("/v1/watch")).status == 200);
   poller.send(get("/v1/kv/k?index=40&wait=10m"));
   REQUIRE(f.await_watchers(2));
-  f.service.drain();
+  f.cache.drain();
   f.server->drain();
   CHECK(code_of(poller.receive()) == "draining");
   CHECK(read_until(f, watcher, "0\r\n\r\n").ends_with("0\r\n\r\n"));

@@ -339,6 +339,19 @@ TEST_CASE("a write evicts as many keys as it needs", "[kv][machine][evict]") {
   CHECK(state.evicted > 2 * removed_at_once);
 }
 
+// Repeated requests and changes of the members are committed without a command for the machine. If
+// they set its clock back, the leader would never find a key due.
+TEST_CASE("entries that the machine does not see leave its clock running", "[kv][machine][ttl]") {
+  const TemporaryFolder folder;
+  Driver driver(make_store(true, folder));
+  driver.apply(with_ttl(Kind::put, "lock", "me", std::chrono::milliseconds(50)), {1}, second);
+  driver.commit({1});
+  const Store& store = driver.store();
+  while (!next_tick(store.state(), store.now(), 0)) std::this_thread::yield();
+  driver.commit({2});
+  CHECK(next_tick(store.state(), store.now(), 0));
+}
+
 TEST_CASE("the leader lets time pass when it has to", "[kv][machine][ttl]") {
   State state;
   CHECK_FALSE(next_tick(state, {minute}, 0));

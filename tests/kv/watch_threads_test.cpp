@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-#include "kvserver/api/watchers.hpp"
+#include "kvserver/cache/watchers.hpp"
 
 namespace kv {
 namespace {

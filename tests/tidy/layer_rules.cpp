@@ -72,7 +72,41 @@ std::optional<std::string> why_not_public(const fs::path& file, std::string_view
   return {};
 }
 
+// The same for kvserver's folders. Its top, app and main, may use all of them.
+const std::map<std::string, Names, std::less<>>& server_layers() {
+  static const std::map<std::string, Names, std::less<>> table = {
+      {"kv", {}},
+      {"cache", {"kv"}},
+      {"http", {}},
+      {"api", {"kv", "cache", "http"}},
+      {"ui", {"api"}},
+      {"legacy", {}},
+      {"process", {"kv", "cache", "http", "api", "legacy"}},
+  };
+  return table;
+}
+
+std::optional<std::string> why_not_server_layer(const fs::path& file, const fs::path& header) {
+  const std::string layer = std::next(file.begin())->string();
+  const auto rules = server_layers().find(layer);
+  if (rules == server_layers().end()) return {};
+  if (is_below(header, "kvserver")) {
+    const std::string other = std::next(header.begin())->string();
+    if (other != layer && !rules->second.contains(other)) return layer + " must not know " + other;
+  }
+  const std::string name = header.string();
+  const bool is_socket = name == "boost/asio.hpp" ||
+                         starts_with_any(name, {"boost/asio/ip", "boost/asio/ssl", "sys/socket"});
+  if (is_socket && layer != "http" && layer != "process") return layer + " knows no sockets";
+  if (layer == "kv" && name.starts_with("boost/asio")) return "kv knows no Asio";
+  if ((layer == "kv" || layer == "cache") && starts_with_any(name, {"boost/beast", "boost/json"})) {
+    return layer + " knows no protocol";
+  }
+  return {};
+}
+
 std::optional<std::string> why_not_server(const fs::path& file, std::string_view header) {
+  if (auto reason = why_not_server_layer(file, header)) return reason;
   if (layers().contains(header.substr(0, header.find('/')))) {
     return "kvserver uses the public headers of libraft only";
   }

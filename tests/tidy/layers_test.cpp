@@ -73,6 +73,14 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
       {"kvserver/api/routes.cpp", "rocksdb/db.h", false},
       {"kvserver/kv/store.cpp", "libraft/ordered_map.hpp", true},
       {"kvserver/api/routes.hpp", "boost/beast/http.hpp", false},
+      {"kvserver/api/keys.cpp", "kvserver/cache/cache.hpp", true},
+      {"kvserver/api/keys.cpp", "kvserver/process/options.hpp", false},
+      {"kvserver/api/keys.cpp", "boost/asio/ip/tcp.hpp", false},
+      {"kvserver/cache/reads.cpp", "kvserver/http/problem.hpp", false},
+      {"kvserver/cache/reads.cpp", "boost/beast/core/string.hpp", false},
+      {"kvserver/http/session.cpp", "kvserver/api/service.hpp", false},
+      {"kvserver/kv/store.cpp", "kvserver/cache/cache.hpp", false},
+      {"kvserver/app.cpp", "kvserver/process/options.hpp", true},
   }));
   CAPTURE(row.file, row.header);
   CHECK(why_not_include(row.file, row.header).has_value() != row.allowed);

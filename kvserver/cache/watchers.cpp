@@ -1,4 +1,4 @@
-#include "kvserver/api/watchers.hpp"
+#include "kvserver/cache/watchers.hpp"
 
 #include <algorithm>
 #include <boost/asio/post.hpp>

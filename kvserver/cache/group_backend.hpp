@@ -6,14 +6,16 @@
 #include <string>
 
 #include <libraft/session_pool.hpp>
-#include "kvserver/api/backend.hpp"
+#include "kvserver/cache/backend.hpp"
 
 namespace kv {
 
 class GroupBackend final : public Backend {
  public:
-  /// Node and store outlive it; the log is in `log_folder`.
-  GroupBackend(raft::Node& node, Store& store, std::string log_folder);
+  using FreeBytes = std::function<std::optional<std::uint64_t>()>;
+
+  /// Node and store outlive it.
+  GroupBackend(raft::Node& node, Store& store, FreeBytes free_bytes);
 
   /// From now on there is a group, which outlives this as well.
   void attach(raft::Group& group) { group_ = &group; }
@@ -21,11 +23,11 @@ class GroupBackend final : public Backend {
   boost::asio::any_io_executor executor() const override { return executor_; }
   boost::asio::thread_pool& readers() override { return readers_; }
   Position position() const override;
-  std::string http_address(raft::NodeId id) const override;
+  std::string client_address(raft::NodeId id) const override;
   Store& store() override { return store_; }
   Task<raft::Applied> propose(Bytes command, raft::ProposeOptions options) override;
   boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
-                                    const Look& look) override;
+                                    Look look) override;
   boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) override;
   Task<> add_member(raft::Member member) override;
@@ -34,7 +36,7 @@ class GroupBackend final : public Backend {
   raft::Status status() const override;
   raft::TransportStatus transport_status() const override;
   raft::NodeIdentity identity() const override;
-  std::optional<std::uint64_t> free_bytes() const override;
+  std::optional<std::uint64_t> free_bytes() const override { return free_bytes_(); }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -46,13 +48,13 @@ class GroupBackend final : public Backend {
   raft::Node& node_;
   raft::Group* group_ = nullptr;  // Null until attach().
   Store& store_;
-  const std::string log_folder_;
+  const FreeBytes free_bytes_;
   const boost::asio::any_io_executor executor_;
 
   raft::SessionPool sessions_;
 
-  // A whole Status is several kilobytes: too much to copy for the four numbers in a reply's head.
   boost::asio::thread_pool readers_{2};
+  // A whole Status is several kilobytes: too much to copy for the four numbers in a reply's head.
   mutable Position position_;
   mutable Clock::time_point position_taken_{};
 };

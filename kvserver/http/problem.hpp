@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 
-#include <libraft/error.hpp>
 #include <libraft/types.hpp>
 #include "kvserver/http/response.hpp"
 
@@ -71,15 +70,7 @@ struct Problem {
 bool is_retryable(const Problem& problem);
 
 Problem bad_request(std::string detail);
-Problem no_member(raft::NodeId id);
 Problem too_large(unsigned status, std::string detail);
-
-/// What a failed call of libraft means to the client that caused it.
-struct Attempt {
-  bool is_write = true;          ///< A read that fails has never applied anything.
-  bool deadline_passed = false;  ///< Its own `?timeout=` is over.
-};
-Problem problem_from(const raft::Error& error, const Attempt& attempt);
 
 /// How a route talks: one line of text to people, problem+json to programs.
 enum class Style : std::uint8_t { text, json };

@@ -1,4 +1,4 @@
-#include "kvserver/api/group_backend.hpp"
+#include "kvserver/cache/group_backend.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -14,8 +14,6 @@
 #include <utility>
 
 #include <libraft/error_code.hpp>
-#include "kvserver/api/documents.hpp"
-#include "kvserver/process/data_folder.hpp"
 
 namespace kv {
 namespace {
@@ -37,22 +35,8 @@ raft::Result<void> result_of(error_code error, std::string why = {}) {
 
 }  // namespace
 
-Problem Backend::failure(raft::Error error, const Attempt& attempt) const {
-  const raft::Status now = status();
-  // What the log has no room for is not applied either: this node falls behind the leader.
-  const bool is_full = !attempt.is_write && error.code == raft::Errc::timed_out && now.shortage;
-  if (is_full) error.code = raft::Errc::storage_full;
-  Problem problem = problem_from(error, attempt);
-  if (problem.code == ProblemCode::no_leader) problem.detail = why_no_leader(now);
-  const Position where = position();
-  if (where.leader && where.leader != where.self) {
-    problem.leader = LeaderHint{where.leader, http_address(where.leader)};
-  }
-  return problem;
-}
-
-GroupBackend::GroupBackend(raft::Node& node, Store& store, std::string log_folder)
-    : node_(node), store_(store), log_folder_(std::move(log_folder)), executor_(node.executor()) {}
+GroupBackend::GroupBackend(raft::Node& node, Store& store, FreeBytes free_bytes)
+    : node_(node), store_(store), free_bytes_(std::move(free_bytes)), executor_(node.executor()) {}
 
 Position GroupBackend::position() const {
   const auto now = Clock::now();
@@ -65,7 +49,7 @@ Position GroupBackend::position() const {
   return position_;
 }
 
-std::string GroupBackend::http_address(raft::NodeId id) const {
+std::string GroupBackend::client_address(raft::NodeId id) const {
   const raft::Status status = this->status();
   const raft::Member* member = status.membership.membership->find(id);
   return member != nullptr ? member->attributes : std::string();
@@ -105,9 +89,9 @@ Backend::Task<raft::Applied> GroupBackend::propose(Bytes command, raft::ProposeO
 }
 
 asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration deadline,
-                                         const Look& look) {
+                                         Look look) {
   if (group_ == nullptr) deadline = co_await wait_for_group(deadline);
-  if (group_ == nullptr) throw failure({raft::Errc::no_leader}, a_read);
+  if (group_ == nullptr) throw Refusal({raft::Errc::no_leader}, a_read);
   const auto until = Clock::now() + deadline;
   error_code error;
   if (level != raft::ReadLevel::stale) {
@@ -119,7 +103,7 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
   } else if (!error && look) {
     looked = look(store_);
   }
-  if (!looked) throw failure(looked.error(), a_read);
+  if (!looked) throw Refusal(looked.error(), a_read);
 }
 
 /// Where it may wait for the disk. A look that has not begun by then is given up.
@@ -160,9 +144,9 @@ asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& loo
 asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(
     raft::ReadLevel level, raft::Duration deadline) {
   if (group_ == nullptr) deadline = co_await wait_for_group(deadline);
-  if (group_ == nullptr) throw failure({raft::Errc::no_leader}, a_read);
+  if (group_ == nullptr) throw Refusal({raft::Errc::no_leader}, a_read);
   auto [error, backup] = co_await group_->async_backup(level, deadline, as_results);
-  if (error) throw failure(result_of(error).error(), a_read);
+  if (error) throw Refusal(result_of(error).error(), a_read);
   co_return std::move(backup);
 }
 
@@ -193,9 +177,5 @@ raft::Status GroupBackend::status() const {
 
 raft::TransportStatus GroupBackend::transport_status() const { return node_.transport_status(); }
 raft::NodeIdentity GroupBackend::identity() const { return node_.identity(); }
-
-std::optional<std::uint64_t> GroupBackend::free_bytes() const {
-  return kv::free_bytes(log_folder_);
-}
 
 }  // namespace kv

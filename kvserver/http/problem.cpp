@@ -1,10 +1,8 @@
-#include "kvserver/api/problem.hpp"
+#include "kvserver/http/problem.hpp"
 
 #include <array>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
-
-#include "kvserver/api/target.hpp"
 
 namespace kv {
 namespace {
@@ -73,76 +71,6 @@ std::string problem_body(const Problem& problem, unsigned status) {
   return boost::json::serialize(body) + "\n";
 }
 
-Problem unknown_outcome(const Attempt& attempt) {
-  if (attempt.deadline_passed) {
-    return {ProblemCode::timeout, "no answer within the deadline; it may still take effect",
-            Effect::unknown};
-  }
-  return {ProblemCode::no_quorum,
-          "it may or may not have taken effect: look before you try again, or give writes an "
-          "Idempotency-Key",
-          Effect::unknown};
-}
-
-Problem problem_of(raft::Errc error, const Attempt& attempt) {
-  using raft::Errc;
-  const Effect doubt = attempt.is_write ? Effect::unknown : Effect::no;
-  switch (error) {
-    case Errc::not_leader:
-    case Errc::no_leader:
-    case Errc::transferring:
-    case Errc::dropped:
-      return {ProblemCode::no_leader, "no leader was found in time"};
-    case Errc::busy:
-      return {ProblemCode::overloaded, "too many requests are in flight"};
-    case Errc::unknown_outcome:
-      return unknown_outcome(attempt);
-    case Errc::session_expired:
-      return {ProblemCode::session_expired,
-              "this Idempotency-Key is below the window, or its client is not known; take another "
-              "name and count from 1",
-              Effect::unknown};
-    case Errc::conflict:
-      return {ProblemCode::conflict, "a membership change is under way or the index did not match"};
-    case Errc::id_taken:
-      return {ProblemCode::id_taken,
-              "the node id belongs to another instance; remove that member first: "
-              "DELETE /v1/cluster/members/ID"};
-    case Errc::invalid_argument:
-      return bad_request("the cluster cannot do this");
-    case Errc::too_large:
-      return too_large(413, "the command exceeds the limit of the log");
-    case Errc::timed_out:
-      return {ProblemCode::timeout, "no answer within the deadline"};
-    case Errc::removed:
-      return {ProblemCode::removed, "this node was removed from the cluster"};
-    case Errc::storage_full:
-      return {ProblemCode::storage_full,
-              attempt.is_write ? "writes go on by themselves; the node's log names the limit"
-                               : "without space this node cannot follow the leader; "
-                                 "ask another one, or with consistency=stale"};
-    case Errc::corrupt:
-    case Errc::data_missing:
-    case Errc::newer_format:
-    case Errc::storage_failed:
-      return {ProblemCode::storage_error, "this node cannot go on; ask another one", doubt};
-    case Errc::machine_failed:
-    case Errc::version_too_old:
-      return {ProblemCode::internal, "this node cannot go on; ask another one", doubt};
-    case Errc::stopped:
-      return {ProblemCode::draining, "ask another node"};
-  }
-  return {ProblemCode::internal, "unexpected error", doubt};
-}
-
-// Which node, which limit. What is wrong with this node itself, such as the name of a file, is for
-// the log, not for whoever can reach the port.
-bool is_about_the_request(raft::Errc error) {
-  using raft::Errc;
-  return error == Errc::busy || error == Errc::conflict || error == Errc::id_taken ||
-         error == Errc::invalid_argument || error == Errc::too_large;
-}
-
 }  // namespace
 
 std::string_view to_string(ProblemCode code) { return row(code).code; }
@@ -150,21 +78,9 @@ bool is_retryable(const Problem& problem) { return row(problem.code).retryable; 
 
 Problem bad_request(std::string detail) { return {ProblemCode::bad_request, std::move(detail)}; }
 
-Problem no_member(raft::NodeId id) {
-  return {ProblemCode::not_found,
-          "node " + raft::to_string(id) + " is no member; GET /v1/cluster lists them"};
-}
-
 Problem too_large(unsigned status, std::string detail) {
   Problem problem{ProblemCode::too_large, std::move(detail)};
   problem.status = status;
-  return problem;
-}
-
-Problem problem_from(const raft::Error& error, const Attempt& attempt) {
-  Problem problem = problem_of(error.code, attempt);
-  if (!error.detail.empty() && is_about_the_request(error.code))
-    problem.detail = printable(error.detail, 1000);
   return problem;
 }
 

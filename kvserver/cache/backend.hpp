@@ -1,4 +1,4 @@
-// What the HTTP side asks of the cluster: the seam between the server and the group.
+// What the cache asks of the cluster: the seam between its rules and the group.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -10,16 +10,23 @@
 #include <string>
 
 #include <libraft/node.hpp>
-#include "kvserver/api/problem.hpp"
-#include "kvserver/http/response.hpp"
+#include "kvserver/cache/refusal.hpp"
 #include "kvserver/kv/store.hpp"
 
 namespace kv {
 
-/// One node of the cluster as the server sees it. Used on executor() only.
+/// Where this node stands. Cheap enough to be told with every reply.
+struct Position {
+  raft::NodeId self;
+  raft::NodeId leader;  ///< 0 while unknown.
+  raft::Term term;
+  raft::Index applied;
+};
+
+/// One node of the cluster as the cache sees it. Used on executor() only.
 class Backend {
  public:
-  /// An error has a detail where that tells a person more than its code. Reads throw a Problem
+  /// An error has a detail where that tells a person more than its code. Reads throw a Refusal
   /// instead: no caller has to judge what a failed one has changed.
   template <class T = void>
   using Task = boost::asio::awaitable<raft::Result<T>>;
@@ -36,8 +43,8 @@ class Backend {
 
   /// May be some milliseconds old; asked for with every reply, so it must be cheap.
   virtual Position position() const = 0;
-  /// Where a member's HTTP interface is: "host:port". Empty: unknown.
-  virtual std::string http_address(raft::NodeId id) const = 0;
+  /// Where clients reach a member: "host:port". Empty: unknown.
+  virtual std::string client_address(raft::NodeId id) const = 0;
 
   /// What this node has applied. It outlives the backend.
   virtual Store& store() = 0;
@@ -46,7 +53,7 @@ class Backend {
   /// Calls `look` once the store is as fresh as the level asks for: on this executor if it is in
   /// memory, else where it may wait for the disk.
   virtual boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
-                                            const Look& look) = 0;
+                                            Look look) = 0;
   /// All that the level asks for, as the bytes of a file. Reading them may block.
   virtual boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) = 0;
@@ -61,9 +68,6 @@ class Backend {
   virtual raft::NodeIdentity identity() const = 0;
   /// What may still be written to the disk of the log. Absent: it cannot be told.
   virtual std::optional<std::uint64_t> free_bytes() const = 0;
-
-  /// What an error means to a client, and where else that may ask.
-  Problem failure(raft::Error error, const Attempt& attempt) const;
 };
 
 }  // namespace kv

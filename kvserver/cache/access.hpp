@@ -1,0 +1,41 @@
+// The terms of one operation of the cache, and its place in the log.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+#include <libraft/request.hpp>
+
+namespace kv {
+
+/// Belongs to the caller and outlives the operation.
+class Access {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  // Set by the caller.
+  raft::ReadLevel level = raft::ReadLevel::linearizable;
+  raft::Session session;  ///< Makes a write exactly-once. An empty client: none.
+  raft::Duration timeout = std::chrono::seconds(5);
+
+  // Set by the cache.
+  std::optional<raft::EntryId> entry;  ///< The entry that has carried out the write.
+  std::optional<raft::Index> as_of;    ///< What was read shows at least all changes up to here.
+
+  /// The time until the deadline, which the first call sets. Never 0, which libraft takes for its
+  /// default.
+  raft::Duration time_left() {
+    const auto now = Clock::now();
+    if (deadline_ == Clock::time_point{}) deadline_ = now + timeout;
+    return std::max(deadline_ - now, raft::Duration(1));
+  }
+  bool is_late() const { return Clock::now() >= deadline_; }
+  /// The next time_left() sets a new deadline.
+  void restart() { deadline_ = {}; }
+
+ private:
+  Clock::time_point deadline_{};
+};
+
+}  // namespace kv

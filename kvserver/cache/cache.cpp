@@ -1,0 +1,66 @@
+#include "kvserver/cache/cache.hpp"
+
+#include <boost/asio/experimental/awaitable_operators.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <utility>
+
+namespace kv {
+
+Cache::Cache(Backend& backend, const CacheLimits& limits)
+    : backend_(backend),
+      store_(backend.store()),
+      limits_(limits),
+      watchers_(backend.executor(), store_.changes()) {}
+
+Cache::Awaitable<raft::LoggedMembership> Cache::members(Access& access) {
+  co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
+  co_return backend_.status().membership;
+}
+
+Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
+  using namespace boost::asio::experimental::awaitable_operators;
+  boost::asio::steady_timer deadline(backend_.executor(), access.time_left());
+  auto ended = co_await (std::move(change) || deadline.async_wait(boost::asio::use_awaitable));
+  if (ended.index() == 0) co_return std::get<0>(std::move(ended));
+  throw Refusal({raft::Errc::unknown_outcome}, {.deadline_passed = true});
+}
+
+Facts Cache::facts() const {
+  Facts facts;
+  facts.status = backend_.status();
+  facts.transport = backend_.transport_status();
+  facts.identity = backend_.identity();
+  facts.state = store_.state();
+  facts.data_bytes_max = limits_.data_bytes_max;
+  facts.hits = hits_;
+  facts.misses = misses_;
+  facts.watchers = watchers_.size();
+  facts.watch_overflows = watchers_.overflows();
+  facts.free_bytes = backend_.free_bytes();
+  facts.uptime = Access::Clock::now() - started_;
+  facts.draining = draining();
+  return facts;
+}
+
+// A node cannot tell by itself how far it lags: the leader must.
+Cache::Awaitable<Facts> Cache::confirmed_facts() {
+  constexpr auto patience = std::chrono::seconds(1);
+  Facts known = facts();
+  if (!known.status.leader) co_return known;
+  try {
+    co_await backend_.read(raft::ReadLevel::linearizable, patience, {});
+    known.is_current = true;
+  } catch (const Refusal&) {
+    known.is_current = false;
+  }
+  co_return known;
+}
+
+void Cache::drain() { watchers_.close(); }
+
+void Cache::refuse_if_draining() const {
+  if (draining()) throw Refusal(Refusal::Cause::draining, "ask another node");
+}
+
+}  // namespace kv

@@ -1,0 +1,152 @@
+// The rules of the cache: typed operations in, results or a Refusal out. Knows no protocol.
+#pragma once
+
+#include <atomic>
+#include <bitset>
+#include <boost/asio/awaitable.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "kvserver/cache/access.hpp"
+#include "kvserver/cache/backend.hpp"
+#include "kvserver/cache/facts.hpp"
+#include "kvserver/cache/watchers.hpp"
+
+namespace kv {
+
+struct CacheLimits {
+  std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data; 0: none.
+  std::size_t watchers_max = 1024;   ///< Watches and long polls together.
+};
+
+/// A read of one key.
+struct Lookup {
+  Access& access;
+  Bytes key;
+  std::optional<Item> item{};  ///< The result. Absent: no such key.
+};
+
+/// What a long poll waits for.
+struct Poll {
+  Index after;  ///< A change of the key after this entry ends the wait.
+  raft::Duration wait{0};
+  /// Registers a function that ends the wait when the client leaves; null removes it. Returns false
+  /// if the client has left already.
+  std::function<bool(std::function<void()>)> on_leaving;
+};
+
+/// Keys as of one moment.
+struct Listing {
+  enum class Shown : std::uint8_t { items, keys, count };
+
+  Shown shown = Shown::items;
+  std::size_t count = 0;
+  std::vector<Bytes> keys;
+  std::vector<std::optional<Item>> items;  ///< One for each key if they are shown; or absent.
+  std::optional<Bytes> next;               ///< There are more keys after this one.
+};
+
+/// All data as the bytes of a file. Reading them may block.
+struct Backup {
+  std::shared_ptr<raft::SnapshotReader> bytes;
+  std::shared_ptr<const void> place;  ///< Counts the backup as open while it is held.
+};
+
+/// Used on the backend's executor only. Arguments that are references or views outlive the
+/// operation unless it says otherwise. Every operation may throw a Refusal.
+class Cache {
+ public:
+  template <class T = void>
+  using Awaitable = boost::asio::awaitable<T>;
+
+  /// The backend outlives it.
+  Cache(Backend& backend, const CacheLimits& limits);
+
+  // Reads: reads.cpp.
+
+  Awaitable<> get(Lookup& lookup);
+  /// As get(), once the key has changed, the wait is over or the client has left. The wait does not
+  /// count against the timeout.
+  Awaitable<> poll(Lookup& lookup, const Poll& poll);
+  /// The keys by name, in their order.
+  Awaitable<Listing> get(Access& access, std::vector<Bytes> keys);
+  /// A page of at most `limit` keys or about a mebibyte.
+  Awaitable<Listing> list(Access& access, const Range& range, Listing::Shown shown,
+                          std::size_t limit);
+  /// Admits a watcher of the changes from an entry on, or from now on, and returns that entry. The
+  /// watcher then registers with watchers() and reads their history.
+  Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
+  Awaitable<Backup> back_up(Access& access);
+
+  // Writes: writes.cpp.
+
+  /// Carries out all operations or none, and returns a reply for each. Keys and values are copied
+  /// before this call returns. `any_of`: if there are several, the first operation's condition
+  /// holds when the key's last change is one of them.
+  Awaitable<Replies> write(Access& access, const Command& command,
+                           std::span<const Index> any_of = {});
+  /// In several entries, so that none takes long to apply. Returns the number of keys erased.
+  Awaitable<std::int64_t> erase_prefix(Access& access, BytesView prefix);
+
+  // The node and its cluster: cache.cpp.
+
+  /// The members, with every change that was complete before.
+  Awaitable<raft::LoggedMembership> members(Access& access);
+  /// Waits for a change of the cluster until the deadline.
+  Backend::Task<> finish(Access& access, Backend::Task<> change);
+  Facts facts() const;
+  /// The same with Facts::is_current, which takes a round trip to the leader.
+  Awaitable<Facts> confirmed_facts();
+
+  /// The node is going to stop: watches and long polls end, the rest goes on as long as it can.
+  void drain();
+  bool draining() const { return watchers_.is_closed(); }
+
+  /// See Store::now().
+  LogTime now() const { return store_.now(); }
+  Watchers& watchers() { return watchers_; }
+  Backend& backend() const { return backend_; }
+
+ private:
+  using Look = Backend::Look;
+
+  /// What has to be known of a command to read its replies.
+  struct Shape {
+    std::size_t operations = 0;
+    std::bitset<operations_max> increments;
+  };
+
+  void count_lookup(const std::optional<Item>& item);
+  Awaitable<> scan(Access& access, const Look& look);
+  Awaitable<> wait_for_key(const Bytes& key, Index from, const Poll& poll);
+  void admit_watcher(const Access& access, Index from) const;
+  bool is_foreign(const Access& access, Index index) const;
+  void refuse_if_draining() const;
+
+  Awaitable<Replies> propose(Access& access, Bytes command, Shape shape,
+                             std::span<const Index> any_of);
+  Awaitable<> choose_condition(Access& access, Bytes& command, std::span<const Index> any_of);
+  Awaitable<> refuse_if_growing(Access& access, BytesView command);
+
+  Backend& backend_;
+  Store& store_;
+  const CacheLimits limits_;
+  const Access::Clock::time_point started_ = Access::Clock::now();
+  Watchers watchers_;
+  // A store on disk is read, and its reads are counted, on other threads.
+  std::atomic<std::uint64_t> hits_{0};
+  std::atomic<std::uint64_t> misses_{0};
+  const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
+  Access::Clock::time_point next_scan_;
+};
+
+/// For a person: why writes that add data are refused, and what helps.
+std::string why_full(const State& state);
+
+}  // namespace kv

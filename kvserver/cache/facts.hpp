@@ -1,0 +1,29 @@
+// The state of a node and its cache at one moment.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include <libraft/status.hpp>
+#include "kvserver/kv/records.hpp"
+
+namespace kv {
+
+/// Everything that status, health and metrics are made from.
+struct Facts {
+  raft::Status status;
+  raft::TransportStatus transport;
+  raft::NodeIdentity identity;
+  State state;
+  std::uint64_t data_bytes_max = 0;  ///< This node's own `--max-data`.
+  std::uint64_t hits = 0;            ///< Of keys that were read here,
+  std::uint64_t misses = 0;          ///< and of keys that were not there.
+  std::uint64_t watchers = 0;
+  std::uint64_t watch_overflows = 0;
+  std::optional<std::uint64_t> free_bytes{};  ///< On the disk of the log.
+  raft::Duration uptime{0};
+  bool draining = false;
+  bool is_current = false;  ///< It has just applied what the leader had committed.
+};
+
+}  // namespace kv

@@ -1,0 +1,209 @@
+// Reads of the cache: their freshness, their deadlines, and who may wait for changes.
+#include <algorithm>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <utility>
+
+#include "kvserver/cache/cache.hpp"
+
+namespace kv {
+namespace {
+
+namespace asio = boost::asio;
+
+constexpr std::size_t page_bytes = std::size_t{1} << 20;
+constexpr long backups_max = 4;
+
+raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
+                        Listing& listing) {
+  Bytes last;
+  std::size_t bytes = 0;
+  auto resume_after = store.scan(range, [&](BytesView key, const ItemView& item) {
+    if (listing.count == limit || bytes >= page_bytes) {
+      listing.next = std::move(last);
+      return false;
+    }
+    ++listing.count;
+    last = key;
+    if (listing.shown == Listing::Shown::count) return true;
+    listing.keys.emplace_back(key);
+    bytes += key.size();
+    if (listing.shown == Listing::Shown::keys) return true;
+    listing.items.emplace_back(copy(item));
+    bytes += item.value.size();
+    return true;
+  });
+  if (!resume_after) return resume_after.error();
+  if (*resume_after) listing.next = **std::move(resume_after);
+  return {};
+}
+
+raft::Result<void> look_up(const Store& store, Lookup& lookup) {
+  const Index applied = store.applied();
+  auto found = store.get(lookup.key);
+  if (!found) return found.error();
+  lookup.item = *std::move(found);
+  lookup.access.as_of = lookup.item ? std::max(applied, lookup.item->change_index) : applied;
+  return {};
+}
+
+}  // namespace
+
+// No coroutine, and a closure that std::function holds without an allocation: each would make a
+// read about a tenth dearer.
+Cache::Awaitable<> Cache::get(Lookup& lookup) {
+  Access& access = lookup.access;
+  return backend_.read(access.level, access.time_left(), [this, &lookup](const Store& store) {
+    auto found = look_up(store, lookup);
+    if (found) count_lookup(lookup.item);
+    return found;
+  });
+}
+
+Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
+  Access& access = lookup.access;
+  Index next;
+  const Look look = [&](const Store& store) {
+    next = watchers_.history().next();  // First: later changes are found by waiting.
+    return look_up(store, lookup);
+  };
+  co_await backend_.read(access.level, access.time_left(), look);
+  const std::optional<Item>& item = lookup.item;
+  if (!is_foreign(access, poll.after) && !(item && item->change_index > poll.after)) {
+    // A key that is there tells its last change itself. Of one that is not, only the history knows
+    // whether it was deleted since.
+    const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
+    admit_watcher(access, from);
+    co_await wait_for_key(lookup.key, from, poll);
+    refuse_if_draining();
+    access.restart();
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+  }
+  count_lookup(item);
+}
+
+Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll& poll) {
+  const KeyFilter filter{key};
+  asio::steady_timer timer(backend_.executor(), poll.wait);
+  const auto registration = watchers_.add([&timer] { timer.cancel(); });
+  bool is_over = false;
+  const auto leave = [&timer, &is_over] {
+    is_over = true;
+    timer.cancel();
+  };
+  if (!poll.on_leaving(leave)) co_return;
+  while (!is_over && !draining()) {
+    const auto page = watchers_.history().read(from, filter, 1);
+    if (!page || !page->entries.empty()) break;
+    from = page->next;
+    if (!page->at_end) {
+      // Others have their turn between two parts of the history.
+      co_await asio::post(backend_.executor(), asio::deferred);
+      continue;
+    }
+    const auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::deferred));
+    is_over = is_over || !cancelled;
+  }
+  poll.on_leaving(nullptr);
+}
+
+Cache::Awaitable<Listing> Cache::get(Access& access, std::vector<Bytes> keys) {
+  Listing listing;
+  listing.keys = std::move(keys);
+  const Look look = [&](const Store& store) -> raft::Result<void> {
+    access.as_of = store.applied();
+    auto items = store.get(listing.keys);
+    if (!items) return items.error();
+    listing.items = *std::move(items);
+    return {};
+  };
+  co_await backend_.read(access.level, access.time_left(), look);
+  for (const std::optional<Item>& item : listing.items) {
+    count_lookup(item);
+    if (item) ++listing.count;
+  }
+  co_return listing;
+}
+
+void Cache::count_lookup(const std::optional<Item>& item) {
+  (item ? hits_ : misses_).fetch_add(1, std::memory_order_relaxed);
+}
+
+Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listing::Shown shown,
+                                      std::size_t limit) {
+  Listing listing;
+  listing.shown = shown;
+  const Look look = [&](const Store& store) {
+    access.as_of = store.applied();
+    return fill(store, range, limit, listing);
+  };
+  co_await scan(access, look);
+  co_return listing;
+}
+
+// A store in memory is read on the node's own thread. After a look that took milliseconds, peers
+// and other clients get as much time before the next one.
+Cache::Awaitable<> Cache::scan(Access& access, const Look& look) {
+  if (store_.machine().may_block()) {
+    co_return co_await backend_.read(access.level, access.time_left(), look);
+  }
+  if (access.level != raft::ReadLevel::stale) {
+    co_await backend_.read(access.level, access.time_left(), {});
+  }
+  while (Access::Clock::now() < next_scan_) {
+    co_await asio::post(backend_.executor(), asio::deferred);
+  }
+  const auto begun = Access::Clock::now();
+  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+  const auto ended = Access::Clock::now();
+  if (ended - begun > turn / 10) next_scan_ = ended + (ended - begun);
+}
+
+// Every node applies the same changes in the same order. But only the leader knows where "from now
+// on" begins, and whether an index is still to come.
+Cache::Awaitable<Index> Cache::begin_watch(Access& access, std::optional<Index> from) {
+  const ChangeHistory& history = watchers_.history();
+  const bool is_known = from && *from <= history.next();
+  co_await backend_.read(is_known ? raft::ReadLevel::stale : access.level, access.time_left(), {});
+  const Index first = from.value_or(history.next());
+  admit_watcher(access, first);
+  co_return first;
+}
+
+void Cache::admit_watcher(const Access& access, Index from) const {
+  refuse_if_draining();
+  if (watchers_.size() >= limits_.watchers_max) {
+    throw Refusal(Refusal::Cause::crowded, "too many watches and long polls are open");
+  }
+  const Index oldest = watchers_.history().oldest();
+  if (from >= oldest && !is_foreign(access, from.prev())) return;
+  Refusal refusal(Refusal::Cause::forgotten,
+                  "changes are held from index " + raft::to_string(oldest) + " on");
+  refusal.index = oldest;
+  throw std::move(refusal);
+}
+
+// An index beyond what this node has applied after it has caught up is none of this cluster's, but
+// perhaps of a former one at the same address. A store on disk shows an entry before libraft counts
+// it as applied; libraft counts entries that the store never sees.
+bool Cache::is_foreign(const Access& access, Index index) const {
+  return access.level != raft::ReadLevel::stale && index > store_.applied() &&
+         index > backend_.status().applied;
+}
+
+Cache::Awaitable<Backup> Cache::back_up(Access& access) {
+  refuse_if_draining();
+  // A store in memory keeps what is overwritten meanwhile, for each of them.
+  const long places = store_.machine().may_block() ? backups_max : 1;
+  if (backup_places_.use_count() > places) {
+    throw Refusal(Refusal::Cause::crowded, "no more backups can be read at once");
+  }
+  Backup backup;
+  backup.place = backup_places_;
+  backup.bytes = co_await backend_.back_up(access.level, access.time_left());
+  co_return backup;
+}
+
+}  // namespace kv

@@ -1,0 +1,53 @@
+// What the HTTP server asks of the application that it serves.
+#pragma once
+
+#include <boost/asio/awaitable.hpp>
+#include <exception>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "kvserver/http/http_counters.hpp"
+#include "kvserver/http/problem.hpp"
+#include "kvserver/http/request.hpp"
+#include "kvserver/http/response.hpp"
+
+namespace kv {
+
+/// Answers the requests of one connection, one after the other. It holds the state of the present
+/// request, so that a request needs no memory of its own for that.
+class Dialog {
+ public:
+  /// What the connection has to know of the present request beside its reply.
+  struct Receipt {
+    RouteClass group = RouteClass::other;
+    Style style = Style::json;  ///< Of an error's reply.
+    bool has_written = false;   ///< Then it must not be served again.
+    RaftFields position{};
+  };
+
+  virtual ~Dialog() = default;
+
+  /// The request is valid until the reply. May throw, here or while it is awaited.
+  virtual boost::asio::awaitable<Response> serve(Request& request) = 0;
+  /// What an exception of serve() other than a Problem means. Absent: it is unexpected.
+  virtual std::optional<Problem> explain(const std::exception& error) const = 0;
+  virtual Receipt receipt() const = 0;
+};
+
+/// Used on the server's executor only.
+class Responder {
+ public:
+  virtual ~Responder() = default;
+
+  /// For a new connection, which outlives the result.
+  virtual std::unique_ptr<Dialog> connect(Client& client) = 0;
+  /// Whether a request is answered even when there are too many connections.
+  virtual bool is_health_check(std::string_view target) const = 0;
+  /// For replies to what is no request.
+  virtual RaftFields position() const = 0;
+  /// Whether connections are to end with their present reply.
+  virtual bool draining() const = 0;
+};
+
+}  // namespace kv

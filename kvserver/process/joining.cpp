@@ -1,0 +1,156 @@
+#include "kvserver/process/joining.hpp"
+
+#include <algorithm>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <chrono>
+#include <utility>
+
+#include <libraft/offline.hpp>
+#include "kvserver/process/exit_code.hpp"
+
+namespace kv {
+namespace {
+
+namespace asio = boost::asio;
+
+constexpr const char* ways_to_begin =
+    "To found a new cluster, add --bootstrap; to join one, add --join=HOST:PORT with the --http "
+    "address of any of its nodes";
+
+}  // namespace
+
+Failure refuse_to_guess(const Options& options) {
+  const bool begins = options.bootstrap || options.join_wait || !options.join.empty();
+  if (content_of(options.data) == FolderContent::data) return {};
+  if (!begins) return {exit_code::usage, options.data + " holds no data. " + ways_to_begin};
+  return verify_restore(options);
+}
+
+Failure verify_restore(const Options& options) {
+  if (options.restore.empty() || content_of(options.data) == FolderContent::data) return {};
+  const auto backup = raft::verify_backup(options.restore);
+  if (backup) return {};
+  return {exit_code::data_missing, "--restore: " + backup.error().detail};
+}
+
+// How this node comes into a cluster. Absent: it does not, and shutdown_.fail() has said why.
+asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
+  const raft::NodeIdentity identity = node_.identity();
+  // A join that was interrupted may have come to nothing, so the node asks the addresses again.
+  const bool asks_again = identity.joining && !options_.join.empty();
+  if (identity.cluster && !asks_again) co_return resume(identity);
+  if (!options_.join.empty()) co_return co_await join();
+  raft::Founding founding;
+  founding.bootstrap = options_.bootstrap;
+  founding.backup = options_.restore;
+  founding.wait_to_be_added = options_.join_wait;
+  // A node that waits to be added does so after a restart, too, without a word.
+  if (options_.bootstrap || options_.join_wait || identity.joining) co_return founding;
+  shutdown_.fail(exit_code::usage, data_ + " belongs to no cluster yet. " + ways_to_begin);
+  co_return std::nullopt;
+}
+
+// The directory belongs to a cluster, or is on its way into one: what was begun goes on, whatever
+// the flags say. Only a founding that was interrupted still heeds --bootstrap: libraft knows.
+raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
+  raft::Founding founding;
+  founding.bootstrap = options_.bootstrap;
+  founding.join_timeout = options_.join_timeout;
+  if (options_.join_wait) log_.info(ignored("--join", identity));
+  if (!options_.restore.empty()) log_.info(ignored("--restore", identity));
+  if (!options_.join.empty()) {
+    asio::co_spawn(node_.executor(), look_for_members(identity), asio::detached);
+  }
+  return founding;
+}
+
+// --join may name another cluster than the one whose data this is. The node serves meanwhile:
+// when all nodes start at once, the ones to ask are not up yet, and they wait for this one. When
+// all have moved, only these addresses lead the members to each other.
+asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
+  constexpr auto patience = std::chrono::seconds(5);
+  auto until = std::chrono::steady_clock::now() + patience;
+  asio::steady_timer pause(node_.executor());
+  for (bool was_told = false; !shutdown_.has_begun(); was_told = true) {
+    const auto target = co_await ask_for_cluster(contacts_);
+    if (shutdown_.has_begun()) co_return;
+    if (group_ == nullptr) until = std::chrono::steady_clock::now() + patience;
+    const bool is_alone = group_ != nullptr && is_only_member();
+    const bool is_led = group_ != nullptr && group_->status().leader;
+    if (target && target->cluster != identity.cluster) {
+      const std::string where =
+          data_ + " belongs to a node of cluster " + raft::to_string(identity.cluster) +
+          ", but --join leads to cluster " + raft::to_string(target->cluster) + "; ";
+      // The other cluster may be the error: one that a member has founded whose disk is lost.
+      // That one ends as soon as this node calls it, and then the members here have a leader.
+      if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
+        co_return shutdown_.fail(exit_code::identity,
+                                 where +
+                                     "start this node without --join, or give it an "
+                                     "empty directory with --data");
+      }
+      if (!was_told) log_.warning(where + "this node stays with the members that it knows");
+    } else if (!was_told) {
+      log_.info(ignored("--join", identity) + (target ? "" : " (" + target.error().detail + ")"));
+    }
+    if (is_led) co_return;
+    if (target) {
+      for (const std::string& address : target->raft) node_.introduce_to(address);
+    }
+    pause.expires_after(std::chrono::seconds(1));
+    co_await pause.async_wait(asio::as_tuple(asio::deferred));
+  }
+}
+
+bool Joining::is_only_member() const {
+  return group_->status().membership.membership->members.size() <= 1;
+}
+
+std::string Joining::ignored(const std::string& flag, const raft::NodeIdentity& identity) const {
+  return flag + " is ignored: " + data_ + " belongs to a node of cluster " +
+         raft::to_string(identity.cluster) + " already";
+}
+
+asio::awaitable<std::optional<raft::Founding>> Joining::join() {
+  const auto started = std::chrono::steady_clock::now();
+  auto target = co_await find_cluster(contacts_, options_.join_timeout, log_);
+  if (shutdown_.has_begun()) co_return std::nullopt;
+  if (!target) {
+    shutdown_.fail(exit_code::unreachable, "nobody to join answers: " + target.error().detail);
+    co_return std::nullopt;
+  }
+  raft::Founding founding;
+  founding.cluster = target->cluster;
+  founding.join = std::move(target->raft);
+  // Some is left at least: 0 would mean for ever.
+  founding.join_timeout =
+      std::max<raft::Duration>(options_.join_timeout - (std::chrono::steady_clock::now() - started),
+                               std::chrono::milliseconds(100));
+  log_.info("joining cluster " + raft::to_string(founding.cluster) + " through " +
+            founding.join.front());
+  co_return founding;
+}
+
+std::string Joining::advice(raft::Errc error) const {
+  if (error == raft::Errc::id_taken) {
+    const std::string scheme = options_.tls ? "https://" : "http://";
+    const std::string where =
+        options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
+    return "; to give the id to this directory, remove that member first: curl -X DELETE " +
+           scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node);
+  }
+  if (error == raft::Errc::removed) {
+    return "; to come back as a new member, empty " + data_ +
+           " and start this node with --join=HOST:PORT, the --http address of any member";
+  }
+  if (error == raft::Errc::timed_out) {
+    return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";
+  }
+  return {};
+}
+
+}  // namespace kv

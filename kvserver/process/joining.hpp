@@ -1,0 +1,60 @@
+// How a node comes into its cluster: it founds one, joins one, or resumes with its data.
+#pragma once
+
+#include <boost/asio/awaitable.hpp>
+#include <optional>
+#include <string>
+
+#include <libraft/log_writer.hpp>
+#include <libraft/node.hpp>
+#include "kvserver/process/data_folder.hpp"
+#include "kvserver/process/find_cluster.hpp"
+#include "kvserver/process/options.hpp"
+#include "kvserver/process/shutdown.hpp"
+
+namespace kv {
+
+/// Refuses a start that has no data and no flag that says how to begin, before it writes anything.
+Failure refuse_to_guess(const Options& options);
+/// Checks the file of --restore, if it is going to be used.
+Failure verify_restore(const Options& options);
+
+/// Used on the node's executor only.
+class Joining {
+ public:
+  /// All outlive it. `data` is the data directory.
+  Joining(const Options& options, const std::string& data, const Contacts& contacts,
+          raft::Node& node, Shutdown& shutdown, const raft::LogWriter& log)
+      : options_(options),
+        data_(data),
+        contacts_(contacts),
+        node_(node),
+        shutdown_(shutdown),
+        log_(log) {}
+
+  /// What the group is to be started with. Absent: the node is shutting down, and has logged why.
+  boost::asio::awaitable<std::optional<raft::Founding>> decide();
+  /// The group has started. It outlives this.
+  void attach(const raft::Group& group) { group_ = &group; }
+
+  /// What the operator can do about an error that has ended the group, as a clause to append. Empty
+  /// if the error is not about membership.
+  std::string advice(raft::Errc error) const;
+
+ private:
+  raft::Founding resume(const raft::NodeIdentity& identity);
+  boost::asio::awaitable<void> look_for_members(raft::NodeIdentity identity);
+  boost::asio::awaitable<std::optional<raft::Founding>> join();
+  bool is_only_member() const;
+  std::string ignored(const std::string& flag, const raft::NodeIdentity& identity) const;
+
+  const Options& options_;
+  const std::string& data_;
+  const Contacts& contacts_;
+  raft::Node& node_;
+  Shutdown& shutdown_;
+  const raft::LogWriter& log_;
+  const raft::Group* group_ = nullptr;
+};
+
+}  // namespace kv
