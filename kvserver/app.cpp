@@ -188,6 +188,8 @@ class App {
     raft::GroupOptions options;
     options.founding = std::move(founding);
     options.attributes = http_address();
+    options.machine_version = machine_version;
+    if (const auto held = options_.hold_version) options.hold_version = {*held, *held};
     options.thrifty = !options_.send_to_all;
     options.timing.heartbeat = options_.heartbeat;
     options.timing.election_timeout = options_.election_timeout;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "kvserver/api/help.hpp"
+#include "kvserver/kv/command.hpp"
 
 namespace kv {
 namespace {
@@ -78,6 +79,11 @@ json::object member_object(const Facts& facts, const raft::Member& member) {
   object["http"] = member.attributes;
   object["role"] = member.id == status.leader ? "leader" : to_string(member.role);
   object["instance"] = raft::to_string(member.instance);
+  for (const raft::MemberVersion& known : status.member_versions) {
+    if (known.id != member.id || !known.newest || !known.accepted) continue;
+    object["max_version"] = known.newest->machine;
+    if (known.accepted != known.newest) object["hold_version"] = known.accepted->machine;
+  }
   if (const raft::PeerStatus* peer = find_peer(status, member.id)) {
     add_progress(object, peer->match, status.last_index, peer->since_contact);
   } else if (member.id == status.id && status.role == raft::RoleNow::leader) {
@@ -215,6 +221,9 @@ Response status_document(const Facts& facts) {
   body["storage"] = storage_state(status);
   body["disk"] = disk_object(facts);
   body["version"] = version_line();
+  body["cluster_version"] = status.version.machine;
+  body["max_version"] = machine_version;
+  if (!status.version_waits_for.empty()) body["version_waits_for"] = status.version_waits_for;
   body["uptime_seconds"] = milliseconds(facts.uptime) / 1000;
   return document(body);
 }
@@ -227,6 +236,7 @@ Response cluster_document(const Facts& facts) {
   body["term"] = facts.status.term.value;
   body["leader"] = facts.status.leader.value;
   body["membership_index"] = logged.index.value;
+  body["cluster_version"] = facts.status.version.machine;
   json::array members;
   for (const raft::Member& member : membership.members) {
     members.push_back(member_object(facts, member));

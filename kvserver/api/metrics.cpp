@@ -6,6 +6,8 @@
 #include <span>
 #include <string_view>
 
+#include "kvserver/kv/command.hpp"
+
 namespace kv {
 namespace {
 
@@ -111,6 +113,16 @@ void raft_state(Page& page, const raft::Status& status) {
   page.gauge("raft_failed", "1 once this node cannot go on.", status.failure.has_value());
   page.gauge("raft_storage_full", "1 while space or descriptors for the log or the keys are short.",
              status.shortage.has_value());
+}
+
+void versions(Page& page, const raft::Status& status) {
+  page.gauge("kv_cluster_version", "The cluster version in force.", status.version.machine);
+  page.gauge("kv_max_version", "The newest cluster version that this node can run.",
+             machine_version);
+  page.family("kv_member_max_version", "gauge", "The same of each connected member.");
+  for (const raft::MemberVersion& member : status.member_versions) {
+    if (member.newest) page.sample(std::uint64_t{member.newest->machine}, peer_label(member.id));
+  }
 }
 
 void raft_counters(Page& page, const raft::Counters& counters) {
@@ -220,6 +232,7 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   page.gauge("kv_watchers", "Open watches and long polls.", facts.watchers);
   page.counter("kv_watch_overflows_total", "Watches dropped because they fell behind.",
                facts.watch_overflows);
+  versions(page, facts.status);
   raft_state(page, facts.status);
   raft_counters(page, facts.status.counters);
   raft_peers(page, facts.status);

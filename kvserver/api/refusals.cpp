@@ -37,11 +37,12 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
               Effect::unknown};
     case Errc::conflict:
       return {ProblemCode::conflict, "a membership change is under way or the index did not match"};
+    case Errc::version_too_old:
+      return {ProblemCode::version_too_old, "the request needs a newer cluster version"};
     case Errc::id_taken:
       return {ProblemCode::id_taken,
               "the node id belongs to another instance; remove that member first: "
               "DELETE /v1/cluster/members/ID"};
-    case Errc::version_too_old:
     case Errc::invalid_argument:
       return bad_request("the cluster cannot do this");
     case Errc::too_large:
@@ -85,6 +86,9 @@ Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   }
   Problem problem = problem_from(error, refusal.attempt);
   if (problem.code == ProblemCode::no_leader) problem.detail = why_no_leader(status);
+  if (problem.code == ProblemCode::version_too_old && !status.version_waits_for.empty()) {
+    problem.detail += ": " + status.version_waits_for;
+  }
   problem.detail += refusal.detail;
   const Position where = backend.position();
   if (where.leader && where.leader != where.self) {

@@ -116,8 +116,9 @@ class Cache {
  private:
   using Look = Backend::Look;
 
-  /// What has to be known of a command to read its replies.
+  /// What has to be known of an encoded command to propose it and to read its replies.
   struct Shape {
+    std::uint32_t version = 1;
     std::size_t operations = 0;
     std::bitset<operations_max> increments;
   };

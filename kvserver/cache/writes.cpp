@@ -54,6 +54,7 @@ raft::Result<bool> is_growing(const Command& command, const Store& store) {
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
+  shape.version = version_of(command);
   shape.operations = command.size();
   for (std::size_t at = 0; at < std::min(command.size(), operations_max); ++at) {
     shape.increments[at] = command[at].kind == Kind::increment;
@@ -66,6 +67,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (any_of.size() > 1) co_await choose_condition(access, command, any_of);
   if (store_.state().full != 0) co_await refuse_if_growing(access, command);
   raft::ProposeOptions options(access.session, access.time_left());
+  options.machine_version = shape.version;
   const auto applied = co_await backend_.propose(std::move(command), std::move(options));
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
   access.entry = applied->id;

@@ -16,7 +16,7 @@ struct Row {
 };
 
 // In the order of ProblemCode.
-constexpr std::array<Row, 26> rows{{
+constexpr std::array<Row, 27> rows{{
     {"bad_request", 400, "The request is malformed", false, 0},
     {"unauthorized", 401, "A token is needed", false, 0},
     {"forbidden", 403, "Not allowed", false, 0},
@@ -43,6 +43,7 @@ constexpr std::array<Row, 26> rows{{
     {"version_not_supported", 505, "HTTP version not supported", false, 0},
     {"storage_full", 507, "Space or descriptors are short", true, 5000},
     {"memory_full", 507, "The data has reached its bound", true, 5000},
+    {"version_too_old", 409, "The cluster runs an older version", true, 5000},
 }};
 
 const Row& row(ProblemCode code) { return rows[static_cast<std::size_t>(code)]; }

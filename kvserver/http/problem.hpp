@@ -38,6 +38,7 @@ enum class ProblemCode : std::uint8_t {
   version_not_supported,
   storage_full,
   memory_full,
+  version_too_old,
 };
 
 /// The name on the wire: "no_leader".

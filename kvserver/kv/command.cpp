@@ -4,9 +4,9 @@
 // replies   := reply*
 // reply     := outcome:u8 change_index:u64 ( ttl:u64 value_length:u32 value )?     (if it is found)
 //
-// Numbers are little-endian, and nothing follows. A new kind takes a new number: nodes that do not
-// know it answer `malformed`, so it may be proposed only once every member runs a version that
-// does.
+// Numbers are little-endian, and nothing follows. A replica stops at a format or kind that it does
+// not know, and answers all other nonsense with `malformed`. So any new meaning, a new condition
+// too, needs a new kind or format, and a new machine_version.
 #include "kvserver/kv/command.hpp"
 
 #include <algorithm>
@@ -40,9 +40,14 @@ Condition read_condition(Reader& in) {
   }
 }
 
-Operation read_operation(Reader& in) {
-  Operation operation;
-  operation.kind = Kind{in.u8()};
+// Absent: no version has it yet.
+std::optional<std::uint32_t> first_version_of(Kind kind) {
+  if (kind >= Kind::put && kind <= Kind::set_limit) return 1;
+  return std::nullopt;
+}
+
+Operation read_operation(Kind kind, Reader& in) {
+  Operation operation{kind};
   operation.condition = read_condition(in);
   const auto ttl = in.u64();
   operation.ttl = raft::Duration(static_cast<std::int64_t>(ttl));
@@ -51,8 +56,7 @@ Operation read_operation(Reader& in) {
   operation.key = in.take(key_length);
   operation.value = in.take(value_length);
   const bool takes_key = operation.kind <= Kind::get;
-  if (operation.kind < Kind::put || operation.kind > Kind::set_limit || operation.ttl.count() < 0 ||
-      key_length > key_bytes_max || (takes_key && key_length == 0)) {
+  if (operation.ttl.count() < 0 || key_length > key_bytes_max || (takes_key && key_length == 0)) {
     in.fail();
   }
   return operation;
@@ -67,6 +71,11 @@ bool has_key_twice(const Command& command) {
 }
 
 raft::Error unfit_command(const char* detail) { return {raft::Errc::corrupt, detail}; }
+
+raft::Error newer_command(const std::string& part, std::uint8_t number, std::uint32_t version) {
+  return {raft::Errc::newer_format, "command " + part + " " + std::to_string(number) +
+                                        " in version " + std::to_string(version)};
+}
 
 }  // namespace
 
@@ -97,18 +106,30 @@ Bytes encode(const Command& command) {
   return bytes;
 }
 
-raft::Result<Command> decode_command(BytesView bytes) {
+raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
-  if (in.u8() != command_format) return unfit_command("a command of an unknown format");
+  const std::uint8_t format = in.u8();
+  if (in.ok() && format != command_format) return newer_command("format", format, version);
   Command command;
   while (in.ok() && !in.done()) {
     if (command.size() == operations_max)
       return unfit_command("a command with too many operations");
-    command.push_back(read_operation(in));
+    const std::uint8_t kind = in.u8();
+    const auto since = first_version_of(Kind{kind});
+    if (!since || *since > version) return newer_command("kind", kind, version);
+    command.push_back(read_operation(Kind{kind}, in));
   }
   if (!in.ok()) return unfit_command("a malformed command");
   if (has_key_twice(command)) return unfit_command("a command that names a key twice");
   return command;
+}
+
+std::uint32_t version_of(const Command& command) {
+  std::uint32_t version = 1;
+  for (const Operation& operation : command) {
+    version = std::max(version, first_version_of(operation.kind).value_or(machine_version));
+  }
+  return version;
 }
 
 Bytes encode(const Replies& replies) {

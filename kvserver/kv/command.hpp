@@ -17,6 +17,9 @@ using raft::Bytes;
 using raft::BytesView;
 using raft::Index;
 
+/// The newest version of the state machine that this program runs. It runs all earlier ones too.
+inline constexpr std::uint32_t machine_version = 2;
+
 // Parts of the format: every replica must refuse the same commands.
 
 /// A longer or an empty key makes a command malformed.
@@ -75,8 +78,12 @@ using Command = std::vector<Operation>;
 /// everywhere, so callers check `key_bytes_max` first and need not check again.
 Bytes encode(const Command& command);
 
-/// The views point into `bytes`. Errors: corrupt, with what is wrong. Never reads outside `bytes`.
-raft::Result<Command> decode_command(BytesView bytes);
+/// The views point into `bytes`. Never reads outside them. Errors: newer_format for a format or a
+/// kind of operation that `version` does not have; else corrupt, with what is wrong.
+raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version = machine_version);
+
+/// The first version of the state machine that has all operations of the command.
+std::uint32_t version_of(const Command& command);
 
 enum class Outcome : std::uint8_t {
   created = 1,  ///< The key was absent.
@@ -89,7 +96,7 @@ enum class Outcome : std::uint8_t {
   precondition_failed,
   not_a_number,  ///< The value, or what it would become, is no whole number of 64 bits.
   too_large,     ///< The replies would have more than `values_read_max`.
-  malformed,     ///< The command makes no sense to this version.
+  malformed,     ///< The command breaks the rules of its format.
 };
 inline bool has_failed(Outcome outcome) { return outcome >= Outcome::precondition_failed; }
 

@@ -84,10 +84,14 @@ void Machine::expect(std::span<const BytesView> commands) {
 }
 
 Bytes Machine::apply(const raft::AppliedEntry& entry) {
+  const auto command = decode_command(entry.command, entry.version.machine);
+  // A newer replica executes it, so any answer here would let the two diverge.
+  if (!command && command.code() == raft::Errc::newer_format) {
+    throw raft::NewerFormat(command.error().detail);
+  }
   const std::uint64_t bytes_before = state_.bytes;
   state_.applied = entry.index;
   state_.time = nanoseconds(entry.time);
-  const auto command = decode_command(entry.command);
   const Replies replies = command ? execute(*command) : Replies{Reply{}};
   make_room(bytes_before, command && command->empty());
   if (!entry_.changes.empty()) {

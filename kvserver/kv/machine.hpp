@@ -36,7 +36,8 @@ class Machine {
 
   /// As of a state machine.
   void expect(std::span<const BytesView> commands);
-  /// Executes a command and encodes its replies.
+  /// Executes a command and encodes its replies. Throws raft::NewerFormat, and changes nothing, for
+  /// a command that the version in force does not have.
   Bytes apply(const raft::AppliedEntry& entry);
 
   /// Stages the state record with the data; `applied` is the last entry in it.

@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include <libraft/offline.hpp>
+#include "kvserver/kv/command.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/exit_code.hpp"
 
@@ -99,7 +100,8 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
                            : raft::MachineKind::is_volatile;
   const auto found = raft::inspect(data, machine);
   if (!found) return fail(found.error());
-  std::cout << raft::to_string(*found);
+  std::cout << "this kvserver runs cluster versions up to " << machine_version << '\n'
+            << raft::to_string(*found);
   if (!recovers) return found->findings.empty() ? exit_code::success : exit_code::storage;
 
   if (found->identity && found->identity->id != keep) {

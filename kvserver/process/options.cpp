@@ -13,6 +13,7 @@
 #include <libraft/settings.hpp>
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/kv/command.hpp"
 #include "kvserver/kv/history.hpp"
 #include "kvserver/process/exit_code.hpp"
 
@@ -92,6 +93,13 @@ std::string read_tls_file(const std::string& text, Options& to) {
 std::string read_node(const std::string& text, Options& to) {
   to.node = {raft::parse_number(text).value_or(0)};
   return expect(to.node.value != 0, "a node's id is a number from 1 to 18446744073709551615");
+}
+
+std::string read_hold_version(const std::string& text, Options& to) {
+  const std::uint64_t version = raft::parse_number(text).value_or(0);
+  to.hold_version = static_cast<std::uint32_t>(version);
+  return expect(version >= 1 && version <= machine_version,
+                "a cluster version from 1 to " + std::to_string(machine_version) + " is meant");
 }
 
 std::string read_join(const std::string& text, Options& to) {
@@ -196,6 +204,8 @@ constexpr Flag flags[] = {
      "how often a leader makes itself heard"},
     {"send-to-all", "false", read_switch<&Options::send_to_all>,
      "as leader, send entries to all nodes at once, not first to the quickest majority"},
+    {"hold-version", "", read_hold_version,
+     "keep the cluster at this version or below, so that nodes can go back to that release"},
     {"log-level", "info", read_log_levels,
      "debug, info, warning or error; by component: raft=debug,http=warning,info"},
     {"log-format", "text", read_log_format, "text or json"},

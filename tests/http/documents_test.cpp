@@ -66,6 +66,29 @@ TEST_CASE("the status document says where a node stands", "[http][documents]") {
   CHECK(body.at("cluster") == "0000000000000abc0000000000000def");
 }
 
+TEST_CASE("the documents name the versions of the cluster and its members", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  const raft::ClusterVersion newest{2, 2};
+  const raft::ClusterVersion first{1, 1};
+  facts.status.member_versions = {{{1}, newest, first}, {{2}, first, first}, {{3}}};
+  facts.status.version_waits_for = "node 2 runs version 1";
+  const auto status = json(status_document(facts));
+  CHECK(status.at("cluster_version") == 1);
+  CHECK(status.at("max_version") == 2);
+  CHECK(status.at("version_waits_for") == "node 2 runs version 1");
+  const auto cluster = json(cluster_document(facts));
+  CHECK(cluster.at("cluster_version") == 1);
+  const auto& members = cluster.at("members").as_array();
+  CHECK(members[0].at("max_version") == 2);
+  CHECK(members[0].at("hold_version") == 1);
+  CHECK(members[1].at("max_version") == 1);
+  CHECK_FALSE(members[1].as_object().contains("hold_version"));
+  CHECK_FALSE(members[2].as_object().contains("max_version"));
+  CHECK_THAT(metrics_text(facts, {}), Catch::Contains("\nkv_cluster_version 1\n") &&
+                                          Catch::Contains("\nkv_max_version 2\n") &&
+                                          Catch::Contains("_max_version{peer=\"2\"} 1\n"));
+}
+
 TEST_CASE("the cluster document names all members and their roles", "[http][documents]") {
   const auto body = json(cluster_document(facts_of_leader()));
   const auto& members = body.at("members").as_array();

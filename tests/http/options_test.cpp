@@ -106,6 +106,8 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--http=127.0.0.1:7000"}, "--raft are both 127.0.0.1:7000"},
       {{"--node=1", "--config=/tmp"}, "/tmp"},
       {{"--node=1", "--join-timeout=5x"}, "5x"},
+      {{"--node=1", "--hold-version=0"}, "from 1 to 2"},
+      {{"--node=1", "--hold-version=4294967297"}, "from 1 to 2"},
       {{"--node=1", "--store=tape"}, "tape"},
       {{"--node=1", "--max-value=1furlong"}, "1furlong"},
       {{"--node=1", "--max-value=5MiB"}, "4MiB"},

@@ -303,6 +303,17 @@ TEST_CASE("an open outcome is a time-out or a lost quorum, never a failure",
   CHECK(header(*asked->response, "X-KV-Applied") == "unknown");
 }
 
+TEST_CASE("a request that needs a newer version names the old members", "[http][service]") {
+  Fixture f;
+  f.backend.failure = raft::Errc::version_too_old;
+  f.backend.state.version_waits_for = "node 2 runs version 1";
+  const Response refused = f.serve(Method::put, "/v1/kv/k", "v");
+  CHECK(refused.status == 409);
+  CHECK(code(refused) == "version_too_old");
+  CHECK(header(refused, "X-KV-Applied") == "no");
+  CHECK_THAT(refused.body, Catch::Contains("node 2 runs version 1"));
+}
+
 TEST_CASE("errors name another leader where one is known", "[http][service][O03]") {
   Fixture f;
   f.backend.failure = raft::Errc::not_leader;

@@ -77,7 +77,7 @@ TEST_CASE("a command ends behind an operation and nowhere else", "[kv][command]"
       CHECK(decoded->size() == operations++);
     }
     CHECK(operations <= command.size());
-    CHECK(test::fails_with(raft::Errc::corrupt, decode_command(bytes + '\0')));
+    CHECK(test::fails_with(raft::Errc::corrupt, decode_command(bytes + '\1')));
   }
 }
 

@@ -60,17 +60,35 @@ TEST_CASE("a condition that does not hold changes nothing and tells the present 
   CHECK(driver.apply(erase_command("k", Exists{}), {13}) == Reply{Outcome::deleted, {13}});
 }
 
-// A command from a newer version, or damage, must not stop the replica.
-TEST_CASE("a command that makes no sense is answered and changes nothing", "[kv][machine]") {
+// No version gives it a meaning, so all replicas agree on the answer.
+TEST_CASE("a malformed command of a known kind is answered and changes nothing", "[kv][machine]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
   driver.apply(put_command("k", "1"), {1});
   const Bytes put = encode(put_command("k", "2"));
-  for (const Bytes& command : {Bytes{}, Bytes("garbage"), put.substr(1), put + "x",
-                               Bytes(9, '\xff'), encode(put_command("", "2"))}) {
+  for (const Bytes& command :
+       {Bytes{}, put.substr(0, put.size() - 1), put + '\x01', encode(put_command("", "2"))}) {
     CHECK(*decode_replies(driver.apply_bytes(command, {2})) == Replies{Reply{}});
   }
   driver.commit({2});
+  CHECK((*driver.store().get("k"))->value == "1");
+}
+
+// A newer replica executes it: any answer would let the two diverge.
+TEST_CASE("a command of an unknown format or kind stops the replica", "[kv][machine][version]") {
+  const TemporaryFolder folder;
+  Driver driver(make_store(GENERATE(false, true), folder));
+  driver.version = GENERATE(1u, 2u);
+  driver.apply(put_command("k", "1"), {1});
+  driver.commit({1});
+  const State before = driver.store().state();
+  const Bytes put = encode(put_command("k", "2"));
+  for (const Bytes& command : {'\x02' + put.substr(1), encode(Command{{Kind{99}, "k"}}),
+                               encode(Command{{Kind::put, "k", "2"}, {Kind{0}, "n"}})}) {
+    CHECK_THROWS_AS(driver.apply_bytes(command, {2}, std::chrono::seconds(5)), raft::NewerFormat);
+  }
+  driver.commit({1});
+  CHECK(driver.store().state() == before);
   CHECK((*driver.store().get("k"))->value == "1");
 }
 

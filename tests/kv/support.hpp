@@ -336,6 +336,8 @@ class Driver {
       : store_(std::move(store)),
         durable_(dynamic_cast<raft::DurableStateMachine*>(&store_->machine())) {}
 
+  std::uint32_t version = 1;  ///< Of the machine, in force at the next entries.
+
   Store& store() { return *store_; }
   raft::DurableStateMachine& durable() {
     REQUIRE(durable_ != nullptr);
@@ -343,7 +345,7 @@ class Driver {
   }
 
   Bytes apply_bytes(BytesView command, Index index, raft::Duration time = {}) {
-    return store_->machine().apply({index, {1}, {time}, command});
+    return store_->machine().apply({index, {1}, {time}, command, {version, version}});
   }
   Replies apply_all(const Command& command, Index index, raft::Duration time = {}) {
     const auto replies = decode_replies(apply_bytes(encode(command), index, time));

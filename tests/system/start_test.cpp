@@ -245,4 +245,22 @@ TEST_CASE("help and version are printed and end with exit code 0", "[system][sta
   CHECK(run_server(folder, {"--version"}).ended == Ended{0, 0});
 }
 
+TEST_CASE("a new cluster begins at the newest version unless that is held",
+          "[system][start][version]") {
+  Cluster cluster("memory");
+  const auto status = [&](int id) { return cluster.client(id).get("/v1/status").json(); };
+  cluster.start_new(1, "--bootstrap=true");
+  cluster.wait_ready(1);
+  wait_for("a new cluster has the newest version",
+           [&] { return status(1).at("cluster_version") == 2; });
+
+  Cluster held("memory", {"--hold-version=1"});
+  held.found(1);
+  CHECK(held.client(1).put("/v1/kv/k", "v").status == 201);
+  const auto members = held.client(1).get("/v1/cluster").json();
+  CHECK(members.at("cluster_version") == 1);
+  CHECK(members.at("members").at(0).at("max_version") == 2);
+  CHECK(members.at("members").at(0).at("hold_version") == 1);
+}
+
 }  // namespace system_test
