@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/program_options.hpp>
 #include <filesystem>
 #include <iostream>
@@ -9,6 +10,7 @@
 
 #include <libraft/offline.hpp>
 #include "kvserver/kv/command.hpp"
+#include "kvserver/kv/store.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/exit_code.hpp"
 
@@ -42,6 +44,28 @@ int fail(int code, const std::string& text) {
 }
 
 int fail(const raft::Error& error) { return fail(exit_code_of(error.code), error.detail); }
+
+// Reads all keys of --store=rocksdb, and checks that the log continues where they end.
+Result<void> check_store(const std::string& folder, const raft::Inspection& found) {
+  const Result<Index> applied = Store::verify(folder);
+  if (!applied) return applied.error();
+  if (found.groups.empty()) return {};
+  const raft::GroupFiles& log = found.groups.begin()->second;
+  // A start restores the store from a snapshot that the node has received.
+  const bool has_snapshot = std::ranges::any_of(log.snapshots, [&](const raft::SnapshotFile& file) {
+    return file.last.index.next() >= log.first;
+  });
+  const std::string store = "the store " + folder + " ends at entry " + raft::to_string(*applied);
+  if (*applied > log.last) {
+    return raft::Error{raft::Errc::corrupt,
+                       store + ", but the log at " + raft::to_string(log.last)};
+  }
+  if (applied->next() < log.first && !has_snapshot) {
+    return raft::Error{raft::Errc::data_missing,
+                       store + ", but the log begins at " + raft::to_string(log.first)};
+  }
+  return {};
+}
 
 // What the new cluster will not have, or have against expectation.
 std::string losses(const raft::Inspection& found, raft::NodeId keep) {
@@ -98,8 +122,13 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   const auto machine = std::filesystem::exists(data + "/kv", ignored)
                            ? raft::MachineKind::is_durable
                            : raft::MachineKind::is_volatile;
-  const auto found = raft::inspect(data, machine);
+  auto found = raft::inspect(data, machine);
   if (!found) return fail(found.error());
+  // A store of the first release is read when it is converted.
+  const bool has_store = machine == raft::MachineKind::is_durable && !found->needs_conversion &&
+                         !legacy::converter().is_old(data, {});
+  const Result<void> store = has_store ? check_store(data + "/kv", *found) : Result<void>{};
+  if (!store) found->findings.push_back(store.error().detail);
   std::cout << "this kvserver runs cluster versions up to " << machine_version << '\n'
             << raft::to_string(*found);
   if (!recovers) return found->findings.empty() ? exit_code::success : exit_code::storage;
@@ -108,6 +137,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
     return fail(exit_code::identity, data + " is of node " + raft::to_string(found->identity->id) +
                                          ", not of node " + raft::to_string(keep));
   }
+  if (!store) return fail(store.error());
   std::cout << losses(*found, keep);
   if (given.count("yes") == 0 && !confirm()) {
     return fail(exit_code::usage, "nothing was changed; to confirm, add --yes");

@@ -68,6 +68,53 @@ TEST_CASE("one node of three goes on in a new cluster", "[system][offline]") {
   cluster.wait_voter(2);
 }
 
+// Catches an operator who picks a survivor with damaged keys, and then empties the others.
+TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
+  namespace fs = std::filesystem;
+  Cluster cluster("rocksdb", {"--snapshot-log-bytes=4KiB"});
+  cluster.found(1);
+  REQUIRE(cluster.stop(1) == Ended{0, 0});
+  const TemporaryFolder earlier;
+  fs::copy(cluster.data(1), earlier.path(), fs::copy_options::recursive);
+  cluster.bring_back(1);
+  wait_for("the log is compacted", [&] {
+    cluster.client(1).put("/v1/kv/key", std::string(20'000, 'v'));
+    const std::string status = cluster.client(1).get("/v1/status").body;
+    const std::string field = R"("first_index":)";
+    return std::stoi(status.substr(status.find(field) + field.size())) > 10;
+  });
+  REQUIRE(cluster.stop(1) == Ended{0, 0});
+  REQUIRE(run_on(cluster, 1, "inspect").ended == Ended{0, 0});
+
+  const auto check_refused = [&](const std::string& finding) {
+    const Run inspected = run_on(cluster, 1, "inspect");
+    INFO(inspected.log);
+    CHECK(inspected.ended == Ended{74, 0});
+    CHECK(mentions(inspected, finding));
+    CHECK_FALSE(mentions(run_on(cluster, 1, "recover", {"--keep=1", "--yes"}), "founded cluster"));
+  };
+  const auto take_earlier = [&](const std::string& name) {
+    fs::remove_all(cluster.data(1) / name);
+    fs::copy(earlier.path() / name, cluster.data(1) / name);
+  };
+  SECTION("a damaged table") {
+    for (const auto& file : fs::directory_iterator(cluster.data(1) / "kv")) {
+      if (file.path().extension() != ".sst") continue;
+      std::fstream(file.path(), std::ios::in | std::ios::out).seekp(20) << "damage";
+    }
+    check_refused(".sst");
+  }
+  SECTION("a store that is older than the log's beginning") {
+    take_earlier("kv");
+    check_refused("but the log begins at");
+  }
+  SECTION("a store that is newer than the log's end") {
+    take_earlier("log");
+    take_earlier("identity");
+    check_refused("but the log at");
+  }
+}
+
 // Catches a backup that mixes moments, or that only the store that gave it understands.
 TEST_CASE("a backup that was taken under writes begins a cluster with the other store",
           "[system][offline]") {
