@@ -41,6 +41,7 @@ std::uint16_t first_outgoing_port() {
 }
 
 constexpr unsigned block_size = 500;
+constexpr unsigned compat_block = 24500;  // The stored clusters of tests/compat have these ports.
 
 // Test programs run side by side, and none may take the port of another one's node that is down. So
 // each has a block of ports, and marks it by holding the first one until it ends.
@@ -50,7 +51,7 @@ std::uint16_t take_block() {
   const unsigned begin = std::random_device{}() % blocks;
   for (unsigned tries = 0; tries < blocks; ++tries) {
     const auto first = static_cast<std::uint16_t>(lowest + (begin + tries) % blocks * block_size);
-    if (bind_to(first) >= 0) return first;
+    if (first != compat_block && bind_to(first) >= 0) return first;
   }
   throw std::runtime_error("other test programs use all ports");
 }

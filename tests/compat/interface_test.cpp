@@ -1,0 +1,96 @@
+// Uses of release aa8bf2e's interface that its examples do not have.
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/strand.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_future.hpp>
+#include <catch2/catch.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <libraft/raft.hpp>
+
+namespace {
+
+namespace asio = boost::asio;
+using namespace std::chrono_literals;
+
+/// Answers whether it is called where the node was asked to run.
+struct Witness final : raft::MemoryMachine {
+  raft::Bytes apply(const raft::AppliedEntry&) override {
+    return is_there() ? "here" : "elsewhere";
+  }
+  raft::Bytes save() const override { return {}; }
+  void load(const raft::Bytes&) override {}
+  bool may_block() const override { return false; }
+
+  std::function<bool()> is_there;
+};
+
+struct OneNode {
+  OneNode() { REQUIRE(mkdtemp(folder.data()) != nullptr); }
+  ~OneNode() {
+    node.reset();
+    std::error_code ignored;
+    std::filesystem::remove_all(folder, ignored);
+  }
+
+  template <class Executor>
+  void start_on(const Executor& executor) {
+    witness.is_there = [executor] { return executor.running_in_this_thread(); };
+    node = raft::Node::open(executor, {.id = {1}, .data_dir = folder, .listen = "127.0.0.1:0"})
+               .value();
+    group = node->start_group({.founding = {.bootstrap = true}}, witness).value();
+  }
+  raft::Bytes propose() const { return group->async_propose("", asio::use_future).get().reply; }
+  void stop() const { node->async_stop(5s, asio::use_future).get(); }
+
+  std::string folder = std::filesystem::temp_directory_path() / "libraft-compat-XXXXXX";
+  asio::thread_pool pool{2};
+  Witness witness;
+  std::unique_ptr<raft::Node> node;
+  raft::Group* group = nullptr;
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(OneNode, "a node runs on a thread pool, which ends when it has stopped",
+                 "[compat]") {
+  start_on(pool.get_executor());
+  CHECK(propose() == "here");
+  CHECK_FALSE(group->status().storage_full);
+  stop();
+  pool.join();
+  const std::string stopped = make_error_code(raft::Errc::stopped).message();
+  CHECK_THROWS_WITH(propose(), Catch::Matchers::StartsWith(stopped));
+}
+
+// On a thread of its own it would race with the program's other handlers on that strand.
+TEST_CASE_METHOD(OneNode, "a node runs on the strand that it is given", "[compat]") {
+  start_on(asio::make_strand(pool));
+  CHECK(propose() == "here");
+  stop();
+}
+
+TEST_CASE_METHOD(OneNode, "a node on a pool may be destroyed without stopping it", "[compat]") {
+  start_on(pool.get_executor());
+  CHECK(propose() == "here");
+  pool.stop();
+  pool.join();
+  node.reset();
+  CHECK(raft::inspect(folder, raft::MachineKind::is_volatile).value().findings.empty());
+}
+
+TEST_CASE("a node refuses an empty executor", "[compat]") {
+  CHECK(raft::Node::open(raft::Node::Executor(), {}).code() == raft::Errc::invalid_argument);
+}
+
+TEST_CASE("positional initialisers mean what they meant", "[compat]") {
+  const raft::Member in_full{{4}, {1, 2}, "a:1", raft::Role::learner, true, "x"};
+  CHECK(in_full.attributes == "x");
+  const raft::Member without_instance{{4}, {}, "a:1"};
+  CHECK(without_instance.address == "a:1");
+  CHECK(raft::Member{raft::NodeId{4}}.id == raft::NodeId{4});
+  const raft::ProposeOptions options{{"c", 1}, 1s};
+  CHECK(options.session.client == "c");
+  CHECK(options.deadline == 1s);
+  CHECK(static_cast<int>(raft::Errc::machine_failed) == 20);
+}

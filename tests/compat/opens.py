@@ -1,0 +1,164 @@
+#!/usr/bin/env -S python3 -B
+"""opens.py KVSERVER RELEASE: does this binary open, whole, what that release has stored?
+
+Each fixture of the release is unpacked to a temporary folder and its nodes are started. Every node
+must show exactly the expected keys, values, ETags and versions, remember the sessions, and take one
+more write. Each backup is restored into the other store than it came from and checked likewise.
+The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
+
+Exit code 0: whole. 1: not. 2: the check could not be made. The last line says which.
+"""
+import base64
+import concurrent.futures
+import glob
+import hashlib
+import json
+import os
+import signal
+import sys
+import tempfile
+
+from nodes import Node, Wrong, expect, is_free, path_of, unpack, wait_ready
+
+SECONDS_MAX = 400
+started = []
+
+
+def check_keys(node, expected):
+    where = f"node {node.number}: "
+    page = node.ask("GET", "/v1/kv?keys=true&limit=10000")
+    expect(page.status == 200, where + f"the list is {page.status}")
+    listed = [
+        item["key"].encode() if "key" in item else base64.b64decode(item["key_base64"])
+        for item in page.json()["items"]
+    ]
+    keys = [base64.b64decode(item["key"]) for item in expected["keys"]]
+    expect(
+        listed == keys,
+        where + f"{len(set(keys) - set(listed))} of {len(keys)} keys are missing, "
+        f"{len(set(listed) - set(keys))} are too many",
+    )
+    for key, item in zip(keys, expected["keys"]):
+        # As of the list at least, and this node's own.
+        reply = node.ask("GET", path_of(key) + "?consistency=stale")
+        digest = (
+            item.get("value_sha256") or hashlib.sha256(base64.b64decode(item["value"])).hexdigest()
+        )
+        for what, got, wanted in [
+            ("status", reply.status, 200),
+            ("value's SHA-256", hashlib.sha256(reply.body).hexdigest(), digest),
+            ("ETag", reply.headers["ETag"], item["etag"]),
+            ("create index", reply.headers["X-KV-Create-Index"], str(item["create_index"])),
+            ("version", reply.headers["X-KV-Version"], str(item["version"])),
+            ("having a ttl", "X-KV-TTL" in reply.headers, item["expires"]),
+        ]:
+            expect(got == wanted, where + f"{what} of {key[:30]!r} is {got}, not {wanted}")
+    for key in map(base64.b64decode, expected["absent"]):
+        expect(
+            node.ask("GET", path_of(key)).status == 404, where + f"the deleted key {key!r} is back"
+        )
+
+
+def check(nodes, expected):
+    wait_ready(nodes)
+    # A repeated request gets its first answer. The keys show that it changes nothing.
+    for node in nodes:
+        for once in expected["sessions"]:
+            reply = node.ask(
+                once.get("method", "PUT"),
+                path_of(base64.b64decode(once["key"])) + "?timeout=50s" + once.get("query", ""),
+                base64.b64decode(once["value"]),
+                {"Idempotency-Key": once["idempotency_key"]},
+            )
+            expect(
+                (reply.status, reply.headers["ETag"]) == (once["status"], once["etag"]),
+                f"node {node.number}: the session {once['idempotency_key']} is answered with "
+                f"{reply.status} {reply.headers['ETag']}, not {once['status']} {once['etag']}",
+            )
+    for node in nodes:
+        check_keys(node, expected)
+    reply = nodes[-1].ask("PUT", "/v1/kv/one-more?timeout=50s", b"new")
+    expect(reply.status == 201, f"one more write is {reply.status}")
+    expect(
+        int(reply.headers["ETag"].strip('"')) > expected["last_index_at_least"],
+        "an ETag is given again",
+    )
+    for node in nodes:
+        expect(
+            node.ask("GET", "/v1/kv/one-more").body == b"new",
+            f"node {node.number} lacks the new key",
+        )
+
+
+def run(binary, top, path, is_backup):
+    with open(path) as file:
+        expected = json.load(file)
+    name = expected["backup" if is_backup else "archive"]
+    source, folder = os.path.join(os.path.dirname(path), name), tempfile.mkdtemp(dir=top)
+    if is_backup:
+        nodes = [Node(binary, folder, 1, expected["nodes"][0]["http_port"] + 6)]
+        other = "rocksdb" if expected["store"] == "memory" else "memory"
+        flags = ["--bootstrap", f"--restore={source}", f"--store={other}"]
+    else:
+        unpack(expected["release"], name.removesuffix(".tar.xz"), folder)
+        nodes, flags = [
+            Node(binary, folder, n["id"], n["http_port"]) for n in expected["nodes"]
+        ], []
+    started.extend(nodes)
+    try:
+        check([node.start(*flags) for node in nodes], expected)
+        expect(
+            is_backup or all(n.status()["cluster"] == expected["cluster"] for n in nodes),
+            "another cluster id",
+        )
+        return name, None
+    except (Wrong, OSError, ValueError, KeyError) as error:
+        return name, str(error) if isinstance(error, Wrong) else repr(error)
+    finally:
+        for node in nodes:
+            node.stop(kill=True)
+
+
+def main(binary, release):
+    here = os.path.dirname(os.path.abspath(__file__))
+    paths = sorted(glob.glob(os.path.join(glob.escape(here), "fixtures", release, "*.json")))
+    if not paths or not os.access(binary, os.X_OK):
+        return 2, f"not checked: {'no such binary' if paths else 'no fixtures of ' + release}"
+    jobs = []
+    for path in paths:
+        with open(path) as file:
+            expected = json.load(file)
+        first = expected["nodes"][0]["http_port"]
+        for port in range(first, first + 8):
+            if not is_free(port):
+                return 2, f"not checked: port {port} is in use"
+        jobs += [(path, False)] + [(path, True)] * ("backup" in expected)
+    with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(
+        len(jobs)
+    ) as pool:
+        futures = [pool.submit(run, binary, top, *job) for job in jobs]
+        try:
+            late = concurrent.futures.wait(futures, SECONDS_MAX).not_done
+        finally:
+            for node in started:  # Whoever still waits for one gets an error.
+                node.stop(kill=True)
+        results = [future.result() for future in futures]
+    for future, (name, wrong) in zip(futures, results):
+        print(f"{name}: {'too slow' if future in late else wrong or 'whole'}")
+    bad = [(name, wrong) for name, wrong in results if wrong]
+    if not bad:
+        return (
+            0,
+            f"whole: {len(results)} of {len(results)} fixtures of {release} open, and take a write",
+        )
+    share = f"{len(results) - len(bad)} of {len(results)}"
+    return 1, f"NOT whole: {share} fixtures of {release} open; {': '.join(bad[0])}"
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
+    code, line = (
+        main(*sys.argv[1:]) if len(sys.argv) == 3 else (2, "usage: opens.py KVSERVER RELEASE")
+    )
+    print(line)
+    sys.exit(code)

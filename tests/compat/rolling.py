@@ -1,0 +1,238 @@
+#!/usr/bin/env -S python3 -B
+"""rolling.py KVSERVER C412EF1 STORE: upgrades and downgrades three nodes one by one under load.
+
+Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
+new request shortly before it is stopped. No client repeats a request, and none may fail.
+"""
+import collections
+import contextlib
+import itertools
+import os
+import re
+import sys
+import tempfile
+import threading
+
+from nodes import SKIPPED, Node, expect, wait_for, wait_ready, wait_voters
+
+PATIENCE = 120
+CLIENTS = 3
+HOLD = "--hold-version=1"
+
+
+class Load:
+    def __init__(self, nodes):
+        self.changed = threading.Condition()
+        self.in_rotation, self.under_way = set(nodes), collections.Counter()
+        self.sums, self.failures, self.has_ended = [], [], False
+        self.threads = [threading.Thread(target=self.client, args=[n]) for n in range(CLIENTS)]
+        for thread in self.threads:
+            thread.start()
+
+    def client(self, client):
+        for turn in itertools.count(client, CLIENTS + 1):
+            with self.changed:
+                self.changed.wait_for(lambda: self.in_rotation or self.has_ended)
+                if self.has_ended:
+                    return
+                nodes = sorted(self.in_rotation, key=lambda node: node.number)
+                node = nodes[turn // (CLIENTS + 1) % len(nodes)]
+                self.under_way[node] += 1
+            try:
+                self.round(node, turn)
+            except Exception as error:  # Whatever surprises this client is a failed request.
+                self.failures.append(f"node {node.number}: {error!r}")
+            with self.changed:
+                self.under_way[node] -= 1
+                self.changed.notify_all()
+
+    def round(self, node, turn):
+        def ask(method, target, body=None):
+            reply = node.ask(method, f"/v1/kv/{target}timeout=60s", body, timeout=PATIENCE)
+            expect(reply.status < 300, f"{method} {target}: {reply.status} {reply.body[:300]}")
+            return reply.body
+
+        total = int(ask("POST", "count?op=incr&"))
+        self.sums.append(total)
+        ask("PUT", f"expires/{turn}?ttl=200ms&", b"soon")
+        ask("PUT", f"evicted/{turn}?ttl=1h&", b"%4096d" % turn)
+        expect(int(ask("GET", "count?")) >= total, "a read is stale")
+
+    @contextlib.contextmanager
+    def without(self, *nodes):
+        with self.changed:
+            self.in_rotation -= set(nodes)
+            self.changed.wait_for(lambda: not any(self.under_way[node] for node in nodes))
+        yield
+        with self.changed:
+            self.in_rotation |= set(nodes)
+            self.changed.notify_all()
+
+    def go_on(self, rounds):
+        goal = len(self.sums) + rounds
+        wait_for([], lambda: self.failures or len(self.sums) >= goal, "clients go on", PATIENCE)
+        expect(not self.failures, f"requests failed: {self.failures[:3]}")
+
+    def end(self):
+        with self.changed:
+            self.has_ended = True
+            self.changed.notify_all()
+        for thread in self.threads:
+            thread.join()
+
+
+def content(node):
+    """The index as of which it holds, and what it holds."""
+    page = node.ask("GET", "/v1/kv?consistency=stale&limit=10000").json()
+    fields = ("key", "value", "create_index", "change_index", "version")
+    return page["index"], [[item[name] for name in fields] for item in page["items"]]
+
+
+def removed_keys(node):
+    page = node.ask("GET", "/metrics").body.decode()
+    return [
+        int(re.search(f"^kv_{how}_total (\\d+)", page, re.M)[1]) for how in ("expired", "evicted")
+    ]
+
+
+class Rolling:
+    def __init__(self, new, old, store, folder):
+        self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
+        port = 24680 if store == "memory" else 24690
+        *self.nodes, self.spare = [Node(old, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+        self.flags = [
+            f"--store={store}",
+            "--election-timeout=2s",
+            "--max-data=128KiB",
+            "--snapshot-log-bytes=64KiB",
+        ]
+        self.load = None
+
+    def replace(self, node, binary, *flags):
+        """The node is down while the others compact their logs, and then leads for a while."""
+        with self.load.without(node):
+            expect(node.stop() == 0, f"node {node.number} did not stop in order")
+            self.load.go_on(100)
+            node.binary = binary
+            wait_ready([node.start(*self.flags, *flags)], PATIENCE)
+        self.load.go_on(20)
+        request = ("POST", "/v1/cluster/leader", f'{{"to":{node.number}}}')
+        wait_for(self.nodes, lambda: node.ask(*request).status == 204, "a transfer", PATIENCE)
+        self.load.go_on(30)
+
+    def versions(self):
+        return {node.status()["cluster_version"] for node in self.nodes if node.binary == self.new}
+
+    def roll(self, *steps):
+        for step in steps:
+            self.replace(*step)
+            expect(
+                self.versions() <= {1},
+                f"after node {step[0].number} the version is {self.versions()}",
+            )
+        self.expect_same()
+
+    def expect_same(self):
+        seen = []
+
+        def is_quiet():
+            seen[:] = [(*content(node), removed_keys(node)) for node in self.nodes]
+            indexes = {index for index, _, _ in seen} | {content(node)[0] for node in self.nodes}
+            return len(indexes) == 1 and not any(
+                item[0].startswith("expires/") for item in seen[0][1]
+            )
+
+        with self.load.without(*self.nodes):
+            wait_for(self.nodes, is_quiet, "all nodes are at the same index", PATIENCE)
+            self.load.go_on(0)
+            expect(seen[0] == seen[1] == seen[2], f"the nodes differ at index {seen[0][0]}")
+            expect(min(seen[0][2]) > 0, f"expired and evicted: {seen[0][2]}")
+            sums = sorted(self.load.sums)
+            expect(sums == list(range(1, len(sums) + 1)), "an increment is lost or doubled")
+            count = int(self.nodes[0].ask("GET", "/v1/kv/count").body)
+            expect(count == len(sums), f"{len(sums)} increments made {count}")
+
+    def expect_refused(self, node, wanted, *flags):
+        node.binary = self.old
+        code = node.start(*self.flags, *flags).process.wait(PATIENCE)
+        expect(code == wanted, f"the old binary ends with {code}: {node.last_words()}")
+        print("refused:", node.last_words())
+
+    def check_backup(self):
+        one, spare = self.nodes[0], self.spare
+        backup = os.path.join(self.folder, "backup")
+        with self.load.without(*self.nodes), open(backup, "wb") as file:
+            file.write(one.ask("GET", "/v1/snapshot").body)
+            count = one.ask("GET", "/v1/kv/count").body
+        spare.folder = tempfile.mkdtemp(dir=self.folder)
+        restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
+        spare.binary = self.old
+        code = spare.start(*restore).process.wait(PATIENCE)
+        expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
+        spare.binary = self.new
+        wait_ready([spare.start(*restore)], PATIENCE)
+        expect(spare.status()["cluster_version"] == 2, "the backup is restored as another version")
+        expect(spare.ask("GET", "/v1/kv/count").body == count, "the backup has another count")
+
+    def run(self):
+        one, two, three = self.nodes
+        new, old = self.new, self.old
+        wait_ready([one.start("--bootstrap", *self.flags)], PATIENCE)
+        for node in (two, three):
+            node.start(f"--join={one.http}", *self.flags)
+        wait_voters(self.nodes, PATIENCE)
+        self.load = Load(self.nodes)
+
+        # Held by one node, the version stays 1, and all nodes can go back.
+        self.roll((one, new, HOLD), (two, new), (three, new))
+        expect(
+            {node.status()["max_version"] for node in (two, three)} == {2}, "max_version is not 2"
+        )
+        self.roll((three, old), (two, old), (one, old))
+
+        self.roll((one, new), (two, new), (one, old), (one, new))
+        self.replace(three, new)
+        wait_for(self.nodes, lambda: self.versions() == {2}, "the version is 2", PATIENCE)
+        self.load.go_on(100)
+        self.expect_same()
+
+        with self.load.without(two):
+            two.stop()
+            self.expect_refused(two, 76)
+            two.binary = new
+            wait_ready([two.start(*self.flags)], PATIENCE)
+        # No answer to a request to join makes c412ef1 exit with 76, but it prints the reason.
+        self.expect_refused(self.spare, 1, f"--join={one.http}")
+        said = self.spare.last_words()
+        expect(re.search(r"version 2\b.*version 1\b|version 1\b.*version 2\b", said), said)
+        expect(
+            len(one.ask("GET", "/v1/cluster").json()["members"]) == 3, "the old binary has joined"
+        )
+        self.expect_same()
+        self.check_backup()
+        print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
+
+
+def main(new, old, store):
+    if not os.path.exists(old):
+        print("skipped: there is no kvserver of c412ef1")
+        return SKIPPED
+    with tempfile.TemporaryDirectory() as folder:
+        rolling = Rolling(new, old, store, folder)
+        try:
+            rolling.run()
+        except Exception:
+            for node in rolling.nodes:
+                if node.process:
+                    with open(node.log, errors="replace") as log:
+                        print(f"--- node {node.number}\n", *log.readlines()[-30:], sep="")
+            raise
+        finally:
+            for node in [*rolling.nodes, rolling.spare]:
+                node.stop(kill=True)
+            if rolling.load:
+                rolling.load.end()
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 4 else __doc__)

@@ -1,0 +1,767 @@
+#!/usr/bin/env -S python3 -B
+"""surface.py KVSERVER RELEASE: does this binary still offer what that release offered?
+
+Checks the release's flags, exit codes, routes, parameters, headers, reply fields and metrics with
+real requests to a small cluster on 127.0.0.1, ports 24700 to 24899. Additions never fail a check.
+Every check passes with the release's own binary. Prints what is broken, then one last line. Exit
+code 0: all kept. 1: not. 2: not checked.
+"""
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+from nodes import (RELEASES, Node, Wrong, environment, expect, is_free, path_of, wait_for,
+                   wait_ready, wait_voters)
+
+OLD, NEW = ("aa8bf2e",), ("c412ef1",)
+BOTH = OLD + NEW
+
+# Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
+# counts.
+SUPERSEDED = (
+    "[Host: cache.example]",
+    "[User-Agent: Mozilla",
+    "[Origin: http://app.example]",
+    "members/99 [If-Match",
+    "an index that is still to come",
+    "bytes and kv_stored_bytes are keys and values",
+)
+
+# name: (default, a value that is taken)
+FLAGS = {
+    BOTH: {
+        "http": ("127.0.0.1:6000", "127.0.0.1:24898"),
+        "raft": ("127.0.0.1:7000", "127.0.0.1:24899"),
+        "node": ("", None),
+        "data": ("", "elsewhere"),
+        "bootstrap": ("false", "true"),
+        "join": ("", "wait"),
+        "join-timeout": ("30s", "1m"),
+        "store": ("", "rocksdb"),
+        "dev": ("false", "true"),
+        "insecure": ("false", "true"),
+        "advertise-http": ("", "127.0.0.1:24898"),
+        "advertise-raft": ("", "127.0.0.1:24899"),
+        "max-value": ("1MiB", "4MiB"),
+        "snapshot-log-bytes": ("64MiB", "4KiB"),
+        "log-cache-bytes": ("32MiB", "64KiB"),
+        "watch-history": ("16MiB", "1GiB"),
+        "election-timeout": ("500ms", "2s"),
+        "heartbeat": ("50ms", "10ms"),
+        "log-format": ("text", "json"),
+        "log-level": ("info", "raft=debug,net=info,storage=error,server=info,http=warning,info"),
+        "config": ("", None),
+    },
+    NEW: {
+        "restore": ("", None),
+        "join-token-file": ("", None),
+        "token-file": ("", "tokens"),
+        "tls-cert": ("", None),
+        "tls-key": ("", None),
+        "tls-ca": ("", None),
+        "allow-host": ("", "a.example,b.example"),
+        "idle-timeout": ("75s", "5m"),
+        "max-data": ("", "1GiB"),
+        "send-to-all": ("false", "true"),
+    },
+}
+
+METRICS = {
+    BOTH: {
+        "gauge": """kv_build_info{version} kv_uptime_seconds kv_keys kv_stored_bytes kv_watchers
+            raft_term raft_role{role} raft_leader_id raft_is_member raft_commit_index
+            raft_applied_index raft_first_index raft_last_index raft_pending_proposals
+            raft_pending_reads raft_leader_contact_seconds raft_failed raft_storage_full
+            raft_peer_lag_entries{peer} raft_peer_round_trip_seconds{peer}
+            raft_peer_contact_seconds{peer} raft_peer_connected{peer} kv_http_connections
+            kv_http_body_bytes_inflight""",
+        "counter": """kv_watch_overflows_total raft_proposals_total{result}
+            raft_elections_started_total raft_elections_won_total raft_snapshots_taken_total
+            raft_snapshots_sent_total raft_snapshots_installed_total raft_absurd_terms_total
+            raft_connections_refused_total raft_frames_rejected_total raft_bytes_sent_total
+            raft_bytes_received_total kv_http_requests_total{route,status}
+            kv_http_connections_accepted_total kv_http_connections_closed_total{reason}
+            kv_http_bytes_received_total kv_http_bytes_sent_total""",
+        "histogram": "raft_propose_seconds raft_apply_seconds raft_sync_seconds raft_batch_entries",
+    },
+    NEW: {
+        "gauge": "kv_data_limit_bytes kv_keys_with_ttl kv_certificate_end_seconds",
+        "counter": "kv_expired_total kv_evicted_total kv_hits_total kv_misses_total",
+    },
+}
+
+# route: fields of its JSON on the leader; a.b is b in a, or in each of a.
+FIELDS = {
+    BOTH: {
+        "GET /v1/status": """id cluster instance role member term leader commit applied first_index
+            last_index pending_writes pending_reads keys bytes peers.id peers.match peers.lag
+            peers.last_contact_ms peers.round_trip_us connections.id connections.raft
+            connections.connected storage disk.free_bytes disk.writes_paused version
+            uptime_seconds""",
+        "GET /v1/cluster": """cluster term leader membership_index members.id members.raft
+            members.http members.role members.instance members.match members.lag
+            members.last_contact_ms""",
+        "GET /v1/cluster/leader": "id http",
+        "POST /v1/cluster/join": "cluster raft",
+        "GET /v1/kv?prefix=list/&limit=2": """index count next items.key items.value
+            items.create_index items.change_index items.version""",
+        "GET /v1/kv/absent": "type title status detail code retryable applied",
+        "PUT /v1/kv/list/1?cas=0": "code current_index",
+    },
+    NEW: {
+        "GET /v1/status": """leader_ms elected_in_ms voters_reached voters_needed bytes_max max_data
+            keys_with_ttl""",
+        "GET /openapi.json": "openapi paths",
+    },
+}
+
+RAFT_HEADERS = """X-Raft-Index X-Raft-Term X-Raft-Node X-Raft-Leader X-Request-Id Cache-Control
+    X-Content-Type-Options"""
+VALUE_HEADERS = "ETag X-KV-Create-Index X-KV-Version X-KV-Consistency X-KV-Applied-Index"
+
+# In this order, to a follower: (request, status, more). More: send (body), with_ (headers), body,
+# has (in the body), headers (names, or name=value).
+REQUESTS = {
+    BOTH: [
+        (
+            "GET /set?key=p&value=a+b&timeout=9s&forward=true",
+            200,
+            dict(body=b"ok\n", headers="ETag " + RAFT_HEADERS),
+        ),
+        (
+            "GET /get?key=p&consistency=linearizable&timeout=9s&forward=true",
+            200,
+            dict(body=b"a b\n"),
+        ),
+        ("POST /set?key=p&value=1", 200, {}),
+        ("PUT /set?key=p&value=2", 200, {}),
+        ("HEAD /get?key=p", 200, {}),
+        ("GET /get?key=absent", 404, dict(headers="X-KV-Applied=no")),
+        (
+            "PUT /v1/kv/a%2Fb+?cas=0&timeout=9s&forward=true",
+            201,
+            dict(send=b"\0\xff", headers="ETag"),
+        ),
+        (
+            "GET /v1/kv/a/b%2B",
+            200,
+            dict(body=b"\0\xff", headers=VALUE_HEADERS + " " + RAFT_HEADERS),
+        ),
+        ("GET /v1/kv?prefix=a/", 200, dict(has=b'"value_base64":"AP8="')),
+        ("PUT /v1/kv/%FF", 201, {}),
+        ("GET /v1/kv?prefix=%FF", 200, dict(has=b'"key_base64":"/w=="')),
+        ("HEAD /v1/kv/p", 200, {}),
+        ("GET /v1/kv/p?consistency=stale", 200, dict(headers="X-KV-Consistency=stale")),
+        ("GET /v1/kv/p?index=1&wait=1s", 200, {}),
+        ("GET /v1/kv/p", 304, dict(with_={"If-None-Match": "*"})),
+        ("PUT /v1/kv/p", 200, dict(with_={"If-Match": "*"})),
+        ("PUT /v1/kv/p", 412, dict(with_={"If-None-Match": "*"})),
+        ("PUT /v1/kv/p", 412, dict(with_={"If-Match": '"1"'})),
+        ("DELETE /v1/kv/p?cas=1", 412, {}),
+        ("PUT /v1/kv/p?forward=false", 307, dict(headers="Location")),
+        ("GET /get?key=p&forward=false", 307, {}),
+        ("DELETE /v1/kv/p?timeout=9s&forward=true", 204, {}),
+        ("DELETE /v1/kv/p", 204, {}),
+        (
+            "DELETE /v1/kv/p?strict=true",
+            404,
+            dict(has=b'"not_found"', headers="Content-Type=application/problem+json"),
+        ),
+        ("PUT /v1/kv/once", 201, dict(with_={"Idempotency-Key": "c:1"})),
+        ("PUT /v1/kv/once?timeout=9s", 201, dict(with_={"Idempotency-Key": "c:1"})),
+        (
+            "PUT /v1/kv/once",
+            409,
+            dict(with_={"Idempotency-Key": "unknown:5"}, has=b'"session_expired"'),
+        ),
+        ("GET /v1/kv?prefix=list/&count=true", 200, dict(has=b'"count":3')),
+        ("GET /v1/kv?prefix=list/&keys=true&reverse=true&limit=1", 200, dict(has=b'"list/3"')),
+        (
+            "GET /v1/kv?prefix=list/&after=6c6973742f32&consistency=linearizable"
+            "&timeout=9s&forward=true",
+            200,
+            dict(has=b'"count":1'),
+        ),
+        ("HEAD /v1/kv", 200, {}),
+        ("GET /v1/kv/p?consistancy=stale", 400, dict(has=b'"bad_request"')),
+        ("GET /v1/kv/p?timeout=1s&timeout=1s", 400, {}),
+        ("GET /nowhere", 404, {}),
+        ("PATCH /v1/kv/p", 405, dict(headers="Allow", has=b'"method_not_allowed"')),
+        ("OPTIONS /v1/kv/p", 204, dict(headers="Allow")),
+        ("OPTIONS *", 204, dict(headers="Allow")),
+        (
+            "PUT /v1/kv/p",
+            415,
+            dict(with_={"Content-Encoding": "gzip"}, has=b'"unsupported_encoding"'),
+        ),
+        ("PUT /v1/kv/p", 417, dict(with_={"Expect": "x"}, has=b'"expectation_failed"')),
+        (
+            "PUT /v1/kv/p",
+            413,
+            dict(with_={"Content-Length": "2000000", "Expect": "100-continue"}, has=b'"too_large"'),
+        ),
+        ("PUT /v1/kv/" + "k" * 4096, 201, dict(send=b"v" * 2**20)),
+        ("PUT /v1/kv/" + "k" * 4097, 414, {}),
+        ("GET /livez", 200, dict(has=b"[+]process ok")),
+        ("GET /version", 200, dict(has=b"kvserver ")),
+        ("GET /", 200, {}),
+        (
+            "GET /readyz",
+            200,
+            dict(has=b"[+]leader ok\n[+]member ok\n[+]applied ok\n[+]storage ok\n[+]serving ok\n"),
+        ),
+        ("GET /healthz", 200, dict(has=b"[+]process ok\n[+]leader ok")),
+        ("HEAD /v1/status", 200, {}),
+        ("DELETE /v1/cluster/members/99?timeout=9s", 404, {}),
+        ("POST /v1/cluster/leader", 404, dict(send=b'{"to":99}')),
+    ],
+    OLD: [
+        ("GET /v1/kv/list/1?consistency=lease", 200, dict(headers="X-KV-Consistency")),
+        ("GET /get?key=list/1&consistency=lease", 200, {}),
+        ("GET /v1/kv?prefix=list/&consistency=lease", 200, {}),
+        ("PUT /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
+        ("GET /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
+        ("GET /v1/kv/list/1", 200, dict(with_={"Host": "cache.example"})),
+        ("GET /metrics", 200, dict(with_={"Host": "cache.example"})),
+        (
+            "GET /set?key=ua&value=1",
+            200,
+            dict(with_={"User-Agent": "Mozilla/5.0 (Windows NT) WindowsPowerShell/5.1"}),
+        ),
+        ("GET /version?probe=1", 200, {}),
+        ("DELETE /v1/cluster/members/99", 404, dict(with_={"If-Match": "*"})),
+        ("PUT /v1/kv/origin", 201, dict(with_={"Origin": "http://app.example"})),
+    ],
+    NEW: [
+        ("PUT /v1/kv/t?ttl=60", 201, dict(send=b"v", headers="X-KV-TTL=60 Keep-Alive")),
+        ("POST /v1/kv/t?op=touch&ttl=5m", 200, dict(body=b"v")),
+        ("GET /v1/kv/t", 200, dict(headers="X-KV-TTL")),
+        ("POST /v1/kv/n?op=incr&by=5", 200, dict(body=b"5")),
+        ("POST /v1/kv/t?op=incr", 412, {}),
+        ("POST /v1/kv/posted", 201, dict(send=b"v")),
+        ("GET /set?key=q&value=1&ttl=60", 200, {}),
+        ("GET /del?key=q", 200, dict(body=b"ok\n")),
+        ("POST /del?key=q&timeout=9s&forward=true", 200, {}),
+        ("GET /v1/kv?key=n&key=absent", 200, dict(has=b"null")),
+        (
+            "POST /v1/batch?timeout=9s",
+            200,
+            dict(
+                has=b'"outcome":"created"',
+                send=json.dumps(
+                    [
+                        {"op": "put", "key": "b/1", "value": "1", "ttl": 60, "cas": 0},
+                        {"op": "incr", "key": "n", "by": 2},
+                        {"op": "get", "key_base64": "/w=="},
+                        {"op": "delete", "key": "q"},
+                        {"op": "touch", "key": "t", "ttl": 60},
+                    ]
+                ),
+            ),
+        ),
+        (
+            "POST /v1/batch",
+            412,
+            dict(
+                has=b'"operation":1',
+                send='[{"op":"get","key":"t"},{"op":"put","key":"n","value":"","cas":0}]',
+            ),
+        ),
+        ("DELETE /v1/kv?prefix=b/", 200, dict(has=b'"deleted":1')),
+        ("DELETE /v1/kv", 400, {}),
+        ("GET /v1/snapshot?consistency=stale&timeout=9s", 200, dict(has=b"RAFTSNAP")),
+        ("GET /ui", 200, {}),
+        ("GET /v1/cluster", 200, dict(headers="ETag")),
+        ("GET /v1/kv/n", 421, dict(with_={"Host": "cache.example"}, has=b'"misdirected"')),
+        ("GET /v1/kv/n", 200, dict(with_={"Host": "allowed.example"})),
+        ("PUT /v1/kv/n", 403, dict(with_={"Origin": "http://app.example"}, has=b'"forbidden"')),
+    ],
+}
+
+
+class Surface:
+    def __init__(self, binary, release, folder, port):
+        self.binary, self.release, self.folder = os.path.abspath(binary), release, folder
+        self.nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+        self.leader, self.follower, self.newcomer, self.spare = self.nodes
+        self.kept, self.broken = 0, []
+
+    def of(self, table):
+        return [part for releases, part in table.items() if self.release in releases]
+
+    def check(self, name, function, *arguments, releases=BOTH, **more):
+        if self.release not in releases or (
+            self.release in OLD and any(part in name for part in SUPERSEDED)
+        ):
+            return
+        try:
+            function(*arguments, **more)
+            self.kept += 1
+        except Exception as error:  # Whatever surprises this script would surprise a client.
+            self.broken.append(name)
+            print(
+                f"broken: {name}: {error if isinstance(error, Wrong) else repr(error)}", flush=True
+            )
+
+    def command(self, *words, code=0, **variables):
+        done = subprocess.run(
+            [self.binary, *words],
+            cwd=self.folder,
+            env=environment(**variables),
+            timeout=120,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+        )
+        expect(
+            done.returncode == code,
+            f"exit code {done.returncode}, not {code}: {done.stderr.strip()[-160:]}",
+        )
+        return done.stdout
+
+    def write_file(self, name, text):
+        os.makedirs(os.path.dirname(os.path.join(self.folder, name)), exist_ok=True)
+        with open(
+            os.open(os.path.join(self.folder, name), os.O_WRONLY | os.O_CREAT, 0o600), "w"
+        ) as file:
+            file.write(text)
+
+    def flags(self):
+        self.write_file("tokens", "admin " + "a" * 32 + "\n")
+        self.write_file("settings", "max-value = 2MiB\n")
+        printed = self.command("--print-config").splitlines()
+        for flags in self.of(FLAGS):
+            for name, (default, value) in flags.items():
+                self.check(
+                    f"default of --{name}",
+                    expect,
+                    f"{name} = {default}  # default" in printed,
+                    f"not {default!r}",
+                )
+                if value:
+                    self.check(
+                        f"--{name}={value}",
+                        self.command,
+                        "--check-config",
+                        "--node=1",
+                        f"--{name}={value}",
+                    )
+        for words in (
+            "--help",
+            "-h",
+            "--version",
+            "--check-config -node=1 --bootstrap true --data= --max-value 2MiB",
+        ):
+            self.check(words, self.command, *words.split())
+        self.check(
+            "--config",
+            lambda: expect(
+                "max-value = 2MiB" in self.command("--print-config", "--config=settings"), "ignored"
+            ),
+        )
+        self.check(
+            "KVSERVER_NAME",
+            lambda: expect(
+                "max-value = 3MiB" in self.command("--print-config", KVSERVER_MAX_VALUE="3MiB"),
+                "ignored",
+            ),
+        )
+        own = ["--node=4", f"--http={self.spare.http}", f"--raft={self.spare.raft}"]
+        self.check("exit code 2 for a wrong flag", self.command, "--nonsense", code=2)
+        self.check("exit code 2 without data", self.command, *own, "--data=none", code=2)
+        self.check(
+            "exit code 73", self.command, *own, "--data=settings/below", "--bootstrap", code=73
+        )
+        os.mkdir(os.path.join(self.folder, "open"))
+        os.chmod(os.path.join(self.folder, "open"), 0o777)
+        self.check("exit code 77", self.command, *own, "--data=open", "--bootstrap", code=77)
+
+    def request(self, line, status, send=None, with_=None, body=None, has=b"", headers=""):
+        reply = self.follower.ask(*line.split(), send, with_)
+        detail = re.search(rb'"detail":"([^"]*)', reply.body)
+        expect(
+            reply.status == status,
+            f"{reply.status}, not {status}" + (f" ({detail[1].decode()})" if detail else ""),
+        )
+        expect(
+            body in (None, reply.body) and has in reply.body, f"the body is {reply.body[:160]!r}"
+        )
+        for name, _, value in (header.partition("=") for header in headers.split()):
+            expect(
+                name in reply.headers and value in ("", reply.headers[name]),
+                f"{name} is {reply.headers[name]}",
+            )
+
+    def field(self, document, name):
+        head, _, tail = name.partition(".")
+        expect(head in document, "absent")
+        for part in (
+            (document[head] if isinstance(document[head], list) else [document[head]])
+            if tail
+            else []
+        ):
+            self.field(part, tail)
+        expect(not tail or document[head], "empty")
+
+    def metric(self, page, kind, sample):
+        name, _, labels = sample.rstrip("}").partition("{")
+        expect(f"# TYPE {name} {kind}\n" in page, f"no such {kind}")
+        shape = (
+            "".join(f'(?=[^}}]*\\b{label}=")' for label in labels.split(",")) + "{"
+            if labels
+            else "[ {_]"
+        )
+        expect(re.search(f"^{name}{shape}", page, re.M), "no sample with these labels")
+
+    def events(self, query, count, headers=None):
+        connection = self.follower.connect()
+        try:
+            connection.request("GET", "/v1/watch?" + query, headers=headers or {})
+            reply = connection.getresponse()
+            expect(
+                reply.status == 200 and "X-KV-Watch-From" in reply.headers,
+                f"{reply.status}, or no X-KV-Watch-From",
+            )
+            return [reply.readline().decode().rstrip("\n") for _ in range(count)]
+        finally:
+            connection.close()
+
+    def watches(self):
+        put = int(self.leader.ask("PUT", "/v1/kv/w/1", b"v").headers["X-Raft-Index"])
+        gone = int(self.leader.ask("DELETE", "/v1/kv/w/1").headers["X-Raft-Index"])
+        wanted = [
+            {
+                "index": put,
+                "key": "w/1",
+                "value": "v",
+                "create_index": put,
+                "version": 1,
+                "event": "put",
+            },
+            {"index": gone, "key": "w/1", "event": "delete"},
+        ]
+
+        def ndjson(at, fields):
+            line = self.events(f"prefix=w/&from={put}&format=ndjson&timeout=9s", 3)[at]
+            expect(fields.items() <= json.loads(line).items(), f"the line is {line}")
+
+        def sse():
+            lines = self.events("prefix=w/&format=sse", 5, {"Last-Event-ID": str(put)})
+            expect(lines[:4] == [f"id: {put}", "", f"id: {gone}", "event: delete"], str(lines))
+            expect(json.loads(lines[4].removeprefix("data: "))["key"] == "w/1", lines[4])
+
+        def long_poll():
+            later = threading.Timer(0.3, self.leader.ask, ["PUT", "/v1/kv/w/1", b"woken"])
+            later.start()
+            reply = self.follower.ask("GET", f"/v1/kv/w/1?index={gone}&wait=9s")
+            later.join()
+            expect(reply.body == b"woken", f"{reply.status} {reply.body[:80]!r}")
+
+        def future():
+            self.events(f"prefix=w/&from={gone + 1000}", 0)
+
+        def future_poll():
+            begun = time.monotonic()
+            self.follower.ask("GET", f"/v1/kv/list/1?index={gone + 1000}&wait=1s")
+            expect(time.monotonic() - begun > 0.9, "it is answered at once")
+
+        self.check("watch, ndjson: put", ndjson, 1, wanted[0])
+        self.check("watch, ndjson: delete", ndjson, 2, wanted[1])
+        self.check(
+            "watch, ndjson: progress has index",
+            ndjson,
+            0,
+            {"event": "progress", "index": put - 1},
+            releases=OLD,
+        )
+        self.check(
+            "watch, ndjson: progress has id",
+            ndjson,
+            0,
+            {"event": "progress", "id": put - 1},
+            releases=NEW,
+        )
+        self.check("watch, sse and Last-Event-ID", sse)
+        self.check("watch from an index that is still to come waits", future, releases=OLD)
+        self.check("long poll", long_poll)
+        self.check(
+            "long poll behind an index that is still to come waits", future_poll, releases=OLD
+        )
+
+    def meanings(self):
+        def stored_bytes(overhead):
+            def now():
+                page = self.leader.ask("GET", "/metrics").body.decode()
+                return self.leader.status()["bytes"], int(
+                    re.search(r"^kv_stored_bytes (\d+)", page, re.M)[1]
+                )
+
+            before = now()
+            self.leader.ask("PUT", path_of(b"size"), b"123456")
+            grown = [after - earlier for after, earlier in zip(now(), before)]
+            expect(
+                grown == [10 + overhead] * 2, f"a key of 4 and a value of 6 bytes count {grown[0]}"
+            )
+
+        def location(scheme):
+            reply = self.follower.ask("GET", "/v1/kv/list/1?forward=false")
+            expect(
+                reply.headers["Location"]
+                == f"{scheme}//{self.leader.http}/v1/kv/list/1?forward=false",
+                "it is " + re.sub(r"127\.0\.0\.1:\d+", "LEADER", str(reply.headers["Location"])),
+            )
+
+        def buckets(step):
+            page = self.leader.ask("GET", "/metrics").body.decode()
+            for bound in (16e-6 * 2**power for power in range(0, 21, step)):
+                expect(f'raft_sync_seconds_bucket{{le="{bound:g}"}}' in page, f"no le={bound:g}")
+
+        def etags():
+            tag = self.follower.ask("PUT", "/v1/kv/e", b"1").headers["ETag"]
+            self.request("GET /v1/kv/e", 304, with_={"If-None-Match": tag})
+            tag = self.follower.ask("PUT", "/v1/kv/e", b"2", {"If-Match": tag}).headers["ETag"]
+            self.request("GET /v1/kv/e", 200, body=b"2", headers=f"X-KV-Version=2 ETag={tag}")
+            self.request("DELETE /v1/kv/e?cas=" + tag.strip('"'), 204)
+
+        self.check("bytes and kv_stored_bytes are keys and values", stored_bytes, 0, releases=OLD)
+        self.check(
+            "bytes and kv_stored_bytes have 128 for each key", stored_bytes, 128, releases=NEW
+        )
+        self.check("Location is an absolute URL", location, "http:", releases=OLD)
+        self.check(
+            "Location names the leader",
+            lambda: expect(
+                self.follower.ask("GET", "/v1/kv/e?forward=false")
+                .headers["Location"]
+                .endswith(f"//{self.leader.http}/v1/kv/e?forward=false"),
+                "it does not",
+            ),
+        )
+        self.check("bounds of histograms", buckets, 2 if self.release in OLD else 1)
+        self.check("ETags as conditions", etags)
+
+    def members(self):
+        newcomer = self.newcomer
+        three = self.nodes[:3]
+
+        def before_joining():
+            reply = newcomer.ask("GET", "/v1/kv/p?timeout=200ms")
+            expect(
+                (reply.status, reply.json()["code"]) == (503, "no_leader")
+                and "retry_after_ms" in reply.json(),
+                f"{reply.status} {reply.body[:120]!r}",
+            )
+            expect(newcomer.ask("GET", "/readyz").status == 503, "ready")
+
+        def add():
+            member = {"id": 3, "raft": newcomer.raft, "http": newcomer.http, "role": "voter"}
+            self.request(
+                "POST /v1/cluster/members?timeout=20s", 201, json.dumps(member), has=b'"id":3'
+            )
+            wait_voters(three)
+
+        def replace():
+            members = [{"id": n.number, "raft": n.raft, "http": n.http} for n in three]
+            tag = self.follower.ask("GET", "/v1/cluster").headers["ETag"]
+            self.request(
+                "PUT /v1/cluster/members?timeout=9s", 204, json.dumps(members), {"If-Match": tag}
+            )
+
+        def transfer():
+            self.request("POST /v1/cluster/leader?timeout=9s", 204, b'{"to":2}')
+            # Until it has heard from them, a new leader takes the others for dead.
+            wait_for(
+                three,
+                lambda: [p["match"] > 0 for p in self.follower.status()["peers"]] == [True] * 2,
+                "node 2 leads",
+                120,
+            )
+
+        def remove():
+            self.request("DELETE /v1/cluster/members/3?timeout=9s", 204)
+            expect(
+                newcomer.process.wait(120) == 78,
+                f"the removed node ends with {newcomer.process.returncode}",
+            )
+
+        wait_for(
+            [newcomer],
+            lambda: newcomer.ask("GET", "/livez").status == 200,
+            "the newcomer lives",
+            120,
+        )
+        self.check("no_leader and /readyz before joining", before_joining)
+        self.check(
+            "503 no_leader has Retry-After",
+            lambda: expect(
+                "Retry-After" in newcomer.ask("GET", "/v1/kv/p?timeout=200ms").headers, "absent"
+            ),
+            releases=OLD,
+        )
+        self.check("POST /v1/cluster/members", add)
+        self.check("PUT /v1/cluster/members", replace, releases=NEW)
+        self.check("POST /v1/cluster/leader", transfer)
+        self.check("DELETE /v1/cluster/members/ID, exit code 78", remove)
+
+    def alone(self):
+        spare = self.spare
+
+        def beside_files():
+            self.write_file("node-4/notes.txt", "mine\n")
+            try:
+                wait_ready([spare.start("--bootstrap")])
+            finally:
+                spare.stop(kill=True)
+
+        def tokens():
+            try:
+                wait_ready(
+                    [spare.start("--bootstrap", "--token-file=tokens", "--log-format=json")]
+                )
+                reply = spare.ask("GET", "/v1/kv")
+                expect(
+                    (reply.status, reply.headers["WWW-Authenticate"]) == (401, "Bearer"),
+                    f"{reply.status} without",
+                )
+                expect(
+                    spare.ask("GET", "/v1/kv", None, {"Authorization": "Bearer " + "a" * 32}).status
+                    == 200,
+                    "refused",
+                )
+            finally:
+                spare.stop(kill=True)
+
+        def json_log():
+            with open(self.follower.log) as log:
+                expect(
+                    {"time", "level", "component", "message"} <= json.loads(log.readline()).keys(),
+                    "fields are missing",
+                )
+
+        self.check("--log-format=json", json_log)
+        self.check("a first start in a folder that has other files", beside_files, releases=OLD)
+        self.check("--token-file", tokens, releases=NEW)
+        self.check(
+            "exit code 1 for a port in use",
+            self.command,
+            "--node=4",
+            "--data=other",
+            "--bootstrap",
+            f"--http={self.leader.http}",
+            f"--raft={spare.raft}",
+            code=1,
+        )
+        self.check(
+            "kvserver bench",
+            self.command,
+            "bench",
+            self.leader.http,
+            "--seconds=1",
+            "--rate=50",
+            "--connections=2",
+            releases=NEW,
+        )
+        self.check(
+            "exit code 0 after SIGTERM", lambda: expect(self.leader.stop() == 0, "another one")
+        )
+        own = [f"--http={self.leader.http}", f"--raft={self.leader.raft}", "--data=node-1"]
+        self.check("exit code 78 for another node's data", self.command, "--node=9", *own, code=78)
+        self.check(
+            "exit code 2 for another store",
+            self.command,
+            "--node=1",
+            "--store=rocksdb",
+            *own,
+            code=2,
+        )
+        self.check("kvserver inspect", self.command, "inspect", "--data=node-1", releases=NEW)
+        self.follower.stop(kill=True)
+        self.check(
+            "kvserver recover",
+            self.command,
+            "recover",
+            "--data=node-1",
+            "--keep=1",
+            "--yes",
+            releases=NEW,
+        )
+        os.rename(os.path.join(self.folder, "node-1/log"), os.path.join(self.folder, "lost"))
+        self.check("exit code 66 without the log", self.command, "--node=1", *own, code=66)
+
+    def run(self):
+        # A long election timeout: on a busy machine the leader must stay the leader.
+        calm = ["--election-timeout=5s"] + ["--allow-host=allowed.example"] * (self.release in NEW)
+        self.leader.start("--bootstrap", *calm)
+        self.newcomer.start("--join=wait", *calm)
+        self.flags()
+        wait_ready([self.leader])
+        wait_voters(
+            [
+                self.leader,
+                self.follower.start(f"--join={self.leader.http}", "--log-format=json", *calm),
+            ],
+            120,
+        )
+        for number in "123":
+            self.leader.ask("PUT", "/v1/kv/list/" + number, b"v")
+        for requests in self.of(REQUESTS):
+            for line, status, more in requests:
+                name = line[:70] + "".join(
+                    f" [{k}: {v[:24]}]" for k, v in more.get("with_", {}).items()
+                )
+                self.check(name, self.request, line, status, **more)
+        for routes in self.of(FIELDS):
+            for line, names in routes.items():
+                body = self.leader.ask(*line.split()).body
+                for name in names.split():
+                    self.check(f"{line}: field {name}", lambda: self.field(json.loads(body), name))
+        page = self.leader.ask("GET", "/metrics").body.decode()
+        for kinds in self.of(METRICS):
+            for kind, samples in kinds.items():
+                for sample in samples.split():
+                    self.check("metric " + sample, self.metric, page, kind, sample)
+        self.watches()
+        self.meanings()
+        self.members()
+        self.alone()
+
+
+def main(binary, release):
+    if release not in RELEASES or not os.access(binary, os.X_OK):
+        return 2, f"not checked: the releases are {' '.join(RELEASES)}, and the binary must exist"
+    blocks = [24700 + 10 * ((os.getpid() + step) % 19) for step in range(19)]
+    port = next((first for first in blocks if all(is_free(first + n) for n in range(8))), None)
+    if port is None:
+        return 2, "not checked: no free ports"
+    with tempfile.TemporaryDirectory() as folder:
+        surface = Surface(binary, release, folder, port)
+        try:
+            surface.run()
+        except (Wrong, OSError) as error:
+            count = surface.kept + len(surface.broken)
+            return 1, f"NOT kept: the checks of {release} ended after {count}: {error}"
+        finally:
+            for node in surface.nodes:
+                node.stop(kill=True)
+    count = surface.kept + len(surface.broken)
+    if surface.broken:
+        return (
+            1,
+            f"NOT kept: {len(surface.broken)} of {count} checks of the surface of {release} fail",
+        )
+    return 0, f"kept: {count} of {count} checks of the surface of {release} pass"
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
+    code, line = (
+        main(*sys.argv[1:]) if len(sys.argv) == 3 else (2, "usage: surface.py KVSERVER RELEASE")
+    )
+    print(line)
+    sys.exit(code)
