@@ -341,4 +341,50 @@ TEST_CASE("without space a follower passes on and a leader goes on until it has 
   CHECK(answer() == Lines{"proposal: done"});
 }
 
+// --- deadlines ---
+
+// Catches a write that overwrites a later, acknowledged one, long after its client gave up.
+TEST_CASE("a forwarded request that arrives after its deadline has no effect",
+          "[replica][forwarding]") {
+  Passing passing;
+  // The clocks of two nodes have nothing in common.
+  passing.group.node(GENERATE(true, false) ? passing.leader : passing.asked).driver.time +=
+      seconds(1000);
+  passing.group.run_for(milliseconds(100));
+  REQUIRE(passing.group.leader() == passing.leader);
+  const Instant deadline = passing.group.node(passing.asked).driver.time + milliseconds(300);
+  Duration late = default_deadline + milliseconds(20);
+  SECTION("a command") {
+    const Command command{GENERATE("", "client"), 1, encode(Operation{1, "k", "v"})};
+    passing.replica().propose(command, deadline, passing.teller("proposal"));
+    late = milliseconds(320);
+  }
+  SECTION("a change of members") { passing.change(); }
+  SECTION("a transfer") { passing.transfer(); }
+  passing.replica().pump();
+  const std::vector<ServiceMessage> held = std::exchange(passing.sent(), {});
+  REQUIRE(held.size() == 1);
+  passing.group.run_for(late);
+  REQUIRE(passing.told.size() == 1);
+
+  Replica& leader = passing.group.replica(passing.leader);
+  const EntryId last = leader.core().log().last();
+  leader.receive(held.front(), {});
+  passing.group.run_for(seconds(1));
+  CHECK(leader.core().log().last() == last);
+}
+
+TEST_CASE("a forwarded request that is slow but in time is carried out", "[replica][forwarding]") {
+  Passing passing;
+  const Instant deadline = passing.group.node(passing.asked).driver.time + milliseconds(300);
+  passing.replica().propose({{}, 0, encode(Operation{1, "k", "v"})}, deadline,
+                            passing.teller("proposal"));
+  passing.replica().pump();
+  const std::vector<ServiceMessage> held = std::exchange(passing.sent(), {});
+  passing.group.run_for(milliseconds(280));
+  passing.group.replica(passing.leader).receive(held.at(0), {});
+  passing.group.settle();
+  CHECK(passing.told == Lines{"proposal: done"});
+}
+
 }  // namespace raft::replica

@@ -76,6 +76,7 @@ auto fields(Is<Removed> auto& of) { return std::tie(of.membership); }
 
 auto fields(Is<ServiceMessage> auto& of) { return std::tie(of.from, of.to, of.body); }
 auto fields(Is<RequestId> auto& of) { return std::tie(of.boot, of.number); }
+auto fields(Is<Expiry> auto& of) { return std::tie(of.term, of.at); }
 auto fields(Is<ProposeRequest> auto& of) { return std::tie(of.id, of.command); }
 auto fields(Is<ProposeReply> auto& of) { return std::tie(of.id, of.error, of.entry, of.reply); }
 auto fields(Is<ChangeRequest> auto& of) { return std::tie(of.id, of.change); }
@@ -107,7 +108,9 @@ auto fields(Is<Refused> auto& of) {
 // --- fields that version 2 appends; decoded from version 1, they keep their defaults ---
 
 auto fields_of_2(Is<Membership> auto& of) { return std::tie(of.version); }
-auto fields_of_2(Is<ProposeRequest> auto& of) { return std::tie(of.machine_version); }
+auto fields_of_2(Is<Message> auto& of) { return std::tie(of.clock); }
+auto fields_of_2(Is<ProposeRequest> auto& of) { return std::tie(of.machine_version, of.expiry); }
+auto fields_of_2(Is<ChangeRequest, TransferRequest> auto& of) { return std::tie(of.expiry); }
 auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted); }
 auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }
 

@@ -159,6 +159,7 @@ struct Message {
   NodeId to;
   Term term;  ///< The sender's current term.
   MessageBody body;
+  Duration clock{0};  ///< The sender's, when the message left; 0: not known. Since version 2.
 };
 
 /// The name of the body's type: "append request".

@@ -25,11 +25,20 @@ struct RequestId {
   auto operator<=>(const RequestId&) const = default;
 };
 
+/// The deadline of a forwarded request, by the clock of the leader of `term`. Since version 2.
+struct Expiry {
+  Term term;  ///< 0: there is none.
+  Duration at{0};
+
+  bool operator==(const Expiry&) const = default;
+};
+
 /// Forwarded by a follower. The receiver never forwards it again.
 struct ProposeRequest {
   RequestId id;
   Command command;
   std::uint32_t machine_version = 1;  ///< That the command needs. Since version 2.
+  Expiry expiry{};
 
   bool operator==(const ProposeRequest&) const = default;
 };
@@ -62,6 +71,7 @@ struct ReadReply {
 struct ChangeRequest {
   RequestId id;
   MembershipChange change;
+  Expiry expiry{};
 
   bool operator==(const ChangeRequest&) const = default;
 };
@@ -69,6 +79,7 @@ struct ChangeRequest {
 struct TransferRequest {
   RequestId id;
   NodeId target;
+  Expiry expiry{};
 
   bool operator==(const TransferRequest&) const = default;
 };

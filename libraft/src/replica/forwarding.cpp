@@ -70,6 +70,13 @@ Error Replica::not_leading() const {
   return {Errc::not_leader, failure_ ? "node " + to_string(self_.id) + " has failed" : ""};
 }
 
+/// Refuses a request whose caller may have been told that its deadline has passed. A node whose
+/// caller still waits sends it again.
+void Replica::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
+  if (has_expired(expiry, core_.term(), now())) return complete(std::move(done), not_leading());
+  start({std::move(request), std::move(done), default_deadline_from_now(), from});
+}
+
 void Replica::on(NodeId from, ProposeRequest request) {
   Proposal::Done done = [this, from, id = request.id](Result<Applied> result) {
     ProposeReply reply;
@@ -84,8 +91,8 @@ void Replica::on(NodeId from, ProposeRequest request) {
     }
     ports_.transport.send(group(), ServiceMessage{self_.id, from, std::move(reply)});
   };
-  start({Proposal{std::move(request.command), nullptr, request.machine_version}, std::move(done),
-         default_deadline_from_now(), from});
+  start_forwarded(from, Proposal{std::move(request.command), nullptr, request.machine_version},
+                  std::move(done), request.expiry);
 }
 
 void Replica::on(NodeId from, const ReadRequest& request) {
@@ -98,13 +105,13 @@ void Replica::on(NodeId from, const ReadRequest& request) {
 }
 
 void Replica::on(NodeId from, ChangeRequest request, Reply reply) {
-  start({Change{std::move(request.change)}, answer_with(from, request.id, std::move(reply)),
-         default_deadline_from_now(), from});
+  start_forwarded(from, Change{std::move(request.change)},
+                  answer_with(from, request.id, std::move(reply)), request.expiry);
 }
 
 void Replica::on(NodeId from, const TransferRequest& request, Reply reply) {
-  start({Transfer{request.target}, answer_with(from, request.id, std::move(reply)),
-         default_deadline_from_now(), from});
+  start_forwarded(from, Transfer{request.target}, answer_with(from, request.id, std::move(reply)),
+                  request.expiry);
 }
 
 // Joining is idempotent: for a member with the same instance, at most its address and attributes

@@ -136,7 +136,11 @@ void Replica::receive(const Message& message) {
     return;
   }
   if (failure_) return;
-  core_.receive(message, now(), ports_.transport.is_proven(message.from));
+  const Instant now = this->now();
+  core_.receive(message, now, ports_.transport.is_proven(message.from));
+  if (message.from == core_.leader() && message.term == core_.term()) {
+    leader_clock_.heard(message, now);
+  }
   wake();
 }
 
@@ -249,7 +253,10 @@ void Replica::carry_out(core::Ready& ready) {
   if (ready.soft_state) soft_state_changed(*ready.soft_state);
   fail_if_too_old();
   if (failure_) return;
-  for (const Message& message : ready.send) send(message);
+  for (Message& message : ready.send) {
+    message.clock = core_.now().time_since_epoch();
+    send(message);
+  }
   if (ready.persist) persist(*ready.persist);
   if (failure_) return;
   if (ready.restore) restore(*ready.restore);

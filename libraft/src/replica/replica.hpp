@@ -21,6 +21,7 @@
 #include "protocol/hello.hpp"
 #include "protocol/service.hpp"
 #include "replica/callers.hpp"
+#include "replica/leader_clock.hpp"
 #include "replica/log_sizes.hpp"
 #include "replica/machine.hpp"
 #include "replica/ports.hpp"
@@ -184,6 +185,7 @@ class Replica {
   // forwarding.cpp
   bool leads() const;
   Error not_leading() const;
+  void start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry);
   void on(NodeId from, ProposeRequest request);
   void on(NodeId from, const ReadRequest& request);
   void on(NodeId from, ChangeRequest request, Reply reply);
@@ -241,6 +243,7 @@ class Replica {
   /// counted anew, and answers to the former one must fit no request.
   std::uint64_t last_question_;
   Instant ask_again_at_{};  ///< After a forwarded request was refused.
+  LeaderClock leader_clock_;
   std::set<NodeId> connected_;
 
   /// A result that its caller gets at the end of the turn.

@@ -282,19 +282,20 @@ void Replica::pass_on(Ticket ticket, NodeId leader) {
   Request& request = callers_.at(ticket).request;
   ServiceMessage message{self_.id, leader, {}};
   const RequestId id{self_.boot, ++last_question_};
+  const Expiry expiry = leader_clock_.expiry_of(callers_.at(ticket).deadline, core_.term());
   if (auto* proposal = std::get_if<Proposal>(&request)) {
     if (proposal->machine_version > 1 && ports_.transport.version_with(leader) == 1) {
       return answer(ticket, Errc::version_too_old);
     }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);
-    question = {id, std::exchange(proposal->command, {}), proposal->machine_version};
+    question = {id, std::exchange(proposal->command, {}), proposal->machine_version, expiry};
     ports_.transport.send(group(), message);
     proposal->command = std::move(question.command);  // Another leader may have to be asked.
   } else if (const auto* change = std::get_if<Change>(&request)) {
-    message.body = ChangeRequest{id, change->what};
+    message.body = ChangeRequest{id, change->what, expiry};
     ports_.transport.send(group(), message);
   } else {
-    message.body = TransferRequest{id, std::get<Transfer>(request).target};
+    message.body = TransferRequest{id, std::get<Transfer>(request).target, expiry};
     ports_.transport.send(group(), message);
   }
   wait_for_answer(ticket, leader);

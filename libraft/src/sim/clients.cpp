@@ -26,6 +26,13 @@ constexpr Duration busy_pause_max = milliseconds(4);
 constexpr std::uint64_t skipped_percent = 2;
 constexpr std::uint64_t skipped_max = 100;
 
+/// A leader knows the deadline of a forwarded command only from version 2 on, and only as exactly
+/// as the clocks run.
+bool keeps_deadlines(const Profile& profile) {
+  return !profile.has(Fault::drift) && !profile.has(Fault::clock_jump) &&
+         !profile.has(Fault::upgrade);
+}
+
 bool is_certainly_not_applied(Errc code) {
   return code != Errc::unknown_outcome && code != Errc::session_expired;
 }
@@ -147,8 +154,15 @@ void Clients::attempt(const Write& write) {
       node, "write", [this, next] { written(next, Errc::unknown_outcome); }, until);
   world_.on_node(node, Duration{0}, [this, node, next, until, call] {
     replica::Replica* replica = world_.replica(node, group_);
-    const auto done = [this, next, call](const Result<Applied>& result) {
-      if (calls_.answered(call)) written(next, result);
+    const auto done = [this, node, next, until, call](const Result<Applied>& result) {
+      if (!calls_.answered(call)) return;
+      const bool is_last =
+          !result && result.code() == Errc::unknown_outcome && next.command.client.empty();
+      if (is_last && keeps_deadlines(world_.profile()) &&
+          world_.node(node).clock.at(world_.now()) >= until) {
+        checkers_.timed_out(next.command);
+      }
+      written(next, result);
     };
     if (replica == nullptr) return done(Errc::no_leader);
     may_cancel(node, replica->propose(next.command, until, done, version_of(next.command)));

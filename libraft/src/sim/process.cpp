@@ -65,7 +65,15 @@ class Process::WatchedHost final : public replica::Host {
   void received(GroupId id, ServiceMessage message, Reply reply) override {
     world_.trace().event(process_.node_.id, "gets", {message.from.value, message.body.index()},
                          [&] { return text_of(id, name_of(message.body)); });
+    GroupLife* const group = process_.group(id);
+    const auto* proposal = std::get_if<ProposeRequest>(&message.body);
+    const bool is_late = proposal != nullptr && group != nullptr && group->replica() &&
+                         world_.checkers(id).has_timed_out(proposal->command);
+    const Index last = is_late ? group->replica()->core().log().last_index() : Index{};
     Host::received(id, std::move(message), std::move(reply));
+    if (!is_late || group->replica()->core().log().last_index() == last) return;
+    world_.checkers(id).violated(
+        "D11", "node " + to_string(process_.node_.id) + " appends a command after its deadline");
   }
 
  private:

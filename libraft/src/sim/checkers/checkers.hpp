@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <libraft/membership.hpp>
@@ -13,6 +14,7 @@
 #include "protocol/service.hpp"
 #include "replica/ports.hpp"
 #include "sim/checkers/disk_view.hpp"
+#include "sim/checkers/fingerprint.hpp"
 #include "sim/checkers/ghost.hpp"
 #include "sim/checkers/receipts.hpp"
 #include "sim/checkers/report.hpp"
@@ -98,6 +100,12 @@ class Checkers {
   /// Every attempt was refused as certainly not applied, and there will be no more.
   void refused_for_good(std::uint64_t request);
 
+  /// The deadline of the command's last attempt has passed, and its client was told so.
+  void timed_out(const Command& command) { timed_out_.insert(fingerprint(command)); }
+  bool has_timed_out(const Command& command) const {
+    return timed_out_.contains(fingerprint(command));
+  }
+
   /// A client's linearizable read. Each ends once.
   struct ReadToken {
     std::uint64_t number = 0;
@@ -138,6 +146,7 @@ class Checkers {
 
   Ghost ghost_;
   std::optional<Receipt> receipt_;
+  std::set<std::uint64_t> timed_out_;  ///< Fingerprints of commands.
 };
 
 }  // namespace raft::sim

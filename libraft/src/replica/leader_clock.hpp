@@ -1,0 +1,42 @@
+// Translates a follower's deadlines to the clock of its leader, which refuses what arrives later.
+#pragma once
+
+#include <chrono>
+
+#include <libraft/types.hpp>
+#include "protocol/message.hpp"
+#include "protocol/service.hpp"
+
+namespace raft::replica {
+
+/// The leader's clock shows at least what its last message says, plus the time since that arrived.
+/// So a translated deadline is never later than the true one, however long messages take, as far as
+/// both clocks run at the same rate.
+class LeaderClock {
+ public:
+  /// A message of the present leader has arrived.
+  void heard(const Message& message, Instant now) {
+    if (message.clock == Duration{0} || (message.term == term_ && message.clock < clock_)) return;
+    term_ = message.term;
+    clock_ = message.clock;
+    heard_at_ = now;
+  }
+
+  /// None for a deadline in the far future, and for a leader of version 1, which tells no clock.
+  Expiry expiry_of(Instant deadline, Term term) const {
+    if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {};
+    return {term, deadline > heard_at_ ? clock_ + (deadline - heard_at_) : clock_};
+  }
+
+ private:
+  Term term_;
+  Duration clock_{0};
+  Instant heard_at_{};
+};
+
+/// On the leader of `term`. The clock of another term may be that of another boot of the host.
+inline bool has_expired(const Expiry& expiry, Term term, Instant now) {
+  return expiry.term != Term{} && (expiry.term != term || now.time_since_epoch() >= expiry.at);
+}
+
+}  // namespace raft::replica
