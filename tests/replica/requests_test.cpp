@@ -125,4 +125,32 @@ TEST_CASE("a session's request without a number is refused", "[replica][sessions
   CHECK(told == Errc::invalid_argument);
 }
 
+// Catches locks and rate limits that last longer with each planned change of leader.
+TEST_CASE("a transfer of leadership loses none of the log's time", "[replica][transfer]") {
+  using std::chrono::seconds;
+  test::HandGroup group(3);
+  const LogTime begun = group.replica(group.leader()).core().log().last_time();
+  for (int round = 0; round < 3; ++round) {
+    group.run_for(seconds(8));
+    const NodeId next = group.follower();
+    const NodeId asked = round == 0 ? next : group.leader();
+    group.replica(asked).transfer_leadership(next, [](const Result<void>&) {});
+    group.settle();
+    REQUIRE(group.leader() == next);
+  }
+  const LogTime now = group.replica(group.leader()).core().log().last_time();
+  CHECK(now.since_founding - begun.since_founding >= seconds(24));
+}
+
+TEST_CASE("the only voter records the log's time before it stops", "[replica][transfer]") {
+  test::HandGroup group(1);
+  Replica& only = group.replica(group.leader());
+  group.run_for(std::chrono::seconds(4));
+  only.wind_down();
+  only.transfer_leadership({}, [](const Result<void>&) {});
+  group.settle();
+  CHECK(only.core().log().last_time().since_founding >= std::chrono::seconds(4));
+  CHECK(only.is_idle());
+}
+
 }  // namespace raft::replica

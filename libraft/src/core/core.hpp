@@ -108,7 +108,9 @@ class Core {
   /// On the leader: the peer has forwarded a request. For an election timeout it is no spare, so
   /// that its clients do not wait for deferred entries.
   void peer_has_clients(NodeId peer, Instant now);
-  /// Leader only. 0: the most up-to-date voter.
+  /// On a leader that is not handing over: appends an empty entry, which records the log's time.
+  void record_time(Instant now);
+  /// Leader only. 0: the most up-to-date voter. This node: a pending transfer ends.
   Result<NodeId> transfer_leadership(NodeId target, Instant now);
 
   /// Whether the disk has no space for more, or soon will not. Told with every tick.

@@ -14,6 +14,11 @@ constexpr Duration full_before_handover = std::chrono::seconds(2);
 
 }  // namespace
 
+void Core::record_time(Instant now) {
+  now_ = std::max(now_, now);
+  if (is_leader() && !leading()->transfer) append_as_leader(Noop{});
+}
+
 Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
@@ -22,7 +27,10 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   recall_spares();  // Also without a successor: this node may be about to stop.
   if (!target) target = best_successor(true);
   if (!target) target = best_successor(false);
-  if (target == options_.id) return target;
+  if (target == options_.id) {
+    if (leader->transfer) abort_transfer();
+    return target;
+  }
   if (!target || !membership().membership->is_voter(target) || !leader->peers.contains(target)) {
     return Error{Errc::invalid_argument, "only another voter can take leadership over"};
   }

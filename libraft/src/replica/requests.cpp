@@ -180,6 +180,8 @@ void Replica::begin(Ticket ticket, Change& change) {
 
 void Replica::begin(Ticket ticket, Transfer& transfer) {
   const Instant now = this->now();
+  // The next leader continues from the time of the last entry, also after a restart of this node.
+  if (transfer.target != self_.id && core_.has_space() && !shortage()) core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);
   if (!successor) return refused(ticket, successor.error());
   if (*successor == self_.id) return answer(ticket, Applied{});
