@@ -174,4 +174,22 @@ TEST_CASE("replicas write their snapshots one after the other, the leader last",
   }
 }
 
+TEST_CASE("a snapshot on request covers all that was applied at the call", "[replica][snapshot]") {
+  HandGroup group(1);
+  Replica& only = group.replica(group.leader());
+  group.propose(1);
+  group.hold_jobs(NodeId{1});
+  only.take_snapshot([](const Result<void>&) {});
+  group.propose(2);
+  const Index applied = only.status().applied;
+  std::optional<Index> covered;
+  only.take_snapshot([&](const Result<void>& result) {
+    REQUIRE(result);
+    covered = group.node(NodeId{1}).files.newest([](EntryId) { return true; }, {}).value()->index;
+  });
+  group.release_jobs();
+  REQUIRE(group.run_until([&] { return covered.has_value(); }));
+  CHECK(covered == applied);
+}
+
 }  // namespace raft::replica

@@ -92,7 +92,7 @@ enum class Awaited : std::uint8_t {
   read_index,    ///< The core's answer to the read of this ticket.
   machine,       ///< The machine to apply this index.
   function,      ///< The function of a read to have run.
-  snapshot,      ///< The snapshot that is being taken.
+  snapshot,      ///< A snapshot that reaches this index.
   durability,    ///< The machine to have this index on disk.
 };
 

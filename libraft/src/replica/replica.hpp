@@ -212,7 +212,7 @@ class Replica {
   void snapshot_written(const SnapshotInfo& written);
   void snapshot_is_there(const SnapshotInfo& file);
   void no_snapshot(const Error& error);
-  void end_taking(const Result<void>& result);
+  void end_taking(const Result<void>& result, Index upto);
   void file_is_there(const SnapshotInfo& file);
   void maintain_log();
   void give_snapshot_turns();

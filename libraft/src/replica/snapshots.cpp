@@ -54,7 +54,7 @@ struct Replica::OwnSnapshot {
 
 Ticket Replica::take_snapshot(Done done) {
   Caller caller{TakeSnapshot{}, std::move(done)};
-  caller.event = {Awaited::snapshot};
+  caller.event = {Awaited::snapshot, reached_.value};
   if (machine_->is_durable()) caller.event = {Awaited::durability, reached_.value};
   const Ticket ticket = start(std::move(caller));
   if (callers_.find(ticket) == nullptr) return ticket;
@@ -90,7 +90,7 @@ void Replica::write_snapshot(std::shared_ptr<Capture> capture) {
   const EntryId last = capture->meta.last;
   if (last.index.value == 0) {
     sender_.have_none();
-    return end_taking(Error{Errc::conflict, "nothing is applied yet"});
+    return end_taking(Error{Errc::conflict, "nothing is applied yet"}, Index{});
   }
   if (newest_snapshot_ && newest_snapshot_->meta.last == last) {
     return snapshot_is_there(*newest_snapshot_);
@@ -128,7 +128,7 @@ void Replica::snapshot_written(const SnapshotInfo& written) {
 
 void Replica::snapshot_is_there(const SnapshotInfo& file) {
   snapshot_pause_ = {};
-  end_taking({});
+  end_taking({}, file.meta.last.index);
   file_is_there(file);
   remove_old_files();
 }
@@ -139,13 +139,15 @@ void Replica::no_snapshot(const Error& error) {
   snapshot_pause_ = std::clamp(2 * snapshot_pause_, first_pause, longest_pause);
   no_snapshot_before_ = now() + snapshot_pause_;
   RAFT_LOG(ports_.log, error, "cannot write a snapshot: " + error.detail);
-  end_taking(error);
+  end_taking(error, reached_);
   sender_.have_none();
 }
 
-void Replica::end_taking(const Result<void>& result) {
+/// Answers the callers that asked when no more than `upto` was applied. maintain_log() starts
+/// another snapshot for later ones.
+void Replica::end_taking(const Result<void>& result, Index upto) {
   taking_snapshot_ = false;
-  while (const auto ticket = callers_.waiting_for({Awaited::snapshot})) {
+  while (const auto ticket = callers_.waiting_up_to({Awaited::snapshot, upto.value})) {
     answer(*ticket, result ? Result<Applied>(Applied{}) : result.error());
   }
   wake();
@@ -244,7 +246,9 @@ void Replica::maintain_log() {
     kept = machine_->durable_index();
     if (sender_.is_idle() && !taking_snapshot_) remove_old_files();
   } else {
-    if (is_snapshot_due(overdue)) start_snapshot();
+    const bool is_asked_for =
+        callers_.waiting_up_to({Awaited::snapshot, reached_.value}).has_value();
+    if (is_asked_for || is_snapshot_due(overdue)) start_snapshot();
     if (newest_snapshot_) kept = newest_snapshot_->meta.last.index;
   }
   if (kept > shortened_for_ && !compacting_) shorten_log(kept);
