@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "replica/hand_group.hpp"
+#include "storage/keys.hpp"
 
 namespace raft::replica {
 namespace {
@@ -190,6 +191,50 @@ TEST_CASE("a snapshot on request covers all that was applied at the call", "[rep
   group.release_jobs();
   REQUIRE(group.run_until([&] { return covered.has_value(); }));
   CHECK(covered == applied);
+}
+
+// Catches a leader that offers the same corrupt file for ever, while it seems healthy.
+TEST_CASE("a leader replaces a snapshot that has become corrupt", "[replica][snapshot][rot]") {
+  Behind nodes(short_log());
+  sim::SimulatedFiles& files = nodes.group.node(nodes.leader).disk.files();
+  const std::string name = files.names().at(0);
+  const std::size_t bits = 8 * files.look_at(name)->size();
+  SECTION("in its head") { files.rot(name, 3); }
+  SECTION("in its middle") { files.rot(name, bits / 2); }
+  SECTION("in its checksum") { files.rot(name, bits - 1); }
+  SECTION("it is gone") { REQUIRE(files.remove(name)); }
+  nodes.group.heal();
+  CHECK(nodes.group.run_until([&] { return nodes.is_caught_up(); }));
+  CHECK(nodes.group.leader() == nodes.leader);
+  CHECK(storage::verify_snapshot(files, files.names().at(0)));
+}
+
+TEST_CASE("a leader replaces corrupt old entries by a snapshot", "[replica][snapshot][rot]") {
+  NoWitness witness;
+  std::map<NodeId, RegisterStore> stores;
+  const bool is_durable = GENERATE(false, true);
+  GroupOptions options;
+  options.limits.log_cache_bytes = 0;
+  HandGroup group(3, options, [&](NodeId id) -> std::unique_ptr<StateMachine> {
+    const MachineTraits traits{false, 0};
+    if (is_durable) return std::make_unique<DurableRegister>(witness, traits, stores[id]);
+    return std::make_unique<VolatileRegister>(witness, traits);
+  });
+  const NodeId leader = group.leader();
+  const NodeId behind = group.follower();
+  group.isolate(behind);
+  for (std::uint64_t number = 1; number <= 20; ++number) group.propose(number);
+  HandNode& node = group.node(leader);
+  node.disk.engine().rot(storage::entry_key(history_group, Index{10}), 100);
+  group.heal();
+  CHECK(group.run_until([&] {
+    if (is_durable && static_cast<DurableRegister&>(*node.machine).take_flush_wanted()) {
+      stores[leader].flush();
+    }
+    return group.replica(behind).status().applied == group.replica(leader).status().applied;
+  }));
+  CHECK(group.replica(behind).status().counters.snapshots_installed == 1);
+  CHECK(storage::LogStore(node.disk.engine(), history_group).recover());
 }
 
 }  // namespace raft::replica

@@ -309,9 +309,7 @@ void Replica::fetch(const core::LogFetch& wanted) {
         }
         if (!*entries) {
           if (!wanted.peer) return no_entries_to_apply(wanted, entries->error());
-          RAFT_LOG(ports_.log, error,
-                   "cannot read old entries for node " + to_string(wanted.peer) + ": " +
-                       entries->error().detail);
+          no_entries_to_send(wanted.peer, entries->error());
         }
         core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{}, now());
         wake();
@@ -382,6 +380,9 @@ void Replica::observe(const core::Note& note) {
     case NoteKind::membership_committed:
     case NoteKind::departing_released:
       ports_.driver.membership_changed();
+      break;
+    case NoteKind::snapshot_failed:
+      verify_newest_snapshot();
       break;
     case NoteKind::stranger_ignored:
       return disconnect_stranger(note.peer,

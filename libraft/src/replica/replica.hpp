@@ -214,7 +214,10 @@ class Replica {
   void no_snapshot(const Error& error);
   void end_taking(const Result<void>& result, Index upto);
   void file_is_there(const SnapshotInfo& file);
+  void verify_newest_snapshot();
+  void no_entries_to_send(NodeId peer, const Error& error);
   void maintain_log();
+  void drop_unreadable_entries(Index kept);
   void give_snapshot_turns();
   void take_snapshot_turn();
   Duration time_to_write_snapshot() const;
@@ -224,6 +227,7 @@ class Replica {
   bool is_log_long(Index since, std::uint64_t halves) const;
   bool is_snapshot_due(std::uint64_t halves) const;
   void shorten_log(Index upto);
+  void compact_log(Index base);
   void remove_old_files();
 
   const Self self_;
@@ -287,6 +291,7 @@ class Replica {
   Instant no_snapshot_before_{};
   Instant snapshot_begun_{};
   Duration snapshot_took_{};  ///< The last own one.
+  Instant no_verifying_before_{};
 
   // On the leader: the nodes that have yet to write a snapshot in this round, itself last.
   std::deque<NodeId> snapshot_turns_;
@@ -295,6 +300,7 @@ class Replica {
 
   bool compacting_ = false;
   Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
+  Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
   bool requesting_durable_ = false;
   Index durable_requested_;
   LogSizes sizes_{options_.retention.snapshot_log_bytes};

@@ -231,6 +231,46 @@ void Replica::restored(const SnapshotInfo& file) {
   wake();
 }
 
+// --- replacing corrupt files: the machine has all that they held ---
+
+/// A transfer has failed. If this node's file is the cause, every further one would fail too, and
+/// so might this node's next start.
+void Replica::verify_newest_snapshot() {
+  if (!newest_snapshot_ || now() < no_verifying_before_) return;
+  no_verifying_before_ = now() + longest_pause;
+  auto result = std::make_shared<Result<void>>();
+  files_queue_.run(
+      [this, result, file = *newest_snapshot_] { *result = ports_.files.verify(file); },
+      [this, result, last = newest_snapshot_->meta.last] {
+        if (failure_ || *result || result->code() == Errc::storage_full) return;
+        if (!newest_snapshot_ || newest_snapshot_->meta.last != last) return;
+        RAFT_LOG(ports_.log, error, "writing a new snapshot in place of " + result->error().detail);
+        newest_snapshot_.reset();
+        sender_.forget();
+        start_snapshot();
+      });
+}
+
+void Replica::no_entries_to_send(NodeId peer, const Error& error) {
+  if (unreadable_ > core_.log().base().last.index) return;
+  const bool is_corrupt = error.code == Errc::corrupt;
+  if (is_corrupt) unreadable_ = reached_;
+  RAFT_LOG(ports_.log, error,
+           "cannot read old entries for node " + to_string(peer) + ": " + error.detail +
+               (is_corrupt ? "; a snapshot will replace them" : ""));
+}
+
+/// `kept`: what the machine has after a restart. Once the log is compacted, peers get a snapshot.
+void Replica::drop_unreadable_entries(Index kept) {
+  if (kept >= unreadable_) {
+    if (!compacting_) compact_log(unreadable_);
+  } else if (machine_->is_durable()) {
+    request_durable(unreadable_);
+  } else if (now() >= no_snapshot_before_) {
+    start_snapshot();
+  }
+}
+
 // --- deleting ---
 
 void Replica::maintain_log() {
@@ -251,6 +291,7 @@ void Replica::maintain_log() {
     if (is_asked_for || is_snapshot_due(overdue)) start_snapshot();
     if (newest_snapshot_) kept = newest_snapshot_->meta.last.index;
   }
+  if (unreadable_ > core_.log().base().last.index) drop_unreadable_entries(kept);
   if (kept > shortened_for_ && !compacting_) shorten_log(kept);
 }
 
@@ -354,7 +395,11 @@ void Replica::shorten_log(Index upto) {
   } else {
     shortened_for_ = upto;
   }
-  if (base <= log.base().last.index) return;
+  if (base > log.base().last.index) compact_log(base);
+}
+
+void Replica::compact_log(Index base) {
+  const core::Log& log = core_.log();
   compacting_ = true;
   const SnapshotMeta meta{{*log.term_at(base), base}, log.last_time(), log.membership_at(base)};
   ports_.storage.compact(meta, [this, meta](const Storage::Written& written) {

@@ -201,6 +201,11 @@ Result<Bytes> SnapshotFiles::read_at(const SnapshotInfo& info, std::uint64_t off
   return files_.read(snapshot_name(group_, info.meta.last), offset, max);
 }
 
+Result<void> SnapshotFiles::verify(const SnapshotInfo& info) const {
+  const Result<SnapshotInfo> found = verify_snapshot(files_, snapshot_name(group_, info.meta.last));
+  return found ? Result<void>() : found.error();
+}
+
 Result<SnapshotFiles::Contents> SnapshotFiles::open(const SnapshotInfo& info) const {
   std::string name = snapshot_name(group_, info.meta.last);
   Result<SnapshotHead> head = read_snapshot_head(files_, name);

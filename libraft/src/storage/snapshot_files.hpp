@@ -66,6 +66,9 @@ class SnapshotFiles {
   /// more.
   Result<Bytes> read_at(const SnapshotInfo& info, std::uint64_t offset, std::size_t max) const;
 
+  /// Reads a finished file again, all of it. Errors name the file.
+  Result<void> verify(const SnapshotInfo& info) const;
+
   /// A reader over the machine's bytes; the checksum was verified when the file was finished.
   Result<Contents> open(const SnapshotInfo& info) const;
 
