@@ -274,4 +274,32 @@ TEST_CASE("options that cannot work are refused", "[RD-11][replica][open]") {
   CHECK(refusal(start) == Errc::invalid_argument);
 }
 
+// Catches a node that serves another cluster's data, and has lost its own, without a word.
+TEST_CASE("the store of another cluster or group is refused", "[replica][open]") {
+  Start start;
+  std::vector<EntryPtr> theirs = history(1, 10);
+  const auto change = [&](std::size_t at, const auto& how) {
+    Entry entry = *theirs[at];
+    how(entry);
+    theirs[at] = std::make_shared<const Entry>(std::move(entry));
+  };
+  std::uint64_t base = GENERATE(0U, 10U);
+  SECTION("with other members") {
+    Membership members = *history_membership();
+    members.members.front().instance = {7, 7};
+    change(0, [&](Entry& entry) { entry.body = std::make_shared<const Membership>(members); });
+  }
+  SECTION("in another term") {
+    change(9, [](Entry& entry) { entry.term = Term{2}; });
+  }
+  SECTION("with the same members, in the same term") {
+    base = 0;
+    change(9, [](Entry& entry) { entry.time.since_founding += Duration{1}; });
+  }
+  write_log(start.disk.engine(), base, 20);
+  start.durable = std::make_unique<DurableRegister>(start.witness, Start::traits(), start.store);
+  REQUIRE(Machine(*start.durable).apply(theirs));
+  CHECK(refusal(start) == Errc::conflict);
+}
+
 }  // namespace raft::replica

@@ -43,9 +43,34 @@ Result<std::optional<SnapshotInfo>> restore_from_file(const RecoveredLog& log, M
   return *newest;
 }
 
+/// Refuses the store of another cluster or group: it has not applied this log's entry. Entries have
+/// the time in nanoseconds, and memberships name random instances.
+Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
+                         const Storage& storage) {
+  const Index index = applied.last.index;
+  if (index == Index{}) return {};
+  const LoggedMembership* in_force = &log.base.membership;
+  for (const LoggedMembership& logged : log.memberships) {
+    if (logged.index <= index) in_force = &logged;
+  }
+  bool is_same = log.term_at(index) == applied.last.term &&
+                 *in_force->membership == *applied.membership.membership;
+  if (is_same && index > log.base.last.index) {
+    const Result<std::vector<EntryPtr>> entry = storage.read(index, index, 0);
+    if (!entry) return entry.error();
+    is_same = entry->empty() || entry->front()->time == applied.time;
+  }
+  if (is_same) return {};
+  return Error{Errc::conflict,
+               "the state machine's store belongs to another cluster or group: it has applied "
+               "another entry at index " +
+                   to_string(index) + " than this log has; put back this node's own store"};
+}
+
 /// Brings the machine to a state from which the log can be applied.
 Result<std::optional<SnapshotInfo>> prepare(const RecoveredLog& log, Machine& machine,
-                                            storage::SnapshotFiles& files) {
+                                            const Ports& ports) {
+  storage::SnapshotFiles& files = ports.files;
   if (const Result<void> loaded = machine.load(); !loaded) return loaded.error();
   if (!machine.is_durable()) return restore_from_file(log, machine, files);
   const Index applied = machine.applied().last.index;
@@ -55,6 +80,7 @@ Result<std::optional<SnapshotInfo>> prepare(const RecoveredLog& log, Machine& ma
   }
   // A crash between the log's new base and the machine's restore: do it again.
   if (applied < log.base.last.index) return restore_from_file(log, machine, files);
+  if (const auto own = check_store(machine.applied(), log, ports.storage); !own) return own.error();
   // Files that an earlier process wrote for others, or received and did not need, have no use.
   if (const auto removed = files.remove_below(applied.next()); !removed) return removed.error();
   return files.recover([](EntryId) { return false; });
@@ -70,7 +96,7 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
   if (!fits) return fits.error();
   auto own = std::make_unique<Machine>(machine);
   if (own->is_durable()) ports.files.set_state_on_disk();
-  auto newest = prepare(recovered, *own, ports.files);
+  auto newest = prepare(recovered, *own, ports);
   if (!newest) return newest.error();
   const Index applied = own->applied().last.index;
   return std::unique_ptr<Replica>(
