@@ -61,6 +61,7 @@ class Releases {
 
     Number machine;
     std::optional<raft::Error> failure;
+    raft::NodeId leader;  ///< As on_leader_change told it last.
     std::unique_ptr<raft::Node> node;
     raft::Group* group = nullptr;
   };
@@ -76,6 +77,9 @@ class Releases {
     options.log = [](raft::LogLevel, std::string_view, std::string_view) {};
     options.on_failure = [&process](raft::GroupId, const raft::Error& why) {
       process.failure = why;
+    };
+    options.on_leader_change = [&process](raft::GroupId, raft::NodeId leader, raft::Term) {
+      process.leader = leader;
     };
     process.node = raft::Node::open(loop_.context(), options).value();
     return process;
@@ -253,6 +257,18 @@ TEST_CASE("a replica stops at a command that it does not know, and continues onc
 
   nodes.start(3, release(2)).value();
   nodes.run_until([&] { return nodes[3].machine.number == 3; });
+}
+
+// Catches a job for the leader alone that keeps running on a node whose group has failed.
+TEST_CASE("a leader that stops at a command says that it no longer leads", "[node][upgrade]") {
+  Releases nodes;
+  nodes.found({{1, release(1)}});
+  REQUIRE(nodes[1].leader == raft::NodeId{1});
+  CHECK(nodes.propose(1, "double") == "unknown_outcome");
+  nodes.await_failure(1);
+  CHECK_FALSE(nodes[1].leader);
+  CHECK_FALSE(nodes.status(1).leader);
+  CHECK(nodes.status(1).role == raft::RoleNow::follower);
 }
 
 TEST_CASE("snapshots, backups and recovery keep the version", "[node][upgrade]") {

@@ -90,4 +90,16 @@ TEST_CASE("a long line is cut", "[util][log]") {
   CHECK(lines[0].line.ends_with("x..."));
 }
 
+TEST_CASE("an exception of the sink costs its line and nothing else", "[util][log]") {
+  int lines = 0;
+  const util::Log log(
+      [&](LogLevel, std::string_view, std::string_view) {
+        if (++lines == 1) throw std::bad_alloc();
+      },
+      LogLevel::info);
+  CHECK_NOTHROW(log.write(LogLevel::info, "first"));
+  log.write(LogLevel::info, "second");
+  CHECK(lines == 2);
+}
+
 }  // namespace raft::util

@@ -162,9 +162,13 @@ void Host::failed(GroupId group, const Error& why) {
   if (!failed_.insert(group).second) return;
   has_new_failure_ = true;
   wake(group);
+  if (Replica* failed = replica(group)) {
+    failed->fail(why);
+    if (failed->told_leader()) driver_.leader_changed(group, NodeId{}, failed->core().term());
+  } else {
+    RAFT_LOG(log_, error, "the group has failed: " + why.detail);
+  }
   driver_.failed(group, why);
-  if (Replica* failed = replica(group)) return failed->fail(why);
-  RAFT_LOG(log_, error, "the group has failed: " + why.detail);
 }
 
 // --- the turn ---

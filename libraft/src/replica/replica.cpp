@@ -516,9 +516,9 @@ Status Replica::status() const {
   const Instant now = ports_.driver.now();
   status.id = self_.id;
   status.group = options_.group;
-  status.role = core_.role();
+  status.role = failure_ ? RoleNow::follower : core_.role();
   status.term = core_.term();
-  status.leader = core_.leader_at_hand();
+  status.leader = failure_ ? NodeId{} : core_.leader_at_hand();
   status.leader_for = now - led_since_;
   status.elected_in = elected_in_;
   status.commit = core_.commit();
@@ -527,7 +527,7 @@ Status Replica::status() const {
   status.last_index = core_.log().last_index();
   status.membership = core_.membership();
   status.is_member = status.membership.membership->names(self_.id, self_.instance);
-  status.is_removed = core_.removed();
+  status.is_removed = core_.removed() || (failure_ && failure_->code == Errc::removed);
   status.shortage = shortage();
   status.storage_full = status.shortage.has_value();
   status.failure = failure_;
@@ -543,7 +543,7 @@ Status Replica::status() const {
   status.counters = counters_;
   status.counters.snapshots_sent = sender_.delivered();
   status.counters.lease_reads = core_.lease_reads();
-  if (const core::Leader* leader = core_.leader_state()) {
+  if (const core::Leader* leader = failure_ ? nullptr : core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {
       PeerStatus view;
       view.id = id;

@@ -108,6 +108,8 @@ class Replica {
   Status status() const;
   GroupId group() const { return options_.group; }
   const core::Core& core() const { return core_; }
+  /// The leader that Driver::leader_changed() was told last.
+  NodeId told_leader() const { return leader_; }
   const std::optional<Error>& failure() const { return failure_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;

@@ -38,7 +38,11 @@ void Log::write(LogLevel level, std::string_view line) const {
   if (!is_on(level)) return;
   const std::string safe = printable(line, line_bytes_max);
   const std::lock_guard lock(shared_->one_at_a_time);
-  shared_->sink(level, component_, safe);
+  try {
+    shared_->sink(level, component_, safe);
+  } catch (...) {
+    // The line is dropped. The exception would leave a replica's turn half done.
+  }
 }
 
 }  // namespace raft::util
