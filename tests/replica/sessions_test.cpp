@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/random.hpp"
+#include "util/printable.hpp"
 
 namespace raft::replica {
 namespace {
@@ -250,6 +251,114 @@ TEST_CASE("the changes add up to the whole table", "[replica][sessions]") {
   std::map<Bytes, Bytes> whole;
   for (const MetaRecord& record : saved(sessions)) whole[record.key] = *record.value;
   CHECK(store == whole);
+}
+
+// --- version 2 ---
+
+// Catches a payment that is executed twice because another client has read large values.
+TEST_CASE("large replies make the table forget no client's numbers", "[replica][sessions]") {
+  Sessions sessions(false);
+  sessions.raise();
+  execute(sessions, "payer", 1);
+  sessions.remember(command("modest", 1), at(0), Bytes(1000, 'm'));
+  const Bytes large(sessions_bytes_max / 4, 'x');
+  const bool is_one_client = GENERATE(true, false);
+  const auto reader = [&](std::uint64_t number) {
+    return is_one_client ? command("reader", number) : command("r" + std::to_string(number), 1);
+  };
+  for (std::uint64_t number = 1; number <= 5; ++number)
+    sessions.remember(reader(number), at(1), large);
+
+  CHECK(judge(sessions, "payer", 1, at(2)) == Verdict::repeated);
+  CHECK(judge(sessions, "modest", 1, at(2)) == Verdict::repeated);
+  std::map<Verdict, int> verdicts;
+  for (std::uint64_t number = 1; number <= 5; ++number)
+    ++verdicts[sessions.judge(reader(number), at(2))];
+  CHECK(verdicts ==
+        std::map<Verdict, int>{{Verdict::repeated, 3}, {Verdict::repeated_without_reply, 2}});
+}
+
+TEST_CASE("a write stores its own reply, not the client's whole window", "[replica][sessions]") {
+  Sessions sessions(true);
+  sessions.raise();
+  for (std::uint64_t sequence = 1; sequence <= session_window; ++sequence) {
+    sessions.remember(command("a", sequence), at(0), Bytes(10'000, 'x'));
+  }
+  std::vector<MetaRecord> changes;
+  sessions.take_changes(changes);
+  changes.clear();
+  execute(sessions, "a", session_window + 1);
+  sessions.take_changes(changes);
+  std::size_t bytes = 0;
+  for (const MetaRecord& change : changes)
+    bytes += change.key.size() + change.value.value_or("").size();
+  CHECK(bytes < 100);
+}
+
+// Catches replicas that differ because one was restarted or restored around the raise.
+TEST_CASE("a store, a snapshot and the table agree before and after the raise",
+          "[replica][sessions]") {
+  const auto text_of = [](const Sessions& sessions) {
+    Bytes text;
+    for (const MetaRecord& record : saved(sessions)) text += record.key + *record.value;
+    return text;
+  };
+  Sessions steady(false);
+  Sessions restarted(true);
+  std::map<Bytes, Bytes> store;
+  core::Random random(12);
+  for (int step = 0; step < 1000; ++step) {
+    const Command next = command("c" + std::to_string(random.between(0, 20)),
+                                 random.between(0, 4) == 0 ? 1 : random.between(1, 100));
+    const Bytes reply(random.between(0, 100), 'r');
+    for (Sessions* table : {&steady, &restarted}) {
+      if (step >= 500) table->raise();
+      if (table->judge(next, at(step / 2)) == Verdict::fresh)
+        table->remember(next, at(step / 2), reply);
+    }
+    if (random.between(0, 5) != 0) continue;
+    std::vector<MetaRecord> changes;
+    restarted.take_changes(changes);
+    for (const MetaRecord& change : changes) {
+      if (change.value) store[change.key] = *change.value;
+      if (!change.value) store.erase(change.key);
+    }
+    restarted = Sessions(true);
+    for (const auto& [key, value] : store) REQUIRE(restarted.load({key, value}));
+    REQUIRE(text_of(restarted) == text_of(steady));
+    Sessions restored(false);
+    for (const MetaRecord& record : saved(steady)) REQUIRE(restored.load(record));
+    REQUIRE(text_of(restored) == text_of(steady));
+  }
+}
+
+// Samples of what is on disks. A change needs a new version, not a new sample.
+TEST_CASE("the records of sessions are as documented", "[replica][sessions][format]") {
+  const auto text_of = [](const MetaRecord& record) {
+    return util::hexadecimal(record.key) + " " + util::hexadecimal(record.value.value_or(""));
+  };
+  Sessions sessions(true);
+  sessions.remember(command("a", 1), {Duration(9)}, "r");
+  CHECK(text_of(saved(sessions).at(0)) ==
+        "73657373696f6e2f61 "
+        "0900000000000000"
+        "0100000000000000"
+        "01000000"
+        "0100000000000000"
+        "0100000072");
+  sessions.raise();
+  const std::string replies =
+      "01000000"
+      "0100000000000000"
+      "0900000000000000"
+      "01"
+      "0100000072";
+  CHECK(text_of(saved(sessions).at(0)) == "636c69656e742f61 " + replies);
+  std::vector<MetaRecord> changes;
+  sessions.take_changes(changes);
+  REQUIRE(changes.size() == 2);
+  CHECK_FALSE(changes.front().value);
+  CHECK(text_of(changes.back()) == "7265706c792f010000000000000061 " + replies);
 }
 
 }  // namespace raft::replica

@@ -19,16 +19,17 @@ Backup::Backup(Result<Capture> capture) : capture_(std::move(capture)) {
 
 Result<Bytes> Backup::read(std::size_t max) {
   if (!capture_) return capture_.error();
-  if (next_.empty() && !is_at_end_) {
+  if (given_ == next_.size() && !is_at_end_) {
     Result<Bytes> part = capture_->read(max);
     if (!part) return part;
     is_at_end_ = part->empty();
     next_ = is_at_end_ ? storage::encode_snapshot_trailer(crc_) : *std::move(part);
+    given_ = 0;
     crc_ = util::crc32c(next_, crc_);
   }
-  if (next_.size() <= max) return std::exchange(next_, {});
-  Bytes bytes = next_.substr(0, max);
-  next_.erase(0, max);
+  if (given_ == 0 && next_.size() <= max) return std::exchange(next_, {});
+  Bytes bytes = next_.substr(given_, max);
+  given_ += bytes.size();
   return bytes;
 }
 

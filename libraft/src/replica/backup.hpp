@@ -20,6 +20,7 @@ class Backup final : public SnapshotReader {
  private:
   Result<Capture> capture_;
   Bytes next_;
+  std::size_t given_ = 0;  ///< Of `next_`.
   std::uint32_t crc_ = 0;  ///< Of everything up to the end of `next_`.
   bool is_at_end_ = false;
 };

@@ -92,6 +92,7 @@ Result<void> Machine::load() {
     for (const MetaRecord& record : *records) {
       if (!load_record(record)) return Error{Errc::corrupt, "meta record " + record.key};
     }
+    follow_version();
     return {};
   });
 }
@@ -108,6 +109,7 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
       } else if (const MembershipPtr* membership = entry->membership()) {
         applied_.membership = {entry->index, *membership};
         membership_changed_ = true;
+        follow_version();
       }
       applied_.last = entry->id();
       applied_.time = entry->time;
@@ -115,6 +117,10 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
     }
     return write_out();
   });
+}
+
+void Machine::follow_version() {
+  if (version().library >= 2) sessions_.raise();
 }
 
 void Machine::expect(std::span<const EntryPtr> entries) {
@@ -137,6 +143,8 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
       return Errc::session_expired;
     case Sessions::Verdict::repeated:
       return sessions_.reply(command);
+    case Sessions::Verdict::repeated_without_reply:
+      return Error{Errc::unknown_outcome, "it was executed, but its reply was too large to keep"};
     case Sessions::Verdict::fresh:
       break;
   }
@@ -220,6 +228,9 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   }
   const Result<void> restored = unless_failed([&]() -> Result<void> {
     if (!durable_) return machine_.restore(reader);
+    records.clear();
+    sessions.change_all();
+    sessions.take_changes(records);
     records.push_back(applied_record(meta));
     records.push_back(membership_record(meta));
     return durable_->restore(reader, meta.last.index, records);
@@ -232,6 +243,7 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   // Only after success: if the disk is full, the machine keeps its old state.
   sessions_ = std::move(sessions);
   applied_ = meta;
+  follow_version();
   membership_changed_ = false;
   records_.clear();
   outcomes_.clear();

@@ -67,6 +67,7 @@ class Machine {
   template <class Call>
   auto unless_failed(Call call) -> decltype(call());
   ClusterVersion version() const { return applied_.membership.membership->version; }
+  void follow_version();
   void expect(std::span<const EntryPtr> entries);
   Result<Bytes> execute(const Entry& entry, const Command& command);
   Bytes apply_one(const Entry& entry, const Command& command);

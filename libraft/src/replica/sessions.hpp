@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -18,8 +19,9 @@ namespace raft::replica {
 // All replicas must agree on these, so they are constants.
 inline constexpr std::size_t session_window = 64;   ///< Replies kept per client.
 inline constexpr std::size_t sessions_max = 65536;  ///< Beyond: the one silent longest ends.
-/// The limit for the records of all sessions. Beyond: the one silent longest ends. A snapshot's
-/// head holds them all, and is in memory as a whole.
+/// The limit for the records of all sessions. A snapshot's head holds them all, and is in memory as
+/// a whole. Beyond it, version 1 ends the session that was silent longest. Version 2 drops the
+/// largest reply and keeps its number, so that no request is executed twice.
 inline constexpr std::size_t sessions_bytes_max = std::size_t{256} << 20;
 inline constexpr std::size_t client_bytes_max = 64;
 inline constexpr Duration session_lifetime = std::chrono::hours(1);  ///< Of silence, in log time.
@@ -30,10 +32,14 @@ class Sessions {
     fresh,     ///< To be executed, then remembered.
     repeated,  ///< Executed before; the reply is at hand.
     expired,   ///< Below the window, or above 1 from an unknown client: never executed.
+    repeated_without_reply,  ///< Executed before; the reply was dropped for its size.
   };
 
   /// `tracks_changes`: take_changes() will be called, for a durable machine.
   explicit Sessions(bool tracks_changes) : tracks_changes_(tracks_changes) {}
+
+  /// From now on the rules and records of libraft's version 2 apply.
+  void raise();
 
   /// Judges a command with a client; also ends sessions that were silent too long.
   Verdict judge(const Command& command, LogTime time);
@@ -43,30 +49,46 @@ class Sessions {
 
   std::size_t size() const { return clients_.size(); }
 
-  /// The records of the clients that changed since the last call, for a durable machine.
+  /// The records that changed since the last call, for a durable machine: one for each client in
+  /// version 1, one for each reply in version 2.
   void take_changes(std::vector<MetaRecord>& records);
-  /// The records of all clients.
+  /// The next take_changes() gives all records.
+  void change_all();
+  /// The records of all clients, for a snapshot.
   void save(std::vector<MetaRecord>& records) const;
   /// Takes one record in. False: it is none of this table's, or not readable.
   bool load(const MetaRecord& record);
 
  private:
+  struct Reply {
+    LogTime time;                ///< Of the request. Version 1 stores only the client's last one.
+    std::optional<Bytes> bytes;  ///< Absent: dropped.
+  };
   struct Client {
     LogTime last_heard;
     std::uint64_t highest = 0;               ///< Sequence.
-    std::map<std::uint64_t, Bytes> replies;  ///< The newest `session_window`.
+    std::map<std::uint64_t, Reply> replies;  ///< The newest `session_window`.
   };
+  using Request = std::pair<Bytes, std::uint64_t>;  ///< Client and sequence.
 
-  void forget_first(Client& client);
+  Client& add(const Request& request, Reply reply);
+  void forget_first(const Bytes& name, Client& client);
+  void drop(const Request& request, Reply& reply);
+  void make_room();
   void end(const Bytes& client);
   void expire(LogTime time);
+  void changed(const Request& request);
   MetaRecord record_of(const Bytes& name, const Client& client) const;
+  MetaRecord record_of(const Request& request) const;
 
   std::map<Bytes, Client> clients_;
   std::size_t bytes_ = 0;  ///< Depends on the clients alone, so that all replicas agree.
-  std::set<std::pair<LogTime, Bytes>> by_silence_;  ///< The longest silent first.
+  std::set<std::pair<LogTime, Bytes>> by_silence_;       ///< The longest silent first.
+  std::set<std::pair<std::size_t, Request>> droppable_;  ///< Replies by size, but for tiny ones.
+  bool is_raised_ = false;
   bool tracks_changes_;
-  std::set<Bytes> changed_;
+  std::set<Bytes> changed_clients_;    ///< Records of version 1.
+  std::set<Request> changed_replies_;  ///< Records of version 2.
 };
 
 }  // namespace raft::replica
