@@ -6,6 +6,8 @@
 #include "storage/identity.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_records.hpp"
+#include "storage/log_store.hpp"
+#include "storage/record.hpp"
 #include "util/printable.hpp"
 
 namespace raft {
@@ -84,6 +86,50 @@ TEST_CASE("a snapshot file is as documented", "[storage][format][DU-18]") {
         "00000000000100000001000000000000000100000000000000070000000000000006000000686f73"
         "743a3101000a0000006174747269627574657300000000030000007265636d616368696e657efcb8"
         "59");
+}
+
+TEST_CASE("records and snapshots of version 2 are as documented", "[storage][format]") {
+  const auto raised =
+      std::make_shared<const Membership>(Membership{{{{1}, {0, 10}, "a"}}, {}, {2, 3}});
+  const std::vector entries{std::make_shared<const Entry>(Entry{{5}, {7}, {Duration(9)}, raised})};
+  const SnapshotMeta meta{{{5}, {7}}, {Duration(9)}, {{7}, raised}};
+  CHECK(util::hexadecimal(storage::encode_record(storage::entry_key(group, {7}), entries)) ==
+        "a96c8790020100000005000000000000000700000000000000090000000000000003010000000100"
+        "00000000000000000000000000000a00000000000000010000006101000000000000000000020000"
+        "0003000000");
+  CHECK(util::hexadecimal(storage::encode_record(storage::base_key(group), meta)) ==
+        "32f59a15020500000000000000070000000000000009000000000000000700000000000000010000"
+        "00010000000000000000000000000000000a00000000000000010000006101000000000000000000"
+        "0200000003000000");
+  CHECK(util::hexadecimal(storage::encode_snapshot_head(meta, "rec")) ==
+        "52414654534e41500253000000050000000000000007000000000000000900000000000000070000"
+        "000000000001000000010000000000000000000000000000000a0000000000000001000000610100"
+        "0000000000000000020000000300000003000000726563");
+}
+
+// Catches a node that cannot go back to the earlier release although its cluster was never raised.
+TEST_CASE("a raise that is replaced leaves no record of its format", "[storage][format]") {
+  sim::Disk disk;
+  storage::LogStore store(disk.engine(), group);
+  REQUIRE(store.recover());
+  const auto write = [&](Term term, std::uint64_t first, const std::vector<EntryBody>& bodies) {
+    PersistWork work;
+    work.hard_state = HardState{term, {}, {}, {}};
+    for (const EntryBody& body : bodies) {
+      work.entries.push_back(std::make_shared<const Entry>(Entry{term, {first++}, {}, body}));
+    }
+    storage::KvBatch batch;
+    store.stage(work, batch);
+    check_done(disk.engine().write(batch, true));
+    std::uint32_t newest = 0;
+    for (const auto& [key, value] : disk.engine().backup())
+      newest = std::max(newest, storage::format_of(value));
+    return newest;
+  };
+  const auto raised =
+      std::make_shared<const Membership>(Membership{{{{1}, {0, 10}, "a"}}, {}, {2, 1}});
+  CHECK(write({1}, 1, {Noop{}, raised, Noop{}}) == 2);
+  CHECK(write({2}, 2, {Noop{}}) == 1);
 }
 
 }  // namespace raft

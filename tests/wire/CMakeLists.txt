@@ -5,6 +5,7 @@ raft_test(wire_test APART SOURCES
   golden_test.cpp
   handshake_test.cpp
   limits_test.cpp
+  versions_test.cpp
   ../protocol/allocations.cpp
   ../protocol/equality.cpp
   ../protocol/random_messages.cpp
