@@ -7,10 +7,19 @@
 
 namespace mutants {
 
+bool is_expected(const Mutant& mutant, const Noticed& noticed) {
+  return (", " + mutant.expected + ",").find(", " + noticed.invariant + ",") != std::string::npos;
+}
+
 std::optional<Kill> hunt(const Mutant& mutant, std::uint64_t seeds_max) {
   for (std::uint64_t seed = 1; seed <= seeds_max; ++seed) {
     const auto noticed = try_seed(mutant, true, seed);
     if (!noticed) continue;
+    if (!is_expected(mutant, *noticed)) {
+      std::cerr << "seed " << seed << " breaks " << noticed->invariant << ", which mutant "
+                << mutant.id << " does not expect\n";
+      continue;
+    }
     if (const auto anyway = try_seed(mutant, false, seed)) {
       std::cerr << "seed " << seed << " fails without mutant " << mutant.id
                 << " too: " << anyway->invariant << ' ' << anyway->what << '\n';

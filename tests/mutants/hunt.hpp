@@ -18,6 +18,9 @@ struct Kill {
   Noticed by;
 };
 
+/// Whether the invariant that noticed it is one that the mutant's `expects:` names. No other kills.
+bool is_expected(const Mutant& mutant, const Noticed& noticed);
+
 /// Tries the seeds 1 to `seeds_max`. A seed that fails without the mutant too proves nothing, and
 /// is passed over with a word on the standard error.
 std::optional<Kill> hunt(const Mutant& mutant, std::uint64_t seeds_max);

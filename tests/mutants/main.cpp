@@ -58,7 +58,8 @@ std::optional<Kill> replay(const Mutant& mutant, const Killers& known) {
   if (killer == known.end()) return std::nullopt;
   const std::uint64_t seed = killer->second.seed;
   auto noticed = mutants::try_seed(mutant, true, seed);
-  if (!noticed || mutants::try_seed(mutant, false, seed)) return std::nullopt;
+  if (!noticed || !mutants::is_expected(mutant, *noticed)) return std::nullopt;
+  if (mutants::try_seed(mutant, false, seed)) return std::nullopt;
   return Kill{seed, *std::move(noticed)};
 }
 
