@@ -31,6 +31,12 @@ if(NOT LIBRAFT_SANITIZE)
     SOURCES kv_store_test.cpp
     USES raft_sim kvserver_store raft_rocks)
 
+  add_executable(simulate_an_upgrade EXCLUDE_FROM_ALL
+    ${PROJECT_SOURCE_DIR}/libraft/examples/simulate_an_upgrade.cpp)
+  target_link_libraries(simulate_an_upgrade PRIVATE raft_sim libraft_flags)
+  add_dependencies(raft_tests simulate_an_upgrade)
+  raft_register(sim_upgrade_example COMMAND simulate_an_upgrade 1..30)
+
   raft_test(sim_command_test
     SOURCES command_test.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/apart.cpp

@@ -227,4 +227,20 @@ TEST_CASE("a script that is none is refused by its line", "[sim]") {
   CHECK(refused.error().detail.find("cras") != std::string::npos);
 }
 
+TEST_CASE("a release that changes a command before the cluster is raised is found out", "[sim]") {
+  struct Steps final : MemoryMachine {
+    explicit Steps(int by) : step(by) {}
+    Bytes apply(const AppliedEntry&) override { return std::to_string(total += step); }
+    Bytes save() const override { return std::to_string(total); }
+    void load(const Bytes& saved) override { total = std::stoi(saved); }
+    int step;
+    int total = 0;
+  };
+  Subject subject = subject_of<Queue>();
+  subject.machine_version = 2;
+  subject.machine = [] { return std::make_unique<Steps>(10); };
+  subject.earlier_machine = [] { return std::make_unique<Steps>(1); };
+  CHECK(first_violation(subject).invariant == "D8");
+}
+
 }  // namespace raft::sim
