@@ -294,6 +294,14 @@ TEST_CASE("snapshots, backups and recovery keep the version", "[node][upgrade]")
   nodes.start(2, held).value();
   CHECK(nodes.propose(2, "double", 2) == "2 at 2");
 
+  raft::Founding with_old;
+  with_old.backup = backup;
+  with_old.initial_members = {{{3}, nodes.open(3, 2).node->address()},
+                              {{4}, nodes.open(4, 1).node->address()}};
+  nodes.start_group(3, release(2, with_old)).value();
+  nodes.start_group(4, release(1, with_old)).value();
+  CHECK(nodes.await_failure(3).code == Errc::newer_format);
+
   raft::recover(nodes.loop().directory(1), {1}, raft::MachineKind::is_volatile).value();
   const auto found =
       raft::inspect(nodes.loop().directory(1), raft::MachineKind::is_volatile).value();

@@ -387,4 +387,37 @@ TEST_CASE("a forwarded request that is slow but in time is carried out", "[repli
   CHECK(passing.told == Lines{"proposal: done"});
 }
 
+TEST_CASE("a request that comes too late holds up no other", "[replica][forwarding]") {
+  Passing passing;
+  passing.replica().propose({{}, 0, "late"}, passing.group.node(passing.asked).driver.time,
+                            passing.teller("late"));
+  passing.group.settle();
+  passing.read();
+  passing.group.settle();
+  CHECK(passing.told == Lines{"late: timed_out", "read: done"});
+}
+
+TEST_CASE("a request is sent again if the leader's clock was read too long ago",
+          "[replica][forwarding]") {
+  Passing passing;
+  passing.group.node(passing.leader).driver.time += seconds(10);
+  const Instant deadline = passing.group.node(passing.asked).driver.time + seconds(1);
+  passing.replica().propose({{}, 0, encode(Operation{1, "k", "v"})}, deadline,
+                            passing.teller("proposal"));
+  REQUIRE(passing.group.run_until([&] { return !passing.told.empty(); }));
+  CHECK(passing.told == Lines{"proposal: done"});
+}
+
+TEST_CASE("a transfer to the leader ends a pending one, also when a follower is asked",
+          "[replica][forwarding][transfer]") {
+  Passing passing;
+  Replica& leader = passing.group.replica(passing.leader);
+  passing.group.isolate(passing.third);
+  leader.transfer_leadership(passing.third, [](const Result<void>&) {});
+  passing.replica().transfer_leadership(passing.leader, passing.teller("stay"));
+  passing.group.settle();
+  CHECK(passing.told == Lines{"stay: done"});
+  CHECK_FALSE(leader.core().leader_state()->transfer);
+}
+
 }  // namespace raft::replica

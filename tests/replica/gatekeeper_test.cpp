@@ -348,4 +348,32 @@ TEST_CASE("a stranger of the same cluster is welcome", "[replica][gatekeeper]") 
     CHECK_FALSE(members.judge(members.host(is_leader), hello));
 }
 
+TEST_CASE("a member of version 1 is refused once the cluster is raised", "[replica][gatekeeper]") {
+  Members members;
+  const NodeId host = members.host(GENERATE(true, false));
+  Hello hello = members.hello(members.guest(host));
+  CHECK_FALSE(members.judge(host, hello));
+  for (const NodeId id : members.group.ids()) members.group.node(id).outbox.version = 2;
+  Replica& judge = members.group.replica(host);
+  REQUIRE(members.group.run_until([&] { return judge.status().version.library == 2; }));
+
+  const auto refused = members.gatekeeper.judge(hello, members.identity(host), {&judge});
+  REQUIRE(refused);
+  CHECK(refused->reason == Refusal::version);
+  CHECK_THAT(refused->detail, Catch::Contains("(libraft 2)") &&
+                                  Catch::Contains("libraft version 1") &&
+                                  Catch::Contains("is intact"));
+  Replica& guest = members.group.replica(hello.node);
+  guest.refused(host, *refused);
+  CHECK(guest.failure().value_or(Error{}).code == Errc::newer_format);
+  hello.version_max = 2;
+  CHECK_FALSE(members.judge(host, hello));
+
+  // It only waits to be added here, and may be a member of another group of this node.
+  hello.version_max = 1;
+  hello.node = NodeId{4};
+  hello.standings = {{history_group, {}, {}, {}}};
+  CHECK_FALSE(members.judge(host, hello));
+}
+
 }  // namespace raft::replica

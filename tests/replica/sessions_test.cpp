@@ -358,7 +358,7 @@ TEST_CASE("the records of sessions are as documented", "[replica][sessions][form
   sessions.take_changes(changes);
   REQUIRE(changes.size() == 2);
   CHECK_FALSE(changes.front().value);
-  CHECK(text_of(changes.back()) == "7265706c792f010000000000000061 " + replies);
+  CHECK(text_of(changes.back()) == "7265706c792f312f61 " + replies);
 }
 
 }  // namespace raft::replica

@@ -187,6 +187,12 @@ Result<void> Beginning::take_backup() {
 /// repeats that. Blocks, and changes nothing in memory.
 Result<RecoveredLog> Beginning::found(const Gathering& founders) {
   const std::vector<Member>& members = founders.members();
+  if (const ClusterVersion needed = founded_on_.version();
+      founders.shared_version(needed) != needed) {
+    return Error{Errc::newer_format, "the backup has version " + to_string(needed) +
+                                         ", but another founder runs or holds version " +
+                                         to_string(founders.shared_version(needed))};
+  }
   const auto own = ports_.identity.identity();
   // The cluster's id: that of this node's other groups, if any. Else it is made of the founder's
   // instance and boot number, and so as random as the instance.

@@ -70,10 +70,12 @@ Error Replica::not_leading() const {
   return {Errc::not_leader, failure_ ? "node " + to_string(self_.id) + " has failed" : ""};
 }
 
-/// Refuses a request whose caller may have been told that its deadline has passed. A node whose
-/// caller still waits sends it again.
+/// Refuses a request whose caller may have been told that its deadline has passed.
 void Replica::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
-  if (has_expired(expiry, core_.term(), now())) return complete(std::move(done), not_leading());
+  if (has_expired(expiry, core_.term(), now())) {
+    const Error late{Errc::timed_out, "it reached the leader after its deadline"};
+    return complete(std::move(done), expiry.term == core_.term() ? late : not_leading());
+  }
   start({std::move(request), std::move(done), default_deadline_from_now(), from});
 }
 
@@ -187,6 +189,11 @@ std::optional<Ticket> Replica::answered_by(NodeId from, RequestId id) {
 void Replica::on(NodeId from, ProposeReply reply) {
   const auto ticket = answered_by<Proposal>(from, reply.id);
   if (!ticket) return;
+  // A caller that has time left was judged by an old reading of the leader's clock: it asks again.
+  if (static_cast<Errc>(reply.error) == Errc::timed_out &&
+      callers_.at(*ticket).deadline > now() + options_.timing.heartbeat) {
+    return refused(*ticket, {Errc::not_leader, {}});
+  }
   if (reply.error != 0) return refused(*ticket, {static_cast<Errc>(reply.error), {}});
   if (reply.entry.index == Index{}) {
     ask_again_at_ = now() + options_.timing.heartbeat;

@@ -47,12 +47,12 @@ const LoggedMembership& reliable_membership(const core::Core& core) {
   return core.is_leader() ? core.membership() : core.log().membership_at(core.commit());
 }
 
-/// Refuses a peer that could not decode the group's entries. One whose state machine is too old
+/// Refuses a member that could not decode the group's entries. One whose state machine is too old
 /// decodes them, and stops by itself.
 std::optional<Refused> judge_version(const Hello& hello, const Replica& group) {
   const LoggedMembership& current = reliable_membership(group.core());
   const Result<void> fits = check_version(hello, current.membership->version);
-  if (fits || !shares(hello, group)) return std::nullopt;
+  if (fits || !current.membership->names(hello.node, hello.instance)) return std::nullopt;
   return Refused{Refusal::version, group.group(), current.index, fits.error().detail};
 }
 

@@ -41,9 +41,9 @@ bool says_ask_again(Errc code) {
 /// Whether the transfer has reached its aim: `leader` is the one that it asked for.
 bool is_handed_over(const Caller& caller, NodeId leader) {
   const auto* transfer = std::get_if<Transfer>(&caller.request);
-  if (transfer == nullptr) return false;
-  if (transfer->target) return transfer->target == leader;
-  return caller.asked_node && caller.asked_node != leader;
+  // A transfer to the present leader goes there once, for it ends a pending one.
+  if (transfer == nullptr || !caller.asked_node) return false;
+  return transfer->target ? transfer->target == leader : caller.asked_node != leader;
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // version 1  "session/" client            -> last_heard:u64 highest:u64 count:u32 reply_1*
 // version 2  "client/" client             -> count:u32 reply_2*           in a snapshot
-//            "reply/" sequence:u64 client -> count:u32=1 reply_2          in a durable machine
+//            "reply/" SEQUENCE "/" client -> count:u32=1 reply_2          in a durable machine
 // reply_1 := sequence:u64 reply:bytes
 // reply_2 := sequence:u64 time:u64 is_kept:bool [reply:bytes]
 #include "replica/sessions.hpp"
@@ -45,11 +45,12 @@ void write_reply(util::Writer& out, std::uint64_t sequence, LogTime time,
 
 /// The client that a record's key names. Absent: it is no record of a session.
 std::optional<Bytes> client_in(BytesView key) {
-  for (const BytesView start : {prefix, client_prefix, reply_prefix}) {
-    const std::size_t skipped = start.size() + (start == reply_prefix ? sizeof(std::uint64_t) : 0);
-    if (key.starts_with(start) && key.size() >= skipped) return Bytes(key.substr(skipped));
+  if (key.starts_with(reply_prefix)) {
+    key.remove_prefix(reply_prefix.size());
+  } else if (!key.starts_with(prefix) && !key.starts_with(client_prefix)) {
+    return std::nullopt;
   }
-  return std::nullopt;
+  return Bytes(key.substr(key.find('/') + 1));
 }
 
 }  // namespace
@@ -188,9 +189,7 @@ MetaRecord Sessions::record_of(const Bytes& name, const Client& client) const {
 
 MetaRecord Sessions::record_of(const Request& request) const {
   const auto& [name, sequence] = request;
-  MetaRecord record{Bytes(reply_prefix)};
-  util::Writer(record.key).u64(sequence);
-  record.key += name;
+  MetaRecord record{Bytes(reply_prefix) + std::to_string(sequence) + '/' + name};
   const auto client = clients_.find(name);
   if (client == clients_.end()) return record;
   const auto reply = client->second.replies.find(sequence);

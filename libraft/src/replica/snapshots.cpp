@@ -254,7 +254,10 @@ void Replica::verify_newest_snapshot() {
 void Replica::no_entries_to_send(NodeId peer, const Error& error) {
   if (unreadable_ > core_.log().base().last.index) return;
   const bool is_corrupt = error.code == Errc::corrupt;
-  if (is_corrupt) unreadable_ = reached_;
+  if (is_corrupt) {
+    unreadable_ = reached_;
+    core_.record_time(now());  // Without an entry after the base, a start reads erased records.
+  }
   RAFT_LOG(ports_.log, error,
            "cannot read old entries for node " + to_string(peer) + ": " + error.detail +
                (is_corrupt ? "; a snapshot will replace them" : ""));
