@@ -61,6 +61,16 @@ std::string with_checks(const std::string& commands) {
   return checked;
 }
 
+// The commands that install the machines, from which other pages continue.
+std::string deployment() {
+  std::string text = read_all(fs::path(repository()) / "docs/operations.md");
+  text.erase(0, text.find("## Deployment"));
+  std::string commands;
+  for (const std::string& block : code_in(text.substr(0, text.find("\n## ")), "sh"))
+    commands += block;
+  return commands;
+}
+
 // The machines 10.0.0.1 to 10.0.0.3 and their files are addresses and a folder here, and ports that
 // are free take the places of the document's.
 std::string on_this_machine(std::string commands, const fs::path& folder) {
@@ -104,6 +114,8 @@ TEST_CASE("the commands of the documents work", "[system][documents]") {
     has_commands = true;
     INFO(document << ": " << section.substr(0, section.find('\n')));
     if (commands.find("systemctl") != std::string::npos) {
+      if (commands.find("systemctl enable") == std::string::npos)
+        commands = deployment() + commands;
       commands = script("machines.sh") + commands;
     } else if (commands.find("kvserver --") == std::string::npos) {
       commands = demo + commands;
