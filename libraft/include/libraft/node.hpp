@@ -67,7 +67,8 @@ class Group {
   /// Replicates and applies one command. Completes with (error_code, Applied).
   /// Errors: busy, too_large, invalid_argument (a session's client above 64 bytes, or its sequence
   /// 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome: cancelled,
-  /// or ProposeOptions::deadline passed, or the leader died.
+  /// or ProposeOptions::deadline passed, or the leader died. timed_out: not applied, for it reached
+  /// the leader too late.
   template <class Token>
   auto async_propose(Bytes command, ProposeOptions options, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code, Applied)>(

@@ -29,10 +29,13 @@ struct Applied {
 /// answered before it sends number 2.
 ///
 /// That holds while the client is remembered: until it has been silent for an hour of the log's
-/// clock, until more than 65,536 other clients have been heard from since, or until the names and
-/// replies of those heard from more recently exceed 256 MiB. Afterwards its requests are
-/// `session_expired`, except for number 1: that one begins a new session, and so is executed again.
-/// Stop retrying it, or take a new name, in less than an hour.
+/// clock, or until more than 65,536 other clients have been heard from since. Afterwards its
+/// requests are `session_expired`, except for number 1: that one begins a new session, and so is
+/// executed again. Stop retrying it, or take a new name, in less than an hour.
+///
+/// The replies of all clients may take 256 MiB. Beyond that the largest are dropped, and a
+/// repetition of such a request ends with `unknown_outcome` without being executed. A cluster of
+/// library version 1 forgets the clients that were silent longest instead.
 ///
 /// This and ProposeOptions have constructors because of g++ 12: see node.hpp.
 struct Session {
