@@ -73,6 +73,7 @@ Result<FlushPoints::Point> FlushedMachine::point() {
 Result<void> FlushedMachine::commit(Index applied, std::span<const MetaRecord> meta) {
   take(meta);
   applied_ = applied;
+  is_staged_ = false;
   if (applied.value % told_every == 0) tell();
   if (random_.between(0, 8) != 0) return {};
   auto written = point();
@@ -82,7 +83,7 @@ Result<void> FlushedMachine::commit(Index applied, std::span<const MetaRecord> m
 }
 
 Result<void> FlushedMachine::flush() {
-  if (points_.empty() || points_.newest().applied < applied_) {
+  if (!is_staged_ && (points_.empty() || points_.newest().applied < applied_)) {
     auto written = point();
     if (!written) return written.error();
     points_.write(*std::move(written));

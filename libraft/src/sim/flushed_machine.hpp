@@ -50,7 +50,10 @@ class FlushedMachine final : public DurableStateMachine {
   bool take_flush_wanted() { return std::exchange(flush_wanted_, false); }
   Result<void> flush();
 
-  Bytes apply(const AppliedEntry& entry) override { return machine_.apply(entry); }
+  Bytes apply(const AppliedEntry& entry) override {
+    is_staged_ = true;
+    return machine_.apply(entry);
+  }
   std::unique_ptr<SnapshotReader> capture() override { return machine_.capture(); }
   bool may_block() const override { return machine_.may_block(); }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
@@ -72,6 +75,7 @@ class FlushedMachine final : public DurableStateMachine {
   Index applied_;
   std::map<Bytes, Bytes> meta_;
   bool flush_wanted_ = false;
+  bool is_staged_ = false;  ///< The state is ahead of the last commit, as after apply() has thrown.
 };
 
 }  // namespace raft::sim
