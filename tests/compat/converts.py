@@ -127,6 +127,16 @@ def expect_tidy(data):
     expect(not left, f"left behind: {left}")
 
 
+def expect_refusal_without_a_disk(subject):
+    """The switch is decided, and the folder with the state is an empty mount point."""
+    folder = subject.data / ("kv" if "rocksdb" in subject.name else "snapshots")
+    aside = folder.rename(subject.data.with_name("aside"))
+    folder.mkdir(mode=0o700)
+    code = subject.ending()
+    expect(code == 66, f"{subject.name}, without {folder.name}: exit code {code}")
+    aside.replace(folder)
+
+
 def crash(subject, shim):
     switching = 0
     for step in itertools.count(1):
@@ -138,6 +148,8 @@ def crash(subject, shim):
         if not (subject.data / "log/CURRENT").exists():
             switching += 1
             said = subject.offline("inspect")[1]
+            if switching == 1:
+                expect_refusal_without_a_disk(subject)
             expect("interrupted" in said and said.count("wrong:") == 1, f"inspect says: {said}")
         subject.expect_whole(f"killed at step {step}")
     expect(switching > 10, f"{subject.name}: only {switching} steps were within the switch")

@@ -19,6 +19,13 @@ constexpr const char* moving_name = "converted.move";
 // RocksDB's file that names the others. No release starts on a log without it.
 constexpr const char* current_name = "CURRENT";
 constexpr const char* decided_name = "CURRENT.aa8bf2e";
+// In the log's work folder, after the name of each other folder that has yet to be switched.
+constexpr const char* pending_ending = ".pending";
+
+fs::path pending_mark_of(const fs::path& folder) {
+  return folder.parent_path() / "log" / building_name /
+         (folder.filename().string() + pending_ending);
+}
 
 bool is_there(const fs::path& path) {
   std::error_code ignored;
@@ -82,7 +89,27 @@ Result<void> move_new_files(const fs::path& folder) {
   const bool has_current = std::erase(*paths, work / current_name) > 0;
   Result<void> done = move_durably(*paths, folder);
   if (done && has_current) done = move_durably({work / current_name}, folder);
+  if (const fs::path mark = pending_mark_of(folder); done && is_there(mark)) {
+    done = remove_tree(mark);
+    if (done) done = sync_folder(mark.parent_path());
+  }
   return done ? remove_tree(work) : done;
+}
+
+/// A folder whose disk is not mounted would otherwise look as if it had been switched.
+Result<void> check_pending_folders(const fs::path& log) {
+  if (!is_there(log / building_name)) return {};
+  const auto paths = list(log / building_name);
+  if (!paths) return paths.error();
+  for (const fs::path& mark : *paths) {
+    const fs::path folder = log.parent_path() / mark.stem();
+    if (mark.extension() != pending_ending) continue;
+    if (is_there(folder / building_name) || is_there(folder / moving_name)) continue;
+    return Error{Errc::data_missing,
+                 "the converted files in " + folder.string() +
+                     " are missing; bring that folder back (is its disk mounted?)"};
+  }
+  return {};
 }
 
 Result<void> switch_folder(const fs::path& folder) {
@@ -108,6 +135,12 @@ Result<std::string> make_work_folder(const std::string& folder) {
 
 Result<void> decide_switch(const std::string& directory) {
   const fs::path log = fs::path(directory) / "log";
+  const auto folders = list(directory);
+  if (!folders) return folders.error();
+  for (const fs::path& folder : *folders) {
+    if (folder == log || !is_there(folder / building_name)) continue;
+    if (auto marked = storage::make_private_folder(pending_mark_of(folder)); !marked) return marked;
+  }
   return move_durably({log / current_name}, log, decided_name);
 }
 
@@ -121,6 +154,7 @@ Result<void> settle_switch(const std::string& directory) {
   if (!is_decided && !is_there(log / building_name)) return {};
   // The process that decided may have ended before its sync.
   if (auto synced = sync_folder(log); !synced) return synced;
+  if (auto found = is_decided ? check_pending_folders(log) : Result<void>{}; !found) return found;
   auto folders = list(directory);
   if (!folders) return folders.error();
   // The log comes last: it keeps other releases out, and tells the next start to go on.
