@@ -227,4 +227,21 @@ TEST_CASE("rot in the files that describe the database is refused by name",
   CHECK_THAT(engine.error().detail, Catch::Contains(manifest));
 }
 
+// Would catch: a client's value that is taken for a record after the damage, and so for rot.
+TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB",
+          "[storage][rocks]") {
+  const TemporaryFolder folder;
+  {
+    const auto engine = value_of(open(folder / "live"));
+    const Bytes current = read_file(folder / "live/CURRENT");
+    const Bytes records = read_file(folder / ("live/" + current.substr(0, current.size() - 1)));
+    World::put(*engine, "a", Bytes(page_bytes, 'x') + records);
+    fs::copy(folder / "live", folder / "cut", fs::copy_options::recursive);
+  }
+  const std::string wal = folder / ("cut/" + only_wal_in(folder / "cut"));
+  const std::size_t torn = GENERATE(0U, 512U);
+  write_file(wal, read_file(wal).replace(torn, 512, 512, '\0'));
+  CHECK(World::keys_in(*value_of(open(folder / "cut"))).empty());
+}
+
 }  // namespace raft

@@ -141,11 +141,17 @@ Bytes mark_at(BytesView wal, std::size_t offset) {
   return begin.size() < mark_offset ? Bytes() : begin.substr(mark_offset, mark_bytes);
 }
 
+// What all records of the file begin with, as far as that is known. Those of release aa8bf2e have
+// no mark, so any record counts there. A first sector of zeros was torn, and tells nothing.
+Bytes mark_of_file(BytesView wal) {
+  const BytesView first = wal.substr(std::min(wal.size(), header_bytes + mark_offset));
+  if (!first.starts_with(mark_begin) && !is_zero(wal.substr(0, sector_bytes))) return {};
+  const Bytes known = mark_at(wal, 0);
+  return known.empty() ? Bytes(mark_begin) : known;
+}
+
 bool a_record_begins_behind(BytesView wal, std::size_t offset) {
-  // All of a file have one mark. Any record counts if the first one is damaged, or if it has no
-  // mark, as in the files of release aa8bf2e.
-  Bytes mark = mark_at(wal, 0);
-  if (!mark.starts_with(mark_begin)) mark.clear();
+  const Bytes mark = mark_of_file(wal);
   for (std::size_t at = offset + 1; at < wal.size(); ++at) {
     const Bytes found = mark_at(wal, at);
     if (!found.empty() && found.starts_with(mark)) return true;
