@@ -1,7 +1,7 @@
 # The store: commands and the replicated map over its engines. Knows no HTTP.
 find_package(OpenSSL REQUIRED)
 add_library(kvserver_store OBJECT
-  kv/command.cpp kv/history.cpp kv/machine.cpp kv/records.cpp kv/store.cpp kv/store_choice.cpp)
+  kv/command.cpp kv/eviction_order.cpp kv/history.cpp kv/machine.cpp kv/records.cpp kv/store.cpp kv/store_choice.cpp)
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kvserver_store PUBLIC raft_util_headers PRIVATE libraft_flags)
 
@@ -11,7 +11,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp
   api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/refusals.cpp api/routes.cpp api/service.cpp api/target.cpp
   api/tokens.cpp api/watch.cpp
-  cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
+  cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/read_marks.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/http_server.cpp http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp
   legacy/converter.cpp

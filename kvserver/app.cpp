@@ -249,7 +249,10 @@ class App {
     }
     backend_ = std::make_unique<GroupBackend>(*node_, *store_,
                                               [this] { return free_bytes(log_folder()); });
-    cache_ = std::make_unique<Cache>(*backend_, CacheLimits{data_bytes_max_});
+    CacheLimits cache_limits;
+    cache_limits.data_bytes_max = data_bytes_max_;
+    cache_limits.default_ttl = options_.default_ttl;
+    cache_ = std::make_unique<Cache>(*backend_, cache_limits);
     service_ = std::make_unique<Service>(*cache_, limits, counters_);
     // Connections are served where the group runs, so that no request crosses threads.
     server_ = std::make_unique<HttpServer>(
@@ -258,8 +261,9 @@ class App {
     server_->set_tls(tls_);
     service_->set_tokens(tokens_);
     server_->start();
-    caretaker_ = std::make_unique<Caretaker>(*backend_, counters_, log_);
-    housekeeper_ = std::make_unique<Housekeeper>(*backend_, data_bytes_max_);
+    caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, log_);
+    housekeeper_ = std::make_unique<Housekeeper>(
+        *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"));
     joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
     shutdown_.watch({*node_, *cache_, *server_, counters_, *caretaker_, *housekeeper_});
   }

@@ -30,7 +30,8 @@ std::optional<raft::Duration> ttl_from(const json::value& value) {
 }
 
 // The operation is a view of strings that are added to `texts`.
-Operation parse_operation(const Call& call, const json::value& value, std::list<Bytes>& texts) {
+Operation parse_operation(const Cache& cache, const Call& call, const json::value& value,
+                          std::list<Bytes>& texts) {
   const json::object& object =
       object_with(value, {"op", "key", "key_base64", "value", "value_base64", "ttl", "cas", "by"});
   const json::value* const op = object.if_contains("op");
@@ -65,6 +66,8 @@ Operation parse_operation(const Call& call, const json::value& value, std::list<
     operation.ttl = *parsed;
   } else if (operation.kind == Kind::touch) {
     throw bad_request("touch needs the new ttl; 0: for ever");
+  } else if (content) {
+    operation.ttl = cache.ttl_of(std::nullopt);
   }
   if (object.contains("cas")) {
     const auto cas = whole_number(object, "cas");
@@ -104,7 +107,7 @@ Answer batch(Service& service, Call& call) {
   std::set<BytesView> keys;
   for (const json::value& value : body.get_array()) {
     try {
-      command.push_back(parse_operation(call, value, texts));
+      command.push_back(parse_operation(service.cache(), call, value, texts));
     } catch (Problem& problem) {
       problem.detail.insert(0, "operation " + std::to_string(command.size()) + ": ");
       throw;

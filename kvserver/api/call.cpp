@@ -199,10 +199,10 @@ std::optional<Index> Call::index(std::string_view name) const {
   return parse_index(name, *value);
 }
 
-raft::Duration Call::ttl() const {
+std::optional<raft::Duration> Call::ttl() const {
   const std::string* value = text("ttl");
-  if (value == nullptr) return {};
-  if (const auto ttl = parse_ttl(*value)) return *ttl;
+  if (value == nullptr) return std::nullopt;
+  if (const auto ttl = parse_ttl(*value)) return ttl;
   throw bad_request("ttl is a time to live in seconds, for example ttl=60, ttl=500ms or ttl=5m");
 }
 

@@ -70,7 +70,7 @@ class Call {
                           raft::Duration least = raft::Duration(1)) const;
   /// Absent if the parameter is.
   std::optional<Index> index(std::string_view name) const;
-  raft::Duration ttl() const;
+  std::optional<raft::Duration> ttl() const;
   /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
   bool redirects(const Route& route) const;
   raft::ReadLevel level() const;

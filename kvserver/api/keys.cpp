@@ -60,7 +60,7 @@ Answer put(Service& service, Call& call, BytesView value) {
   const Bytes key = call.key();
   const Condition condition = call.condition();
   call.check_value(value);
-  const raft::Duration ttl = call.ttl();
+  const raft::Duration ttl = service.cache().ttl_of(call.ttl());
   const Command command{{Kind::put, key, value, condition, ttl}};
   const Replies replies = co_await service.write(call, command);
   Response response;
@@ -132,7 +132,8 @@ Answer update_value(Service& service, Call& call) {
     throw bad_request("touch needs the new ttl, for example op=touch&ttl=60; 0: for ever");
   }
   const Command command{{counts ? Kind::increment : Kind::touch, key,
-                         counts ? BytesView(amount) : BytesView(), call.condition(), call.ttl()}};
+                         counts ? BytesView(amount) : BytesView(), call.condition(),
+                         service.cache().ttl_of(call.ttl())}};
   Replies replies = co_await service.write(call, command);
   Reply& reply = replies.front();
   if (reply.outcome == Outcome::not_found) throw no_such_key();

@@ -222,6 +222,9 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   page.gauge("kv_stored_bytes", "Keys and values, and 128 bytes for each key.", facts.state.bytes);
   page.gauge("kv_data_limit_bytes", "The bound of kv_stored_bytes, 0 if there is none.",
              facts.state.limit);
+  page.gauge("kv_own_data_limit_bytes", "This node's --max-data, in force while it leads.",
+             facts.data_bytes_max);
+  page.gauge("kv_full", "1 while writes that add data are refused.", facts.state.full);
   page.gauge("kv_keys_with_ttl", "Keys that expire.", facts.state.expiring);
   page.counter("kv_expired_total", "Keys that have expired, in the whole cluster.",
                facts.state.expired);

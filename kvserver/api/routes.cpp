@@ -67,7 +67,8 @@ constexpr Parameter all_parameters[] = {
     {"reverse", "`true`: downwards"},
     {"strict", "`true`: `404` if there is no such key"},
     {"timeout", "how long to wait, as `500ms`, `5s`, `1m`; 5 s if absent, 30 s for members"},
-    {"ttl", "how long the key lives: seconds, or as `500ms`, `5m`; 0 or absent: for ever"},
+    {"ttl",
+     "how long the key lives: seconds, or as `500ms`, `5m`; 0: for ever; absent: `--default-ttl`"},
     {"value", "the value, percent-encoded"},
     {"wait", "how long to wait for a change, as `30s`"},
 };

@@ -58,6 +58,9 @@ class Backend {
   virtual boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) = 0;
 
+  /// Replaces this node's files of the store by ones without the keys that are gone.
+  virtual boost::asio::awaitable<void> rewrite_files() = 0;
+
   // They have no deadline, but cancellation ends the waiting.
   virtual Task<> add_member(raft::Member member) = 0;
   virtual Task<> change_membership(raft::MembershipChange change) = 0;

@@ -13,6 +13,11 @@ Cache::Cache(Backend& backend, const CacheLimits& limits)
       limits_(limits),
       watchers_(backend.executor(), store_.changes()) {}
 
+Cache::~Cache() {
+  backend_.readers().stop();
+  backend_.readers().join();
+}
+
 Cache::Awaitable<raft::LoggedMembership> Cache::members(Access& access) {
   co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
   co_return backend_.status().membership;

@@ -16,6 +16,7 @@
 #include "kvserver/cache/access.hpp"
 #include "kvserver/cache/backend.hpp"
 #include "kvserver/cache/facts.hpp"
+#include "kvserver/cache/read_marks.hpp"
 #include "kvserver/cache/watchers.hpp"
 
 namespace kv {
@@ -23,6 +24,7 @@ namespace kv {
 struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data; 0: none.
   std::size_t watchers_max = 1024;   ///< Watches and long polls together.
+  raft::Duration default_ttl{0};     ///< For writes that name none; 0: they stay for ever.
 };
 
 /// A read of one key.
@@ -67,6 +69,8 @@ class Cache {
 
   /// The backend outlives it.
   Cache(Backend& backend, const CacheLimits& limits);
+  /// Ends the backend's reader threads, which count their reads here.
+  ~Cache();
 
   // Reads: reads.cpp.
 
@@ -86,6 +90,10 @@ class Cache {
 
   // Writes: writes.cpp.
 
+  /// The time to live for a put or an increment. An explicit 0 stays: it means for ever.
+  raft::Duration ttl_of(std::optional<raft::Duration> asked) const {
+    return asked.value_or(limits_.default_ttl);
+  }
   /// Carries out all operations or none, and returns a reply for each. Keys and values are copied
   /// before this call returns. `any_of`: if there are several, the first operation's condition
   /// holds when the key's last change is one of them.
@@ -110,7 +118,9 @@ class Cache {
 
   /// See Store::now().
   LogTime now() const { return store_.now(); }
+  const CacheLimits& limits() const { return limits_; }
   Watchers& watchers() { return watchers_; }
+  ReadMarks& read_marks() { return read_marks_; }
   Backend& backend() const { return backend_; }
 
  private:
@@ -123,7 +133,7 @@ class Cache {
     std::bitset<operations_max> increments;
   };
 
-  void count_lookup(const std::optional<Item>& item);
+  void count_lookup(const Bytes& key, const std::optional<Item>& item);
   Awaitable<> scan(Access& access, const Look& look);
   Awaitable<> wait_for_key(const Bytes& key, Index from, const Poll& poll);
   void admit_watcher(const Access& access, Index from) const;
@@ -143,6 +153,7 @@ class Cache {
   // A store on disk is read, and its reads are counted, on other threads.
   std::atomic<std::uint64_t> hits_{0};
   std::atomic<std::uint64_t> misses_{0};
+  ReadMarks read_marks_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
 };

@@ -150,6 +150,12 @@ asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(
   co_return std::move(backup);
 }
 
+// A store on disk flushes instead, and RocksDB then compacts a file that is mostly deletions. After
+// a failure the files stay as they are until the next snapshot.
+asio::awaitable<void> GroupBackend::rewrite_files() {
+  co_await group_->async_take_snapshot(as_results);
+}
+
 Backend::Task<> GroupBackend::add_member(raft::Member member) {
   std::string why;
   const auto [error] = co_await group_->async_add_member(std::move(member), why, as_results);

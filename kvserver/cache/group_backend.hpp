@@ -30,6 +30,7 @@ class GroupBackend final : public Backend {
                                     Look look) override;
   boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) override;
+  boost::asio::awaitable<void> rewrite_files() override;
   Task<> add_member(raft::Member member) override;
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;

@@ -5,8 +5,10 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <utility>
+#include <vector>
 
 namespace kv {
 namespace {
@@ -17,33 +19,96 @@ constexpr raft::Duration look_interval = std::chrono::milliseconds(100);
 // Without entries no key expires: a disk that stood still must not keep them alive.
 constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
+constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
+
+// Less dead space is not worth a rewrite.
+constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
+// While the data still shrinks, a rewrite waits for so many looks.
+constexpr unsigned shrinking_looks_max = 10;
 
 }  // namespace
 
-Housekeeper::Housekeeper(Backend& backend, std::uint64_t data_bytes_max)
-    : backend_(backend), data_bytes_max_(data_bytes_max), tick_timer_(backend.executor()) {}
+bool DeadSpace::look(std::uint64_t bytes) {
+  const bool is_shrinking = bytes < std::exchange(last_, bytes);
+  note_peak(bytes);
+  const bool is_mostly_dead = bytes < peak_ / 2 && peak_ - bytes >= dead_bytes_min;
+  looks_dead_ = is_mostly_dead ? looks_dead_ + 1 : 0;
+  if (looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
+  peak_ = bytes;
+  return true;
+}
 
-void Housekeeper::start() { asio::co_spawn(backend_.executor(), tick(), asio::detached); }
+Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes)
+    : cache_(cache), backend_(cache.backend()), dead_space_(stored_bytes) {}
 
-void Housekeeper::stop() {
-  has_stopped_ = true;
-  tick_timer_.cancel();
+void Housekeeper::start() {
+  asio::co_spawn(backend_.executor(), tick(), asio::detached);
+  asio::co_spawn(backend_.executor(), propose_marks(), asio::detached);
+  asio::co_spawn(backend_.executor(), reclaim_space(), asio::detached);
+}
+
+asio::awaitable<void> Housekeeper::rest(raft::Duration pause) {
+  asio::steady_timer timer(backend_.executor(), pause);
+  co_await timer.async_wait(asio::as_tuple(asio::deferred));
 }
 
 // Keys expire and are evicted with the entries of the log. Where nothing is written, or not enough,
 // the leader adds empty ones. They take a tenth of the time as a rule, however many keys are due.
 asio::awaitable<void> Housekeeper::tick() {
   const Store& store = backend_.store();
-  for (raft::Duration pause = look_interval; !has_stopped_;) {
-    tick_timer_.expires_after(std::exchange(pause, look_interval));
-    co_await tick_timer_.async_wait(asio::as_tuple(asio::deferred));
+  raft::Term led;
+  raft::Duration pause = look_interval;
+  for (;;) {
+    co_await rest(std::exchange(pause, look_interval));
+    if (has_stopped_) co_return;
     const Position position = backend_.position();
-    if (has_stopped_ || position.leader != position.self) continue;
-    auto command = next_tick(store.state(), store.now(), data_bytes_max_);
+    if (position.leader != position.self) continue;
+    const State state = store.state();
+    auto command = next_tick(state, store.now(), cache_.limits().data_bytes_max);
+    // The log's clock may be ahead of the store's, which stood still while this node was down.
+    const bool is_new_leader = std::exchange(led, position.term) != position.term;
+    if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
     const auto applied = co_await backend_.propose(*std::move(command), proposal_deadline);
     if (applied) pause = std::min(9 * (std::chrono::steady_clock::now() - begun), pause_max);
+  }
+}
+
+// Far from the limit the marks stay here, for when the data comes near it. Near the limit they take
+// a twentieth of the time at most. One that is lost only makes a key look less used.
+asio::awaitable<void> Housekeeper::propose_marks() {
+  ReadMarks& marks = cache_.read_marks();
+  raft::ProposeOptions options(proposal_deadline);
+  options.machine_version = version_of({{Kind::mark_read}});
+  std::vector<Bytes> commands;
+  raft::Duration pause = marks_interval;
+  for (;;) {
+    co_await rest(std::exchange(pause, marks_interval));
+    if (has_stopped_) co_return;
+    if (!backend_.store().state().is_near_limit() ||
+        backend_.status().version.machine < options.machine_version) {
+      if (marks.is_full()) marks.take();  // Later reads say more.
+      commands.clear();
+      continue;
+    }
+    if (commands.empty()) commands = marks.take();
+    if (commands.empty()) continue;
+    Bytes command = std::move(commands.back());
+    commands.pop_back();
+    const auto begun = std::chrono::steady_clock::now();
+    const auto applied = co_await backend_.propose(std::move(command), options);
+    const raft::Duration taken = std::chrono::steady_clock::now() - begun;
+    pause = applied ? std::clamp(19 * taken, marks_interval, pause_max) : pause_max;
+  }
+}
+
+asio::awaitable<void> Housekeeper::reclaim_space() {
+  for (;;) {
+    co_await rest(std::chrono::seconds(1));
+    if (has_stopped_) co_return;
+    dead_space_.note_peak(backend_.store().take_peak_bytes());
+    if (dead_space_.look(backend_.store().state().bytes)) co_await backend_.rewrite_files();
   }
 }
 

@@ -57,7 +57,7 @@ Cache::Awaitable<> Cache::get(Lookup& lookup) {
   Access& access = lookup.access;
   return backend_.read(access.level, access.time_left(), [this, &lookup](const Store& store) {
     auto found = look_up(store, lookup);
-    if (found) count_lookup(lookup.item);
+    if (found) count_lookup(lookup.key, lookup.item);
     return found;
   });
 }
@@ -81,7 +81,7 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
     access.restart();
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   }
-  count_lookup(item);
+  count_lookup(lookup.key, item);
 }
 
 Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll& poll) {
@@ -120,15 +120,17 @@ Cache::Awaitable<Listing> Cache::get(Access& access, std::vector<Bytes> keys) {
     return {};
   };
   co_await backend_.read(access.level, access.time_left(), look);
-  for (const std::optional<Item>& item : listing.items) {
-    count_lookup(item);
-    if (item) ++listing.count;
+  for (std::size_t at = 0; at < listing.keys.size(); ++at) {
+    count_lookup(listing.keys[at], listing.items[at]);
+    if (listing.items[at]) ++listing.count;
   }
   co_return listing;
 }
 
-void Cache::count_lookup(const std::optional<Item>& item) {
+// Lists do not come here: they are no sign that a key is wanted.
+void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   (item ? hits_ : misses_).fetch_add(1, std::memory_order_relaxed);
+  if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
 Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listing::Shown shown,

@@ -144,7 +144,8 @@ std::string why_full(const State& state) {
   return std::to_string(state.bytes) +
          " bytes of data are above --max-data=" + raft::format_size(state.limit) + ", and " +
          std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
-         " keys have no ttl and are never evicted; delete some, or give them a ttl";
+         " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
+         "--default-ttl";
 }
 
 }  // namespace kv

@@ -1,6 +1,7 @@
 // command   := format:u8=1 operation*
 // operation := kind:u8 condition ttl:u64 key_length:u16 value_length:u32 key value
 // condition := 0 | 1 since:u64 | 2
+// marks     := ( expires:u64 key_length:u16 key )*                   (the value of mark_read)
 // replies   := reply*
 // reply     := outcome:u8 change_index:u64 ( ttl:u64 value_length:u32 value )?     (if it is found)
 //
@@ -43,6 +44,7 @@ Condition read_condition(Reader& in) {
 // Absent: no version has it yet.
 std::optional<std::uint32_t> first_version_of(Kind kind) {
   if (kind >= Kind::put && kind <= Kind::set_limit) return 1;
+  if (kind == Kind::mark_read) return 2;
   return std::nullopt;
 }
 
@@ -59,6 +61,7 @@ Operation read_operation(Kind kind, Reader& in) {
   if (operation.ttl.count() < 0 || key_length > key_bytes_max || (takes_key && key_length == 0)) {
     in.fail();
   }
+  if (kind == Kind::mark_read && !decode_marks(operation.value)) in.fail();
   return operation;
 }
 
@@ -130,6 +133,25 @@ std::uint32_t version_of(const Command& command) {
     version = std::max(version, first_version_of(operation.kind).value_or(machine_version));
   }
   return version;
+}
+
+void append_mark(const Mark& mark, Bytes& value) {
+  Writer out(value);
+  out.u64(static_cast<std::uint64_t>(mark.expires.since_founding.count()));
+  out.u16(static_cast<std::uint16_t>(mark.key.size()));
+  value.append(mark.key);
+}
+
+std::optional<std::vector<Mark>> decode_marks(BytesView value) {
+  Reader in(value);
+  std::vector<Mark> marks;
+  while (!in.done()) {
+    const raft::Duration expires(static_cast<std::int64_t>(in.u64()));
+    const BytesView key = in.take(in.u16());
+    if (!in.ok() || key.size() > key_bytes_max || marks.size() == marks_max) return std::nullopt;
+    marks.push_back({key, {expires}});
+  }
+  return marks;
 }
 
 Bytes encode(const Replies& replies) {

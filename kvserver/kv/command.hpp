@@ -25,6 +25,7 @@ inline constexpr std::uint32_t machine_version = 2;
 /// A longer or an empty key makes a command malformed.
 inline constexpr std::size_t key_bytes_max = 4096;
 inline constexpr std::size_t operations_max = 128;
+inline constexpr std::size_t marks_max = 512;  ///< Of one mark_read.
 /// Of all values together that a command answers, or a reader asks for at once. No value is larger.
 inline constexpr std::size_t values_read_max = std::size_t{4} << 20;
 inline constexpr char too_much_read[] = "values of more than 4 MiB are asked for at once";
@@ -57,6 +58,7 @@ enum class Kind : std::uint8_t {
   erase_prefix,  ///< Erases keys that begin with `key`, which may be empty: the first
                  ///< erased_at_once.
   set_limit,     ///< Bounds State::bytes by `value`, in digits; 0: no bound. Without a key.
+  mark_read,     ///< Version 2. Counts the keys in `value`, see append_mark(), as used. No key.
 };
 
 /// A view: encode() copies the bytes once, into the log entry, and decode_command() copies none.
@@ -84,6 +86,17 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version = ma
 
 /// The first version of the state machine that has all operations of the command.
 std::uint32_t version_of(const Command& command);
+
+/// A key that a client has read on some node. Its deadline leads to its records without a look at
+/// its value; if that has changed since, the key was used again anyway.
+struct Mark {
+  BytesView key;
+  raft::LogTime expires;
+};
+/// Adds to the value of a mark_read.
+void append_mark(const Mark& mark, Bytes& value);
+/// The views point into `value`. Absent: it is malformed.
+std::optional<std::vector<Mark>> decode_marks(BytesView value);
 
 enum class Outcome : std::uint8_t {
   created = 1,  ///< The key was absent.

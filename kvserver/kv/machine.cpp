@@ -84,12 +84,14 @@ void Machine::expect(std::span<const BytesView> commands) {
 }
 
 Bytes Machine::apply(const raft::AppliedEntry& entry) {
-  const auto command = decode_command(entry.command, entry.version.machine);
+  const std::uint32_t version = std::max(state_.version, entry.version.machine);
+  const auto command = decode_command(entry.command, version);
   // A newer replica executes it, so any answer here would let the two diverge.
   if (!command && command.code() == raft::Errc::newer_format) {
     throw raft::NewerFormat(command.error().detail);
   }
   const std::uint64_t bytes_before = state_.bytes;
+  state_.version = version;
   state_.applied = entry.index;
   state_.time = nanoseconds(entry.time);
   const Replies replies = command ? execute(*command) : Replies{Reply{}};
@@ -154,6 +156,9 @@ Reply Machine::carry_out(const Operation& operation, const Found& item) {
     case Kind::set_limit:
       state_.limit = static_cast<std::uint64_t>(parse_integer(operation.value).value_or(0));
       return {Outcome::replaced, state_.applied};
+    case Kind::mark_read:
+      mark_read(operation.value);
+      return {Outcome::replaced, state_.applied};
     case Kind::erase:
     case Kind::touch:
     case Kind::get:
@@ -167,8 +172,20 @@ Reply Machine::carry_out(const Operation& operation, const Found& item) {
   ItemView same = *item;
   if (operation.kind == Kind::touch) same.expires = later_or_never(operation.ttl);
   Reply reply{Outcome::found, same.change_index, Bytes(same.value), left_until(same.expires)};
-  if (same.expires != item->expires) store(operation.key, item, same, encode(same));
+  if (same.expires != item->expires) {
+    store(operation.key, item, same, encode(same));
+  } else {
+    move_deadline(operation.key, same.expires, same.expires, Use::again);
+  }
   return reply;
+}
+
+void Machine::mark_read(BytesView marks) {
+  if (!order_.is_kept()) return;
+  for (const auto& [key, expires] : decode_marks(marks).value_or(std::vector<Mark>())) {
+    const Bytes record = deadline_key(expires, key);
+    if (map_.find(record)) move_deadline(key, expires, expires, Use::again);
+  }
 }
 
 // In slices, so that a large prefix does not hold up the node.
@@ -201,9 +218,11 @@ void Machine::make_room(std::uint64_t bytes_before, bool is_tick) {
   if (!is_tick && !has_grown && state_.full == 0) return;
   // From the middle between two multiples it takes a while to pass the next one.
   bytes_owed_ = has_grown ? state_.bytes - bytes_before + growth_step / 2 : 0;
-  removals_left_ = is_tick ? removed_at_once : 0;
+  // From version 2 on, a full store may always look whether that is still so.
+  removals_left_ = is_tick || (state_.full != 0 && state_.version >= 2) ? removed_at_once : 0;
   expire();
-  evict();
+  if (state_.version == 1) return evict_by_deadline();
+  evict_by_use();
 }
 
 bool Machine::may_remove(BytesView key) {
@@ -239,9 +258,9 @@ void Machine::expire() {
   }
 }
 
-// Above the limit, removes what would expire next, but for what is protected. Not before all that
-// is due has left.
-void Machine::evict() {
+// Version 1. Above the limit, removes what would expire next, but for what is protected. Not before
+// all that is due has left.
+void Machine::evict_by_deadline() {
   state_.full = 0;
   if (state_.limit == 0 || state_.bytes <= state_.limit) return;
   if (state_.next_deadline <= state_.time) return;
@@ -263,6 +282,53 @@ void Machine::evict() {
     if (const Found item = find(key)) remove(key, *item, Event::evict);
   }
   state_.full = state_.bytes > state_.limit && are_all;
+}
+
+// Above the limit, removes keys in the eviction order. Keys that are due go first; while some are
+// left, a full store stays full, or each of them would let further writes in.
+void Machine::evict_by_use() {
+  const auto is_above = [this] { return state_.limit != 0 && state_.bytes > state_.limit; };
+  if (is_above() && state_.next_deadline <= state_.time) return;
+  state_.full = 0;
+  EvictionOrder::Candidates candidates(order_,
+                                       later(state_.time, protected_time + raft::Duration(1)));
+  std::size_t spared = 0;
+  while (is_above() && (bytes_owed_ != 0 || removals_left_ != 0) && spared < spared_at_once) {
+    const auto candidate = candidates.next();
+    if (!candidate) {
+      state_.full = candidates.are_left() ? 0 : 1;
+      return;
+    }
+    const Found item = find(candidate->key);
+    if (!item) return;  // The map has failed, and the commit is going to say so.
+    if (spare(*candidate, *item)) {
+      ++spared;
+      continue;
+    }
+    may_remove(candidate->key);
+    remove(candidate->key, *item, Event::evict);
+    order_.note_evicted(*candidate);
+  }
+}
+
+// Keeps a key that has come into its last minute. So it does one that was written more than once,
+// or by this very entry, while no order was kept: that one enters a queue now.
+bool Machine::spare(const EvictionOrder::Candidate& candidate, const ItemView& item) {
+  const auto& [key, expires, queue] = candidate;
+  if (!is_evictable(expires)) {
+    const Bytes record = deadline_key(expires, key);
+    order_.leave(record);
+    map_.select(record);
+    map_.put({});
+    return true;
+  }
+  if (queue || (item.version == 1 && item.change_index != state_.applied)) return false;
+  move_deadline(key, expires, expires, item.version == 1 ? Use::first : Use::again);
+  return true;
+}
+
+bool Machine::is_evictable(LogTime expires) const {
+  return expires > later(state_.time, protected_time);
 }
 
 Machine::Found Machine::find(BytesView key) {
@@ -292,7 +358,7 @@ void Machine::store(BytesView key, const Found& old, const ItemView& item, Bytes
     state_.bytes += record_bytes(key);
   }
   state_.bytes += item.value.size();
-  move_deadline(key, old ? old->expires : LogTime{}, item.expires);
+  move_deadline(key, old ? old->expires : LogTime{}, item.expires, old ? Use::again : Use::first);
 }
 
 // The key was found last.
@@ -302,23 +368,35 @@ void Machine::remove(BytesView key, const ItemView& item, Event event) {
   state_.bytes -= record_bytes(key) + item.value.size();
   if (event == Event::expire) ++state_.expired;
   if (event == Event::evict) ++state_.evicted;
-  move_deadline(key, item.expires, {});
+  move_deadline(key, item.expires, {}, Use::none);
   entry_.changes.push_back({event, Bytes(key)});
 }
 
-void Machine::move_deadline(BytesView key, LogTime from, LogTime to) {
-  if (from == to) return;
+// With its deadline, a key's place in the eviction order changes.
+void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use) {
+  const bool is_ordered = state_.version >= 2 && is_evictable(to);
+  const bool enters = is_ordered && order_.is_kept();
+  if (is_ordered && !enters) order_.note_unqueued();
+  if (from == to && !enters) return;
+  std::optional<EvictionOrder::Queue> left;
   if (from != LogTime{}) {
     const Bytes record = deadline_key(from, key);
-    map_.select(record);
-    map_.erase();
+    left = order_.leave(record);
+    if (from != to) {
+      map_.select(record);
+      map_.erase();
+    }
     --state_.expiring;
     state_.bytes -= record_bytes(key);
   }
   if (to != LogTime{}) {
+    Bytes place;
+    if (enters) {
+      place = use == Use::first ? order_.enter_new({to, key}) : order_.enter_used({to, key}, left);
+    }
     const Bytes record = deadline_key(to, key);
     map_.select(record);
-    map_.put({});
+    map_.put(place);
     ++state_.expiring;
     state_.bytes += record_bytes(key);
     state_.next_deadline = std::min(state_.next_deadline, nanoseconds(to));
@@ -352,6 +430,7 @@ void Machine::publish_state() {
     published_at_ = time_since_boot();
   }
   published_ = state_;
+  peak_bytes_ = std::max(peak_bytes_, state_.bytes);
 }
 
 Index Machine::applied() const {
@@ -362,6 +441,11 @@ Index Machine::applied() const {
 State Machine::state() const {
   const std::lock_guard lock(mutex_);
   return published_;
+}
+
+std::uint64_t Machine::take_peak_bytes() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(peak_bytes_, published_.bytes);
 }
 
 LogTime Machine::now() const {

@@ -7,6 +7,7 @@
 
 #include <libraft/ordered_map.hpp>
 #include "kvserver/kv/command.hpp"
+#include "kvserver/kv/eviction_order.hpp"
 #include "kvserver/kv/history.hpp"
 #include "kvserver/kv/records.hpp"
 
@@ -23,6 +24,9 @@ inline constexpr std::uint64_t growth_step = std::uint64_t{4} << 10;
 /// Keys with so long to live or less are never evicted, so that a short lock is a promise. A part
 /// of the format.
 inline constexpr raft::Duration protected_time = std::chrono::minutes(1);
+
+/// In search of keys to evict, an entry passes over so many others at most. A part of the format.
+inline constexpr std::size_t spared_at_once = 1024;
 
 /// The map's writer. One thread at a time but for what says "any thread".
 class Machine {
@@ -48,12 +52,16 @@ class Machine {
   /// As of the last publish(). Any thread.
   Index applied() const;
   State state() const;
+  /// The highest State::bytes that was published since the last call. Any thread.
+  std::uint64_t take_peak_bytes();
   /// The log's time: that of the last entry, and what has passed since by this node's clock. A
   /// hint, on which nothing that is replicated may depend. Any thread.
   LogTime now() const;
 
  private:
   using Found = std::optional<ItemView>;
+  /// What an entry does with a key, for the eviction order.
+  enum class Use : std::uint8_t { none, first, again };
 
   void publish_state();
   Replies execute(const Command& command);
@@ -63,19 +71,24 @@ class Machine {
   void make_room(std::uint64_t bytes_before, bool is_tick);
   bool may_remove(BytesView key);
   void expire();
-  void evict();
+  void evict_by_deadline();
+  void evict_by_use();
+  bool spare(const EvictionOrder::Candidate& candidate, const ItemView& item);
+  void mark_read(BytesView marks);
 
   Found find(BytesView key);
   Reply write(BytesView key, const Found& old, BytesView value, LogTime expires);
   void store(BytesView key, const Found& old, const ItemView& item, BytesView bytes);
   void remove(BytesView key, const ItemView& item, Event event);
-  void move_deadline(BytesView key, LogTime from, LogTime to);
+  void move_deadline(BytesView key, LogTime from, LogTime to, Use use);
+  bool is_evictable(LogTime expires) const;
   LogTime later_or_never(raft::Duration ttl) const;
   raft::Duration left_until(LogTime deadline) const;
 
   raft::OrderedMap& map_;
   ChangeHistory& history_;
   State state_;
+  EvictionOrder order_{map_, state_};
   ChangedEntry entry_;  // What the present entry has changed so far.
   // Of the last find() and the last expect(); they keep their memory from call to call.
   Bytes key_;
@@ -86,6 +99,7 @@ class Machine {
 
   mutable std::mutex mutex_;
   State published_;
+  std::uint64_t peak_bytes_ = 0;
   raft::Duration published_at_{0};  // When its time was new, since the computer was booted.
 };
 

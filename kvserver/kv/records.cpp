@@ -1,15 +1,17 @@
 // record   := "d" key -> item | "e" deadline:u64 key -> "" | "s" -> state
 // item     := create_index:u64 change_index:u64 version:u64 expires:u64 value
-// state    := format:u8=1 number:u64 for each number of State
+// state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18}       (see for_each_number)
+//
+// The state's format is the version of the machine. Version 2 has further records, and gives a
+// deadline a value: eviction_order.cpp.
 //
 // Numbers are little-endian, but for deadlines: big-endian bytes sort as the numbers do.
 #include "kvserver/kv/records.hpp"
 
-#include <array>
-#include <bit>
 #include <boost/endian/conversion.hpp>
 
 #include <libraft/bytes.hpp>
+#include "kvserver/kv/command.hpp"
 
 namespace kv {
 namespace {
@@ -17,8 +19,21 @@ namespace {
 using raft::util::Reader;
 using raft::util::Writer;
 
-constexpr std::uint8_t state_format = 1;
-using Numbers = std::array<std::uint64_t, sizeof(State) / sizeof(std::uint64_t)>;
+// In the order of the format. `AnyState` is State or const State.
+template <class AnyState, class Visit>
+void for_each_number(AnyState& state, Visit visit) {
+  for (auto* number :
+       {&state.applied.value, &state.time, &state.next_deadline, &state.keys, &state.bytes,
+        &state.expiring, &state.expired, &state.evicted, &state.limit, &state.full}) {
+    visit(*number);
+  }
+  if (state.version == 1) return;
+  auto& order = state.order;
+  for (auto* number : {&order.queued[0], &order.queued[1], &order.heads[0], &order.heads[1],
+                       &order.ghost_records, &order.patience, &order.unused_run, &order.sweep}) {
+    visit(*number);
+  }
+}
 
 LogTime time_of(std::uint64_t number) {
   return {raft::Duration(static_cast<std::int64_t>(number))};
@@ -52,23 +67,23 @@ ItemView read_item(BytesView bytes) {
 Bytes encode(const State& state) {
   Bytes bytes;
   Writer out(bytes);
-  out.u8(state_format);
-  for (const std::uint64_t number : std::bit_cast<Numbers>(state)) out.u64(number);
+  out.u8(static_cast<std::uint8_t>(state.version));
+  for_each_number(state, [&out](std::uint64_t number) { out.u64(number); });
   return bytes;
 }
 
 Result<State> decode_state(BytesView bytes) {
   Reader in(bytes);
-  const auto written_as = in.u8();
-  if (written_as > state_format) {
+  State state;
+  state.version = in.u8();
+  if (state.version > machine_version) {
     return raft::Error{raft::Errc::newer_format, "the data was written by a newer version"};
   }
-  Numbers numbers;
-  for (std::uint64_t& number : numbers) number = in.u64();
-  if (written_as != state_format || !in.done()) {
+  for_each_number(state, [&in](std::uint64_t& number) { number = in.u64(); });
+  if (state.version == 0 || !in.done()) {
     return raft::Error{raft::Errc::corrupt, "malformed state record"};
   }
-  return std::bit_cast<State>(numbers);
+  return state;
 }
 
 void set_data_key(BytesView key, Bytes& out) { out.assign(data_prefix).append(key); }

@@ -2,6 +2,7 @@
 // state.
 #pragma once
 
+#include <array>
 #include <cstdint>
 
 #include <libraft/error.hpp>
@@ -43,6 +44,20 @@ Bytes encode(const ItemView& item);
 /// The view points into `bytes`, which encode() has made.
 ItemView read_item(BytesView bytes);
 
+/// The numbers of the eviction order (eviction_order.hpp). In version 1 they do not change.
+struct OrderState {
+  /// How far the keys that are in no queue have been evicted.
+  enum Sweep : std::uint64_t { not_begun, under_way, finished };
+
+  std::array<std::uint64_t, 2> queued{};  ///< Keys in each queue.
+  std::array<std::uint64_t, 2> heads{};   ///< No key in that queue was used before this entry.
+  std::uint64_t ghost_records = 0;
+  std::uint64_t patience = std::uint64_t{2} << 32;  ///< In units of 2^-32.
+  std::uint64_t unused_run = 0;                     ///< New keys that no reuse has made up for.
+  std::uint64_t sweep = not_begun;
+  bool operator==(const OrderState&) const = default;
+};
+
 /// What the data amounts to. Numbers only, a function of the log like all the rest.
 struct State {
   /// What a key takes beside its bytes, roughly.
@@ -58,7 +73,18 @@ struct State {
   std::uint64_t evicted = 0;   ///< by their deadline and for want of room.
   std::uint64_t limit = 0;     ///< On `bytes`; 0: none.
   std::uint64_t full = 0;      ///< 1: above the limit, and no key may be evicted.
+  std::uint32_t version = 1;   ///< Of the machine, at the last command.
+  OrderState order{};
   bool operator==(const State&) const = default;
+
+  /// How many records the map has, the state's own included.
+  std::uint64_t records() const {
+    const std::uint64_t sweeps = order.sweep == OrderState::under_way ? 1 : 0;
+    return keys + expiring + order.queued[0] + order.queued[1] + order.ghost_records + sweeps + 1;
+  }
+
+  /// Whether the data is so near its limit that the use of keys is worth writing down.
+  bool is_near_limit() const { return limit != 0 && bytes >= limit / 2; }
 
   /// Whether the time of a key with this deadline is over. It is gone for everybody then, though
   /// its bytes may be removed later.
@@ -67,6 +93,7 @@ struct State {
   }
 };
 
+/// In the format of `state.version`.
 Bytes encode(const State& state);
 /// Errors: corrupt, newer_format.
 Result<State> decode_state(BytesView bytes);

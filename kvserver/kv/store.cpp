@@ -17,7 +17,7 @@ Result<std::uint64_t> count_records(BytesView key, BytesView value) {
   if (key != state_key) return std::uint64_t{0};
   const Result<State> state = decode_state(value);
   if (!state) return state.error();
-  return state->keys + state->expiring + 1;
+  return state->records();
 }
 
 // The machine's two faces to libraft. They differ only in who keeps the state over a restart.

@@ -61,6 +61,8 @@ class Store {
   State state() const { return machine_.state(); }
   /// The last entry that they see.
   Index applied() const { return machine_.applied(); }
+  /// See Machine::take_peak_bytes().
+  std::uint64_t take_peak_bytes() { return machine_.take_peak_bytes(); }
   /// See Machine::now().
   LogTime now() const { return machine_.now(); }
 

@@ -21,6 +21,14 @@ groups:
         expr: sum by (job) (rate(kv_http_requests_total{status="507"}[5m])) > 0
         for: 1m
         annotations: {summary: "Writes are refused: nothing may be evicted, or the disks of a majority are full"}
+      - alert: KvserverCacheFull
+        expr: max by (job) (kv_full) == 1
+        for: 1m
+        annotations: {summary: "The cache is at its limit and no key may be evicted; give keys a ttl, or set --default-ttl"}
+      - alert: KvserverLimitsDiffer
+        expr: kv_own_data_limit_bytes != kv_data_limit_bytes
+        for: 15m
+        annotations: {summary: "{{ $labels.instance }} has another --max-data than the leader, so the limit changes with the leader"}
       - alert: KvserverCertificateExpires
         expr: (kv_certificate_end_seconds > 0) - time() < 14 * 86400
         annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within two weeks; its log says which"}

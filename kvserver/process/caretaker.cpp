@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <ctime>
+#include <utility>
 
 #include <libraft/settings.hpp>
 
@@ -37,8 +38,14 @@ SpaceWatch::News SpaceWatch::look(bool is_full) {
   return is_full ? News::short_of_space : News::recovered;
 }
 
-Caretaker::Caretaker(const Backend& backend, const HttpCounters& http, const raft::LogWriter& log)
-    : backend_(backend), http_(http), log_(log), timer_(backend.executor()) {}
+Caretaker::Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log)
+    : backend_(cache.backend()),
+      own_limit_(cache.limits().data_bytes_max),
+      http_(http),
+      log_(log),
+      timer_(backend_.executor()),
+      limit_seen_(own_limit_),
+      limit_told_(own_limit_) {}
 
 void Caretaker::start() { wait(); }
 void Caretaker::stop() { timer_.cancel(); }
@@ -55,6 +62,9 @@ void Caretaker::look() {
   tell_leaderless(status);
   tell_progress(status);
   tell_space(status);
+  const State state = backend_.store().state();
+  tell_full(state);
+  if (status.leader && state.applied != Index{}) tell_limit(state);
   tell_certificate();
   wait();
 }
@@ -82,6 +92,27 @@ void Caretaker::tell_space(const raft::Status& status) {
     case SpaceWatch::News::short_of_space:
       return log_.warning("this node cannot write, or soon will not: " + status.shortage->detail);
   }
+}
+
+void Caretaker::tell_full(const State& state) {
+  const SpaceWatch::News news = fullness_.look(state.full != 0);
+  if (news == SpaceWatch::News::recovered) log_.info("the cache has room again");
+  if (news == SpaceWatch::News::short_of_space) {
+    log_.warning("the cache is full, and writes that add data are refused: " + why_full(state));
+  }
+}
+
+// A limit counts once it has lasted for two looks: a new leader needs a moment to set its own.
+void Caretaker::tell_limit(const State& state) {
+  const bool has_lasted = std::exchange(limit_seen_, state.limit) == state.limit;
+  if (!has_lasted || std::exchange(limit_told_, state.limit) == state.limit) return;
+  const auto text = [](std::uint64_t limit) {
+    return limit == 0 ? "none" : raft::format_size(limit);
+  };
+  const std::string line = "the limit on data is now " + text(state.limit);
+  if (state.limit == own_limit_) return log_.info(line + ", as on this node");
+  log_.warning(line + ", the leader's --max-data, but this node's is " + text(own_limit_) +
+               "; give all nodes the same, or the limit changes with the leader");
 }
 
 // Once a day. With an expired certificate a node keeps its connections and gets no new ones.

@@ -1,5 +1,5 @@
 // What a running node logs by itself now and then: why there is no leader, how far a snapshot has
-// come, and when space is short or its certificate ends.
+// come, and when space is short, the cache is full, its limit changes or the certificate ends.
 #pragma once
 
 #include <boost/asio/steady_timer.hpp>
@@ -8,7 +8,7 @@
 
 #include <libraft/log_writer.hpp>
 #include <libraft/node.hpp>
-#include "kvserver/cache/backend.hpp"
+#include "kvserver/cache/cache.hpp"
 #include "kvserver/http/http_counters.hpp"
 
 namespace kv {
@@ -32,7 +32,7 @@ class SpaceWatch {
 class Caretaker {
  public:
   /// All outlive it.
-  Caretaker(const Backend& backend, const HttpCounters& http, const raft::LogWriter& log);
+  Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log);
 
   void start();
   void stop();
@@ -43,13 +43,19 @@ class Caretaker {
   void tell_leaderless(const raft::Status& status);
   void tell_progress(const raft::Status& status);
   void tell_space(const raft::Status& status);
+  void tell_full(const State& state);
+  void tell_limit(const State& state);
   void tell_certificate();
 
-  const Backend& backend_;
+  Backend& backend_;
+  const std::uint64_t own_limit_;
   const HttpCounters& http_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
   SpaceWatch space_;
+  SpaceWatch fullness_;
+  std::uint64_t limit_seen_;            // At the last look,
+  std::uint64_t limit_told_;            // and in the last line about it.
   unsigned leaderless_ = 0;             // Looks in a row without a leader.
   std::uint64_t certificate_told_ = 0;  // For the last time, in seconds since 1970.
 };

@@ -11,6 +11,7 @@
 #include <sstream>
 
 #include <libraft/settings.hpp>
+#include "kvserver/api/call.hpp"
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
 #include "kvserver/kv/command.hpp"
@@ -93,6 +94,12 @@ std::string read_tls_file(const std::string& text, Options& to) {
 std::string read_node(const std::string& text, Options& to) {
   to.node = {raft::parse_number(text).value_or(0)};
   return expect(to.node.value != 0, "a node's id is a number from 1 to 18446744073709551615");
+}
+
+std::string read_default_ttl(const std::string& text, Options& to) {
+  const auto ttl = parse_ttl(text);
+  if (ttl) to.default_ttl = *ttl;
+  return expect(ttl.has_value(), "a time to live of up to 100 years is meant, for example 24h");
 }
 
 std::string read_hold_version(const std::string& text, Options& to) {
@@ -189,6 +196,8 @@ constexpr Flag flags[] = {
     {"max-data", "", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,
      "bound on keys and values, above which keys with a ttl are evicted; 0: none; empty: half of "
      "the memory, none with --store=rocksdb"},
+    {"default-ttl", "0", read_default_ttl,
+     "time to live for writes that name none, which makes them evictable; 0: for ever"},
     {"snapshot-log-bytes", "64MiB",
      read_size<&Options::snapshot_log_bytes, std::size_t{4} << 10, std::size_t{1} << 40>,
      "a snapshot is due after this much log"},

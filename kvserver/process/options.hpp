@@ -45,6 +45,7 @@ struct Options {
   raft::Duration heartbeat{0};
   raft::LogLevels log_levels;
   raft::LogFormat log_format = raft::LogFormat::text;
+  raft::Duration default_ttl{0};
   std::optional<std::uint32_t> hold_version;  ///< The cluster is not raised above it.
 };
 

@@ -45,6 +45,16 @@ std::uint64_t usable_memory() {
   return usable;
 }
 
+std::uint64_t bytes_below(const std::string& folder) {
+  std::uint64_t bytes = 0;
+  std::error_code error;
+  for (fs::recursive_directory_iterator at(folder, error), end; at != end; at.increment(error)) {
+    const std::uint64_t size = at->file_size(error);
+    if (!error) bytes += size;
+  }
+  return bytes;
+}
+
 std::size_t raise_descriptor_limit() {
   rlimit limit{1024, 1024};
   ::getrlimit(RLIMIT_NOFILE, &limit);

@@ -3,12 +3,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace kv {
 
 /// The machine's memory, or what the process's control groups allow, if that is less. In bytes.
 std::uint64_t usable_memory();
+
+/// The size of the files in a folder and below it; 0 if there is none.
+std::uint64_t bytes_below(const std::string& folder);
 
 /// Raises the soft limit of open files, which is 1024 nearly everywhere for programs that use
 /// select(), to the hard one. Returns the limit in force.

@@ -9,6 +9,7 @@
 
 #include "http/fake_backend.hpp"
 #include "http/raw_client.hpp"
+#include "kvserver/cache/housekeeper.hpp"
 
 namespace http_test {
 namespace {
@@ -103,6 +104,86 @@ TEST_CASE("a repeated write names the entry that carried it out", "[http][cache]
   f.run(f.cache.write(f.access, command));
   CHECK(f.backend.where.applied == Index{43});
   CHECK(f.access.entry == raft::EntryId{{7}, {42}});
+}
+
+TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http][cache][evict]") {
+  const bool is_near = GENERATE(false, true);
+  const std::uint32_t version = GENERATE(1u, 2u);
+  CacheFixture f({10'000});
+  f.backend.where.leader = {2};
+  f.backend.state.version = {version, version};
+  f.backend.apply({{Kind::set_limit, {}, "10000"}});
+  f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
+  if (is_near) f.backend.put("lasting", std::string(5000, 'v'));
+  for (const char* key : {"k", "lasting", "absent", "k"}) {
+    Lookup lookup{f.access, key};
+    f.run(f.cache.get(lookup));
+  }
+  CHECK(f.backend.commands.empty());  // A read waits for no entry.
+  Housekeeper housekeeper(f.cache, 0);
+  housekeeper.start();
+  if (!is_near || version == 1) {
+    f.context.restart();
+    f.context.run_for(100ms);
+    CHECK(f.backend.commands.empty());
+    // The reads were kept for this moment.
+    f.backend.state.version = {2, 2};
+    f.backend.put("lasting", std::string(5000, 'v'));
+  }
+  REQUIRE(run_until(f.context, [&] { return !f.backend.commands.empty(); }));
+  Bytes marks;
+  append_mark({"k", {1h}}, marks);
+  CHECK(f.backend.commands == std::vector{encode(Command{{Kind::mark_read, {}, marks}})});
+  CHECK(f.backend.options.front().machine_version == 2);
+}
+
+TEST_CASE("a new leader tells the store the time at once", "[http][cache][ttl]") {
+  CacheFixture f;
+  f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
+  Housekeeper housekeeper(f.cache, 0);
+  housekeeper.start();
+  REQUIRE(run_until(f.context, [&] { return !f.backend.commands.empty(); }));
+  f.backend.where.term = {8};
+  REQUIRE(run_until(f.context, [&] { return f.backend.commands.size() == 2; }));
+  CHECK(f.backend.commands == std::vector(2, encode(Command{})));
+}
+
+TEST_CASE("the marks of a node are bounded, and each command is well-formed",
+          "[http][cache][evict]") {
+  const std::size_t key_bytes = GENERATE(std::size_t{8}, key_bytes_max);
+  ReadMarks marks;
+  std::size_t added = 0;
+  for (; !marks.is_full(); ++added) {
+    Bytes key = std::to_string(added);
+    key.resize(key_bytes, 'k');
+    marks.add(key, {1h});
+  }
+  marks.add("one too many", {1h});
+  std::size_t taken = 0;
+  for (const Bytes& bytes : marks.take()) {
+    CHECK(bytes.size() < 70'000);
+    taken += decode_marks(decode_command(bytes).value().front().value)
+                 .value_or(std::vector<Mark>())
+                 .size();
+  }
+  CHECK(taken == added);
+  CHECK(marks.take().empty());
+}
+
+TEST_CASE("files are rewritten when most of their data is dead", "[http][cache]") {
+  const auto rewrites = [](std::uint64_t stored, const std::vector<std::uint64_t>& mebibytes) {
+    DeadSpace space(stored << 20);
+    std::string looks;
+    for (const std::uint64_t size : mebibytes) looks += space.look(size << 20) ? 'x' : '.';
+    return looks;
+  };
+  CHECK(rewrites(0, {50, 0, 0, 0, 0}) == "..x..");
+  CHECK(rewrites(0, {50, 30, 30, 30}) == "....");
+  CHECK(rewrites(0, {3, 0, 0, 0}) == "....");
+  CHECK(rewrites(0, {50, 20, 10, 0, 0, 0}) == "....x.");
+  CHECK(rewrites(0, {90, 19, 18, 17, 16, 15, 14, 13, 12, 11, 10, 9}) == "..........x.");
+  CHECK(rewrites(50, {0, 0, 0}) == ".x.");
+  CHECK(rewrites(50, {0, 45, 45}) == "...");
 }
 
 }  // namespace http_test

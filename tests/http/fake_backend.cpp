@@ -22,7 +22,7 @@ std::string FakeBackend::client_address(raft::NodeId id) const {
 
 kv::Bytes FakeBackend::apply_bytes(kv::BytesView command) {
   state.applied = where.applied = where.applied.next();
-  return store_->machine().apply({where.applied, where.term, {time}, command});
+  return store_->machine().apply({where.applied, where.term, {time}, command, state.version});
 }
 
 // A copy of the store goes on to that entry, and this one takes over its state.

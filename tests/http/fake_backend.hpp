@@ -73,6 +73,7 @@ class FakeBackend final : public kv::Backend {
                                     Look look) override;
   boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) override;
+  boost::asio::awaitable<void> rewrite_files() override { return turn(); }
   Task<> add_member(raft::Member member) override;
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;

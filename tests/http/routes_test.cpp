@@ -194,6 +194,24 @@ TEST_CASE("a time to live is in seconds or has a unit", "[http][routes][ttl]") {
   }
 }
 
+TEST_CASE("writes that name no time to live get the default one", "[http][routes][ttl]") {
+  CacheLimits limits;
+  limits.default_ttl = 600 * second;
+  Routes f({}, limits);
+  const auto ttl = [&](Method method, std::string_view target, std::string_view body = {}) {
+    return f.command(method, target, body).at(0).ttl / second;
+  };
+  CHECK(ttl(Method::put, "/v1/kv/k") == 600);
+  CHECK(ttl(Method::get, "/set?key=k&value=v") == 600);
+  CHECK(ttl(Method::post, "/v1/kv/n?op=incr") == 600);
+  CHECK(ttl(Method::post, "/v1/batch", R"([{"op":"put","key":"k","value":""}])") == 600);
+  CHECK(ttl(Method::post, "/v1/batch", R"([{"op":"incr","key":"n"}])") == 600);
+  CHECK(ttl(Method::post, "/v1/batch", R"([{"op":"incr","key":"n","ttl":0}])") == 0);
+  CHECK(ttl(Method::put, "/v1/kv/k?ttl=0") == 0);
+  CHECK(ttl(Method::put, "/v1/kv/k?ttl=5") == 5);
+  CHECK(header(f.serve(Method::put, "/v1/kv/k"), "X-KV-TTL") == "600");
+}
+
 TEST_CASE("a POST counts, touches or writes", "[http][routes]") {
   Routes f;
   const auto post = [&](const std::string& query) {

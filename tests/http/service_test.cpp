@@ -176,6 +176,8 @@ TEST_CASE("above the bound, writes that add data are refused", "[http][service][
   CHECK(full.body.find("1 of 1 keys have no ttl") != std::string::npos);
   CHECK(f.serve(Method::post, "/v1/kv/n?op=incr").status == 507);
   CHECK(f.backend.commands.empty());
+  CHECK_THAT(f.serve(Method::get, "/v1/status").body, Catch::Contains(R"("full":true)"));
+  CHECK_THAT(f.serve(Method::get, "/metrics").body, Catch::Contains("\nkv_full 1\n"));
   CHECK(f.serve(Method::get, "/v1/kv/a").status == 200);
   CHECK(f.serve(Method::put, "/v1/kv/a", "less").status == 200);
   CHECK(f.serve(Method::put, "/v1/kv/b", "v").status == 201);

@@ -23,7 +23,15 @@ enum class Bug {
   own_clock,       // A key expires by the clock of the node.
   own_limit,       // What is evicted depends on a setting of the node.
   forgotten_tick,  // An entry without a command lets no time pass.
+  own_reads,       // The reads of a node decide what it evicts, not those in the log.
 };
+
+Bytes key_of(std::uint64_t number) { return "key" + std::to_string(number); }
+
+/// Of the first keys clients know every value: each is replaced as a whole, and what they read is
+/// judged. On the others everything else that the server can be asked for happens.
+constexpr std::uint64_t registers = 4;
+constexpr std::uint64_t keys = 9;
 
 /// A store as one process has it. The bugs are in what it is told, so that it needs no hooks.
 class StoreMachine final : public raft::StateMachine {
@@ -43,6 +51,10 @@ class StoreMachine final : public raft::StateMachine {
       changed = kv::encode(kv::Command{{Kind::set_limit, {}, limit}});
       seen.command = changed;
     }
+    if (bug_ == Bug::own_reads && command->size() == 1 && (*command)[0].kind == Kind::mark_read) {
+      changed = mark_of(key_of(registers + process_ % (keys - registers)));
+      seen.command = changed;
+    }
     if (bug_ == Bug::forgotten_tick && command->empty()) return {};
     return store_->machine().apply(seen);
   }
@@ -56,6 +68,14 @@ class StoreMachine final : public raft::StateMachine {
     const auto item = store_->get(key);
     if (!item || !*item) return std::nullopt;
     return (*item)->value;
+  }
+
+  /// The command that says that the key was read here.
+  Bytes mark_of(const Bytes& key) const {
+    Bytes marks;
+    const auto item = store_->get(key);
+    if (item && *item) kv::append_mark({key, (*item)->expires}, marks);
+    return kv::encode(kv::Command{{Kind::mark_read, {}, marks}});
   }
 
   std::optional<std::string> check(std::uint64_t keys_max) const {
@@ -76,13 +96,6 @@ class StoreMachine final : public raft::StateMachine {
   raft::LogTime time_;
   std::unique_ptr<kv::Store> store_ = kv::Store::in_memory();
 };
-
-Bytes key_of(std::uint64_t number) { return "key" + std::to_string(number); }
-
-/// Of the first keys clients know every value: each is replaced as a whole, and what they read is
-/// judged. On the others everything else that the server can be asked for happens.
-constexpr std::uint64_t registers = 4;
-constexpr std::uint64_t keys = 9;
 
 kv::Condition some_condition(const sim::Draw& draw) {
   switch (draw(0, 8)) {
@@ -109,7 +122,10 @@ raft::Duration some_ttl(const sim::Draw& draw) {
   }
 }
 
-Bytes some_command(const sim::Draw& draw, std::uint64_t number) {
+/// What clients have read lately, on any node: the commands that mark it.
+using Marks = std::array<Bytes, keys>;
+
+Bytes some_command(const sim::Draw& draw, std::uint64_t number, const Marks& marks) {
   constexpr std::array<Kind, 6> kinds{Kind::put,   Kind::put, Kind::erase,
                                       Kind::touch, Kind::get, Kind::increment};
   const std::uint64_t what = draw(0, 10);
@@ -118,6 +134,7 @@ Bytes some_command(const sim::Draw& draw, std::uint64_t number) {
     const Bytes limit = std::to_string(draw(1000, 2500));
     return kv::encode(kv::Command{{Kind::set_limit, {}, limit}});
   }
+  if (const Bytes& mark = marks[draw(registers, keys)]; what == 2 && !mark.empty()) return mark;
   const std::uint64_t first = draw(0, keys);
   const Bytes text = std::to_string(number) + Bytes(draw(0, 200), 'v');
   if (first < registers) return kv::encode(kv::Command{{Kind::put, key_of(first), text}});
@@ -135,14 +152,37 @@ Bytes some_command(const sim::Draw& draw, std::uint64_t number) {
   return kv::encode(command);
 }
 
-sim::Subject store_subject(Bug bug) {
+/// The most that any replica has counted.
+struct Reached {
+  std::uint64_t expired = 0;
+  std::uint64_t evicted = 0;
+  std::uint64_t proven = 0;
+  std::uint64_t ghost_records = 0;
+};
+
+sim::Subject store_subject(Bug bug, Reached& reached) {
   sim::Subject subject;
   subject.machine = [bug, processes = std::make_shared<std::uint64_t>(0)] {
     return std::make_unique<StoreMachine>(bug, ++*processes);
   };
-  subject.command = some_command;
-  subject.check = [](const raft::StateMachine& machine) {
-    return static_cast<const StoreMachine&>(machine).check(keys);
+  subject.machine_version = kv::machine_version;
+  subject.version_of = [](BytesView bytes) {
+    return kv::version_of(kv::decode_command(bytes).value());
+  };
+  const auto marks = std::make_shared<Marks>();
+  subject.command = [marks](const sim::Draw& draw, std::uint64_t number) {
+    return some_command(draw, number, *marks);
+  };
+  subject.check = [marks, &reached](const raft::StateMachine& machine) {
+    const auto& store = static_cast<const StoreMachine&>(machine);
+    const kv::State state = store.state();
+    const std::uint64_t read = registers + state.applied.value % (keys - registers);
+    (*marks)[read] = store.mark_of(key_of(read));
+    reached.expired = std::max(reached.expired, state.expired);
+    reached.evicted = std::max(reached.evicted, state.evicted);
+    reached.proven = std::max(reached.proven, state.order.queued[kv::EvictionOrder::proven]);
+    reached.ghost_records = std::max(reached.ghost_records, state.order.ghost_records);
+    return store.check(keys);
   };
   sim::Registers known;
   known.set_by = [](raft::BytesView bytes) -> std::optional<sim::Registers::Set> {
@@ -174,17 +214,9 @@ sim::Options options() {
 // snapshots.
 TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]") {
   sim::Summary all;
-  std::uint64_t expired = 0;
-  std::uint64_t evicted = 0;
+  Reached reached;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-    sim::Subject subject = store_subject(Bug::none);
-    subject.check = [&](const raft::StateMachine& machine) {
-      const auto& store = static_cast<const StoreMachine&>(machine);
-      expired = std::max(expired, store.state().expired);
-      evicted = std::max(evicted, store.state().evicted);
-      return store.check(keys);
-    };
-    const sim::Summary one = sim::run(seed, options(), subject);
+    const sim::Summary one = sim::run(seed, options(), store_subject(Bug::none, reached));
     for (const auto& violation : one.violations) {
       INFO("seed " << violation.seed << " " << violation.invariant << ": " << violation.what);
       CHECK(false);
@@ -195,14 +227,19 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(all.snapshots_installed > 0);
   CHECK(all.stores_set_back > 0);  // Of those seeds that make the store a durable machine.
   CHECK(all.hits[sim::Fault::crash] > 0);
-  CHECK(expired > 3);
-  CHECK(evicted > 3);
+  CHECK(all.hits[sim::Fault::upgrade] > 0);
+  CHECK(reached.expired > 3);
+  CHECK(reached.evicted > 3);
+  CHECK(reached.proven > 1);
+  CHECK(reached.ghost_records > 0);
 }
 
 TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][mutant]") {
-  const Bug bug = GENERATE(Bug::own_clock, Bug::own_limit, Bug::forgotten_tick);
+  const Bug bug = GENERATE(Bug::own_clock, Bug::own_limit, Bug::forgotten_tick, Bug::own_reads);
+  Reached reached;
   CAPTURE(static_cast<int>(bug));
   std::uint64_t seed = 1;
-  while (seed <= 40 && sim::run(seed, options(), store_subject(bug)).violations.empty()) ++seed;
+  while (seed <= 40 && sim::run(seed, options(), store_subject(bug, reached)).violations.empty())
+    ++seed;
   CHECK(seed <= 40);
 }

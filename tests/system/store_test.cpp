@@ -1,8 +1,10 @@
 // The store of a data directory over restarts. Catches data that is intact but looked at with the
 // store that the flags happen to name.
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <filesystem>
 #include <fstream>
+#include <random>
 
 #include "system/cluster.hpp"
 
@@ -63,6 +65,61 @@ TEST_CASE("a damaged block of keys ends the node, which says what to do", "[syst
   CHECK(cluster.wait_end(1) == Ended{storage, 0});
   CHECK(cluster.log(1).find(".sst") != std::string::npos);
   CHECK(cluster.log(1).find("let it join again") != std::string::npos);
+}
+
+TEST_CASE("keys that are read on any node survive a scan", "[system][start][evict]") {
+  Cluster cluster(any_store(), {"--max-data=400KiB", "--default-ttl=1h"});
+  cluster.found();
+  HttpClient writer = cluster.client(1);
+  const auto write = [&](const std::string& prefix, int count) {
+    for (int key = 0; key < count; ++key) {
+      REQUIRE(
+          writer.put("/v1/kv/" + prefix + std::to_string(key), std::string(10'000, 'v')).status ==
+          201);
+    }
+  };
+  const auto commit = [&] { return writer.get("/v1/status").json().at("commit").as_int64(); };
+  wait_for("the limit is in force and the version is 2", [&] {
+    const auto status = writer.get("/v1/status").json();
+    return status.at("bytes_max") != 0 && status.at("cluster_version") == 2;
+  });
+  write("old", 25);
+  for (int id = 1; id <= 3; ++id) {
+    const auto before = commit();
+    CHECK(cluster.client(id).get("/v1/kv/old" + std::to_string(id)).status == 200);
+    wait_for("the read is in the log", [&] { return commit() > before; });
+  }
+  write("scan", 100);
+  CHECK(writer.get("/v1/kv?prefix=old&keys=true").json().at("items") ==
+        boost::json::array{{{"key", "old1"}}, {{"key", "old2"}}, {{"key", "old3"}}});
+}
+
+TEST_CASE("a full cache says so, and the space of deleted keys returns", "[system][start][evict]") {
+  Cluster cluster(any_store(), {"--max-data=16MiB", "--snapshot-log-bytes=4MiB"});
+  cluster.found(1);
+  HttpClient client = cluster.client(1);
+  std::string value(500'000, 'v');
+  std::generate(value.begin(), value.end(), std::minstd_rand());  // Not compressible.
+  int keys = 0;
+  while (keys < 100 && client.put("/v1/kv/" + std::to_string(keys), value).status == 201) ++keys;
+  CHECK(client.get("/v1/status").json().at("full") == true);
+  wait_for("the log says so",
+           [&] { return cluster.log(1).find("the cache is full") != std::string::npos; });
+  const auto stored = [&] {
+    std::uintmax_t bytes = 0;
+    std::error_code gone;
+    for (const char* folder : {"kv", "snapshots"}) {
+      for (const auto& file : std::filesystem::directory_iterator(cluster.data(1) / folder, gone)) {
+        const std::uintmax_t size = file.file_size(gone);
+        if (!gone) bytes += size;
+      }
+    }
+    return bytes;
+  };
+  wait_for("the keys are in files", [&] { return stored() > 4'000'000; });
+  REQUIRE(client.erase("/v1/kv?confirm=all").status == 200);
+  wait_for(
+      "the files have shrunk", [&] { return stored() < 1'000'000; }, 2 * patience());
 }
 
 }  // namespace system_test

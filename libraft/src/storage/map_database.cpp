@@ -11,6 +11,7 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
+#include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
@@ -131,6 +132,9 @@ rocksdb::Options make_options(const DiskMapOptions& options) {
   out.max_background_compactions = 2;
   // Half as often as by default: each merge of new files rewrites the whole level below them.
   out.level0_file_num_compaction_trigger = 8;
+  // But a file that is mostly deletions is merged at once, which frees the space of their values.
+  out.table_properties_collector_factories.push_back(
+      rocksdb::NewCompactOnDeletionCollectorFactory(0, 0, 0.75));
   // Merging waits for clients, not they for it, until it is some 300 MB behind.
   out.level0_slowdown_writes_trigger = 40;
   out.level0_stop_writes_trigger = 60;

@@ -1,0 +1,47 @@
+#include "kvserver/cache/read_marks.hpp"
+
+#include <utility>
+
+#include "kvserver/kv/command.hpp"
+
+namespace kv {
+namespace {
+
+constexpr std::size_t held_bytes_max = std::size_t{2} << 20;
+constexpr std::size_t bytes_per_mark = 96;  // Beside its key, roughly.
+constexpr std::size_t command_bytes_max = std::size_t{64} << 10;
+
+}  // namespace
+
+void ReadMarks::add(const Bytes& key, LogTime expires) {
+  const std::lock_guard lock(mutex_);
+  if (bytes_ >= held_bytes_max) return;
+  if (deadlines_.insert_or_assign(key, expires).second) bytes_ += bytes_per_mark + key.size();
+}
+
+bool ReadMarks::is_full() const {
+  const std::lock_guard lock(mutex_);
+  return bytes_ >= held_bytes_max;
+}
+
+std::vector<Bytes> ReadMarks::take() {
+  std::unordered_map<Bytes, LogTime> taken;
+  {
+    const std::lock_guard lock(mutex_);
+    taken.swap(deadlines_);
+    bytes_ = 0;
+  }
+  std::vector<Bytes> commands;
+  for (auto next = taken.begin(); next != taken.end();) {
+    Bytes marks;
+    for (std::size_t count = 0;
+         next != taken.end() && count < marks_max && marks.size() < command_bytes_max;
+         ++count, ++next) {
+      append_mark({next->first, next->second}, marks);
+    }
+    commands.push_back(encode(Command{{Kind::mark_read, {}, marks}}));
+  }
+  return commands;
+}
+
+}  // namespace kv

@@ -1,0 +1,258 @@
+// record := "q" place key -> expires:u64        a key in a queue
+//         | "e" deadline key -> place?          as in records.cpp, with the key's place if it has
+//         one | "g" bucket:u64 -> ghost:u32*        oldest first; the lowest bit is the queue | "h"
+//         -> the last "e" key that the sweep has passed
+// place  := queue:u8 used:u64                   the index of the entry that used the key last
+//
+// `used` is big-endian, so that a queue sorts by it; other numbers are little-endian.
+#include "kvserver/kv/eviction_order.hpp"
+
+#include <algorithm>
+#include <bit>
+#include <boost/endian/conversion.hpp>
+#include <utility>
+#include <vector>
+
+#include <libraft/bytes.hpp>
+
+namespace kv {
+namespace {
+
+constexpr BytesView queue_prefix = "q";
+constexpr BytesView ghost_prefix = "g";
+constexpr BytesView sweep_key = "h";
+constexpr std::size_t place_bytes = 9;
+
+constexpr std::size_t heads_read_ahead = 4;
+// Of records of queued keys that one entry's sweep passes over.
+constexpr std::size_t swept_max = 1024;
+
+// Each queue has ghosts for a fifth of the keys.
+constexpr std::uint64_t keys_per_bucket = 80;
+constexpr std::ptrdiff_t ghosts_per_bucket = 16;  // Of each queue.
+
+// From 1, which is LRU, to 16. A ghost that returns changes it by 16 parts in the number of keys.
+constexpr std::uint64_t patience_min = std::uint64_t{1} << 32;
+constexpr std::uint64_t patience_max = 16 * patience_min;
+constexpr std::uint64_t patience_step = 16;
+
+// A scan is a run of new keys, a sixteenth of all, of which fewer than one in eight is used again.
+// It does not take more than a tenth of the keys from `proven`.
+constexpr std::uint64_t scan_share = 16;
+constexpr std::uint64_t new_keys_per_reuse = 8;
+constexpr std::uint64_t probation_share_min = 10;
+
+Bytes place_of(EvictionOrder::Queue queue, std::uint64_t used) {
+  Bytes place(1, static_cast<char>(queue));
+  raft::util::Writer(place).u64(boost::endian::endian_reverse(used));
+  return place;
+}
+
+Bytes queue_key(BytesView place, BytesView key) {
+  return Bytes(queue_prefix).append(place).append(key);
+}
+
+// Where a key's ghost is kept, and what it is.
+struct Ghost {
+  Bytes record;
+  std::uint32_t fingerprint;  // Its lowest bit is 0.
+};
+
+Ghost ghost_of(BytesView key, std::uint64_t keys) {
+  // FNV-1a, and one round of mixing, since its upper bits hardly depend on the last bytes.
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char byte : key) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
+  hash = (hash ^ (hash >> 32)) * 0x9e3779b97f4a7c15;
+  hash ^= hash >> 32;
+  // Linear hashing: when the number of keys changes, few ghosts are looked for in another bucket.
+  const std::uint64_t buckets = std::max<std::uint64_t>(keys / keys_per_bucket, 1);
+  const std::uint64_t half = std::bit_floor(buckets);
+  std::uint64_t bucket = hash % (2 * half);
+  if (bucket >= buckets) bucket -= half;
+  Ghost ghost{Bytes(ghost_prefix), static_cast<std::uint32_t>(hash >> 32) & ~std::uint32_t{1}};
+  raft::util::Writer(ghost.record).u64(bucket);
+  return ghost;
+}
+
+std::vector<std::uint32_t> decode_ghosts(BytesView bytes) {
+  raft::util::Reader in(bytes);
+  std::vector<std::uint32_t> ghosts(bytes.size() / sizeof(std::uint32_t));
+  for (std::uint32_t& ghost : ghosts) ghost = in.u32();
+  return ghosts;
+}
+
+Bytes encode_ghosts(const std::vector<std::uint32_t>& ghosts) {
+  Bytes bytes;
+  raft::util::Writer out(bytes);
+  for (const std::uint32_t ghost : ghosts) out.u32(ghost);
+  return bytes;
+}
+
+}  // namespace
+
+std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
+  if (queued() == 0) return std::nullopt;
+  const BytesView place = map_.find(record).value_or(BytesView());
+  if (place.size() != place_bytes) return std::nullopt;
+  const Queue queue = place.front() == probation ? probation : proven;
+  const Bytes in_queue = queue_key(place, read_deadline(record).key);
+  map_.select(in_queue);
+  map_.erase();
+  --state_.order.queued[queue];
+  return queue;
+}
+
+Bytes EvictionOrder::enter_new(const Deadline& key) {
+  OrderState& order = state_.order;
+  const std::optional<Queue> lost_by = take_ghost(key.key);
+  if (!lost_by) {
+    order.unused_run = std::min(order.unused_run + 1, 2 * (state_.expiring / scan_share + 1));
+    return enter(key, probation);
+  }
+  const std::uint64_t step =
+      order.patience / std::max<std::uint64_t>(state_.expiring / patience_step, 4);
+  if (*lost_by == proven) {
+    order.patience = std::min(order.patience + step, patience_max);
+  } else {
+    order.patience = std::max(order.patience - step, patience_min);
+    note_reuse();
+  }
+  return enter(key, proven);
+}
+
+Bytes EvictionOrder::enter_used(const Deadline& key, std::optional<Queue> from) {
+  if (from == probation) note_reuse();
+  return enter(key, proven);
+}
+
+Bytes EvictionOrder::enter(const Deadline& key, Queue queue) {
+  Bytes place = place_of(queue, state_.applied.value);
+  const Bytes in_queue = queue_key(place, key.key);
+  Bytes expires;
+  raft::util::Writer(expires).u64(nanoseconds(key.at));
+  map_.select(in_queue);
+  map_.put(expires);
+  ++state_.order.queued[queue];
+  return place;
+}
+
+void EvictionOrder::note_reuse() {
+  std::uint64_t& run = state_.order.unused_run;
+  run -= std::min(run, new_keys_per_reuse);
+}
+
+bool EvictionOrder::is_scanning() const {
+  return state_.order.unused_run > state_.expiring / scan_share &&
+         state_.order.queued[probation] > state_.expiring / probation_share_min;
+}
+
+void EvictionOrder::note_evicted(const Candidate& victim) {
+  const Ghost ghost = ghost_of(victim.key, state_.expiring);
+  const std::optional<BytesView> bucket = map_.find(ghost.record);
+  if (!bucket) ++state_.order.ghost_records;
+  std::vector<std::uint32_t> ghosts = decode_ghosts(bucket.value_or(BytesView()));
+  const std::uint32_t queue = victim.queue.value_or(probation);
+  const auto is_of_queue = [queue](std::uint32_t other) { return (other & 1) == queue; };
+  if (std::ranges::count_if(ghosts, is_of_queue) == ghosts_per_bucket) {
+    ghosts.erase(std::ranges::find_if(ghosts, is_of_queue));
+  }
+  ghosts.push_back(ghost.fingerprint | queue);
+  map_.put(encode_ghosts(ghosts));
+}
+
+// The queue that has lately lost this key.
+std::optional<EvictionOrder::Queue> EvictionOrder::take_ghost(BytesView key) {
+  if (state_.order.ghost_records == 0) return std::nullopt;
+  const Ghost ghost = ghost_of(key, state_.expiring);
+  std::vector<std::uint32_t> ghosts = decode_ghosts(map_.find(ghost.record).value_or(BytesView()));
+  const auto found = std::ranges::find_if(
+      ghosts, [&](std::uint32_t other) { return other >> 1 == ghost.fingerprint >> 1; });
+  if (found == ghosts.end()) return std::nullopt;
+  const Queue queue = (*found & 1) == 0 ? probation : proven;
+  ghosts.erase(found);
+  map_.put(encode_ghosts(ghosts));
+  return queue;
+}
+
+void EvictionOrder::note_unqueued() { set_sweep(OrderState::not_begun); }
+
+void EvictionOrder::set_sweep(OrderState::Sweep sweep, BytesView after) {
+  const std::uint64_t before = std::exchange(state_.order.sweep, sweep);
+  if (sweep == OrderState::under_way) {
+    map_.select(sweep_key);
+    map_.put(after);
+  } else if (before == OrderState::under_way) {
+    map_.select(sweep_key);
+    map_.erase();
+  }
+}
+
+std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
+  const State& state = order_.state_;
+  if (state.order.sweep != OrderState::finished) {
+    if (auto unqueued = sweep()) return unqueued;
+    are_left_ = state.order.sweep != OrderState::finished;
+    if (are_left_) return std::nullopt;
+  }
+  const Head* const fresh = head_of(probation);
+  const Head* const used = head_of(proven);
+  if (fresh == nullptr && used == nullptr) {
+    are_left_ = order_.queued() != 0;
+    return std::nullopt;
+  }
+  Queue queue = fresh != nullptr ? probation : proven;
+  if (fresh != nullptr && used != nullptr && !order_.is_scanning()) {
+    // In units of 1/256 entry, so that the products fit 64 bits.
+    const std::uint64_t idle = (state.applied.value - used->used.value) << 8;
+    const std::uint64_t allowed =
+        (state.applied.value - fresh->used.value) * (state.order.patience >> 24);
+    if (idle > allowed) queue = proven;
+  }
+  Head head = std::move(heads_[queue].front());
+  heads_[queue].pop_front();
+  order_.state_.order.heads[queue] = head.used.value;
+  return std::move(head.candidate);
+}
+
+// The next key in no queue. While the order is kept no such key is added, so one pass finds all.
+std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
+  Bytes after = deadline_key(earliest_, {});
+  if (order_.state_.order.sweep == OrderState::under_way) {
+    after = std::max(after, Bytes(order_.map_.find(sweep_key).value_or(BytesView())));
+  }
+  std::optional<Candidate> found;
+  Bytes last;
+  bool is_at_end = true;
+  order_.map_.walk({deadline_prefix, after}, [&](BytesView record, BytesView place) {
+    last = record;
+    if (place.empty()) {
+      const Deadline deadline = read_deadline(record);
+      found = Candidate{Bytes(deadline.key), deadline.at, std::nullopt};
+    }
+    is_at_end = !found && ++swept_ < swept_max;
+    return is_at_end;
+  });
+  order_.set_sweep(is_at_end ? OrderState::finished : OrderState::under_way, last);
+  return found;
+}
+
+const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::head_of(Queue queue) {
+  std::deque<Head>& heads = heads_[queue];
+  const State& state = order_.state_;
+  if (heads.empty() && state.order.queued[queue] != 0) {
+    // What was removed before that place would slow the search down.
+    const Bytes from = queue_key(place_of(queue, state.order.heads[queue]), {});
+    const BytesView prefix = BytesView(from).substr(0, queue_prefix.size() + 1);
+    order_.map_.walk({prefix, from}, [&](BytesView record, BytesView value) {
+      raft::util::Reader in(record.substr(prefix.size()));
+      const Index used{boost::endian::endian_reverse(in.u64())};
+      if (used == state.applied) return false;
+      const raft::Duration expires(static_cast<std::int64_t>(raft::util::Reader(value).u64()));
+      heads.push_back({used, {Bytes(in.take(in.remaining())), {expires}, queue}});
+      return heads.size() < heads_read_ahead;
+    });
+  }
+  return heads.empty() ? nullptr : &heads.front();
+}
+
+}  // namespace kv

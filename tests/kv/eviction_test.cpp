@@ -1,0 +1,315 @@
+// Eviction by use, the rule of version 2, over both stores.
+#include <boost/algorithm/hex.hpp>
+#include <list>
+#include <set>
+
+#include "support.hpp"
+
+namespace kv {
+namespace {
+
+using namespace std::chrono_literals;
+using test::Driver;
+using test::TemporaryFolder;
+
+constexpr std::size_t value_bytes = 1000;
+constexpr std::uint64_t key_cost = 2 * (State::key_overhead + 7) + value_bytes;
+
+Bytes name(std::uint64_t number) { return std::to_string(1'000'000 + number); }
+
+/// A store that is used as a cache, with one entry after the other.
+class Bounded {
+ public:
+  Bounded(bool is_durable, std::uint64_t room, std::uint32_t version = 2)
+      : driver(is_durable ? test::open_store(folder / "kv") : Store::in_memory()) {
+    driver.version = version;
+    apply({{Kind::set_limit, {}, std::to_string(room * key_cost)}});
+  }
+
+  Replies apply(const Command& command) {
+    index = index.next();
+    Replies replies = driver.apply_all(command, index, time);
+    driver.commit(index);
+    return replies;
+  }
+  void put(const Bytes& key, raft::Duration ttl = 24h, std::size_t bytes = value_bytes) {
+    apply({{Kind::put, key, Bytes(bytes, 'v'), Always{}, ttl}});
+  }
+  void fill(std::uint64_t first, std::uint64_t end, raft::Duration ttl = 24h) {
+    for (; first < end; ++first) put(name(first), ttl);
+  }
+  /// Adds the key to `marks`, if it is there.
+  bool read(const Bytes& key) {
+    const std::optional<Item> item = driver.store().get(key).value();
+    if (item) append_mark({key, item->expires}, marks);
+    return item.has_value();
+  }
+  void propose_marks() { apply({{Kind::mark_read, {}, std::exchange(marks, {})}}); }
+  std::uint64_t count(std::uint64_t first, std::uint64_t end) {
+    std::uint64_t held = 0;
+    for (; first < end; ++first) held += driver.store().get(name(first)).value() ? 1U : 0U;
+    return held;
+  }
+  State state() { return driver.store().state(); }
+  Bytes snapshot() { return test::read_all(*driver.store().machine().capture()); }
+
+  const TemporaryFolder folder;
+  Driver driver;
+  Index index;
+  raft::Duration time = 1s;
+  Bytes marks;
+};
+
+TEST_CASE("a scan does not flush keys that were read or written again", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 100);
+  cache.fill(0, 60);
+  cache.fill(0, 10);  // While it is near its limit.
+  for (std::uint64_t key = 20; key < 30; ++key) cache.read(name(key));
+  cache.propose_marks();
+  cache.apply({{Kind::get, name(30)}, {Kind::touch, name(31), {}, Always{}, 2h}});
+  cache.fill(1000, 2000);
+  CHECK(cache.count(0, 10) == 10);
+  CHECK(cache.count(10, 20) == 0);
+  CHECK(cache.count(20, 32) == 12);
+  CHECK(cache.count(32, 60) == 0);
+  CHECK(cache.count(1950, 2000) == 50);
+}
+
+TEST_CASE("far from the limit no order is kept, but repeated writes still count", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 100);
+  cache.fill(0, 20);
+  cache.fill(0, 10);
+  cache.read(name(15));
+  cache.propose_marks();
+  CHECK(cache.state().order == OrderState{});
+  cache.fill(1000, 1500);
+  CHECK(cache.count(0, 10) == 10);
+  CHECK(cache.count(10, 20) == 0);
+}
+
+TEST_CASE("a write never evicts itself", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 50);
+  SECTION("with the shortest time to live") {
+    cache.fill(0, 60);
+    for (std::uint64_t key = 100; key < 200; ++key) {
+      cache.put(name(key), 5min);
+      REQUIRE(cache.count(key, key + 1) == 1);
+    }
+  }
+  SECTION("in a batch that is larger than the limit, from an empty store on") {
+    const Bytes large(40 * key_cost, 'v');
+    cache.apply({{Kind::put, name(1), "small", Always{}, 5min},
+                 {Kind::put, name(2), large, Always{}, 1h},
+                 {Kind::put, name(3), large, Always{}, 1h}});
+    CHECK(cache.count(1, 4) == 3);
+    CHECK(cache.state().full == 0);
+    cache.apply({});  // The limit holds all the same.
+    CHECK(cache.state().bytes <= cache.state().limit);
+  }
+}
+
+TEST_CASE("keys without a time to live or in their last minute are never evicted", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 50);
+  cache.fill(0, 25, 0s);
+  cache.fill(25, 35, 90s);  // They are queued, and come into their last minute there.
+  cache.time += 30s;
+  cache.fill(35, 45, 1min);
+  cache.fill(100, 200);
+  CHECK(cache.count(0, 45) == 45);
+  cache.apply({{Kind::touch, name(25), {}, Always{}, 1h}});
+  cache.fill(200, 220, 0s);
+  cache.apply({});
+  CHECK(cache.count(0, 45) == 44);
+  CHECK(cache.count(100, 200) == 0);
+  CHECK(cache.state().full == 1);
+}
+
+// Each key that is due must not open the gate for another write.
+TEST_CASE("a full store stays full while keys expire", "[kv][evict]") {
+  const std::uint64_t at_once = GENERATE(1U, 100U);
+  Bounded cache(GENERATE(false, true), 400);
+  for (std::uint64_t key = 0; key < 10 * at_once; ++key) {
+    cache.put(name(key), std::chrono::seconds(1 + key / at_once), 0);
+  }
+  cache.put("large", 0s, 1'000'000);
+  for (int second = 0; second < 10; ++second) {
+    REQUIRE(cache.state().full == 1);
+    cache.time += 1s;
+    cache.apply({{Kind::get, "other"}});
+  }
+  CHECK(cache.state().full == 1);
+  cache.apply({{Kind::erase, "large"}});
+  CHECK(cache.state().full == 0);
+}
+
+TEST_CASE("version 2 begins without a look at the keys of version 1", "[kv][evict][version]") {
+  Bounded cache(GENERATE(false, true), 100, 1);
+  cache.fill(0, 100);
+  cache.read(name(0));
+  CHECK_THROWS_AS(cache.driver.apply({{Kind::mark_read, {}, cache.marks}}, cache.index.next()),
+                  raft::NewerFormat);
+  CHECK(encode(cache.state()).front() == 1);
+  cache.driver.version = 2;
+  cache.propose_marks();
+  CHECK(cache.state().order.queued == std::array<std::uint64_t, 2>{0, 1});
+  cache.fill(1000, 1050);
+  cache.apply({});
+  CHECK(cache.count(0, 1) == 1);
+  CHECK(cache.count(1, 51) == 0);
+  CHECK(cache.count(51, 100) == 49);
+}
+
+TEST_CASE("the sweep passes over a bounded number of queued keys in each entry", "[kv][evict]") {
+  Bounded cache(false, 3000, 1);
+  cache.fill(0, 3000);
+  cache.driver.version = 2;
+  for (std::uint64_t key = 0; key < 2999; ++key) {
+    cache.read(name(key));
+    if (key % 500 == 498) cache.propose_marks();
+  }
+  cache.apply({{Kind::set_limit, {}, std::to_string(2999 * key_cost)}});
+  std::size_t ticks = 0;
+  for (; next_tick(cache.state(), {cache.time}, cache.state().limit); ++ticks) cache.apply({});
+  CHECK(ticks == 3);
+  CHECK(cache.count(0, 2999) == 2999);
+}
+
+TEST_CASE("malformed marks are answered", "[kv][evict]") {
+  Bounded cache(false, 10);
+  Bytes many;
+  for (std::size_t mark = 0; mark <= marks_max; ++mark) append_mark({"k", {1h}}, many);
+  for (const Bytes& marks : {many, many.substr(0, 10), Bytes("x")}) {
+    CHECK(cache.apply({{Kind::mark_read, {}, marks}}) == Replies{Reply{}});
+  }
+}
+
+// A third store is replaced by the snapshot of another one, or reopened, again and again. Snapshots
+// also check the number of records against the state.
+TEST_CASE("both stores evict the same keys, also across snapshots and restarts", "[kv][evict]") {
+  test::Random random(GENERATE(1U, 2U));
+  const TemporaryFolder folder;
+  std::array<std::optional<Driver>, 3> drivers;
+  drivers[0].emplace(Store::in_memory());
+  drivers[1].emplace(Store::in_memory());
+  drivers[2].emplace(test::open_store(folder / "kv"));
+  raft::Duration time{0};
+  for (Index index{1}; index.value <= 6000; index = index.next()) {
+    time += std::chrono::milliseconds(random.below(200));
+    const Bytes key = name(random.below(1 + random.below(400)));
+    Bytes value(random.below(1500), 'v');
+    Command command{{Kind::put, key, value, Always{}, std::chrono::seconds(random.below(200))}};
+    if (random.one_in(4)) command[0].kind = static_cast<Kind>(1 + random.below(5));
+    if (random.one_in(10)) command.clear();
+    if (random.one_in(500)) command = {{Kind::erase_prefix}};
+    if (index.value % 700 == 1) {
+      value = std::to_string(random.below(150'000));
+      command = {{Kind::set_limit, {}, value}};
+    } else if (const auto item = drivers[0]->store().get(key).value();
+               item && index.value > 1000 && random.one_in(2)) {
+      value.clear();
+      append_mark({key, item->expires}, value);
+      command = {{Kind::mark_read, {}, value}};
+    }
+    std::set<Bytes> replies;
+    for (std::optional<Driver>& driver : drivers) {
+      driver->version = index.value > 1000 ? 2 : 1;
+      replies.insert(driver->apply_bytes(encode(command), index, time));
+    }
+    REQUIRE(replies.size() == 1);
+    if (index.value % 250 != 0) {
+      if (random.one_in(5)) drivers[2]->commit(index);
+      continue;
+    }
+    drivers[2]->commit(index);
+    const Bytes snapshot = test::read_all(*drivers[0]->store().machine().capture());
+    for (std::optional<Driver>& driver : drivers) {
+      REQUIRE(test::read_all(*driver->store().machine().capture()) == snapshot);
+    }
+    test::BytesReader reader(snapshot);
+    REQUIRE(drivers[1].emplace(Store::in_memory()).restore(reader));
+    if (index.value % 1500 != 0) continue;
+    test::await_durable(drivers[2]->durable(), index);
+    drivers[2].reset();
+    drivers[2].emplace(test::open_store(folder / "kv"));
+  }
+  CHECK(drivers[0]->store().state().evicted > 300);
+  CHECK(drivers[0]->store().state().order.ghost_records > 0);
+}
+
+double hits_of_lru(const std::vector<std::uint64_t>& trace, std::size_t room) {
+  std::list<std::uint64_t> order;
+  std::map<std::uint64_t, std::list<std::uint64_t>::iterator> held;
+  double hits = 0;
+  for (const std::uint64_t key : trace) {
+    if (const auto at = held.find(key); at != held.end()) {
+      order.erase(at->second);
+      ++hits;
+    }
+    held[key] = order.insert(order.end(), key);
+    if (held.size() <= room) continue;
+    held.erase(order.front());
+    order.pop_front();
+  }
+  return hits / static_cast<double>(trace.size());
+}
+
+// The marks come up to ten requests late. Where only recency counts, LRU cannot be beaten.
+TEST_CASE("the hit ratio is above that of LRU with scans, and near it with drift", "[kv][evict]") {
+  enum Shape { skewed, scans, drift };
+  const auto [shape, gain] =
+      GENERATE(std::pair{skewed, 0.02}, std::pair{scans, 0.03}, std::pair{drift, -0.015});
+  test::Random random(1);
+  std::vector<std::uint64_t> trace;
+  for (std::uint64_t at = 0; at < 20'000; ++at) {
+    const std::uint64_t popular = random.below(std::uint64_t{2} << random.below(13));
+    const bool is_scanned = shape == scans && at % 2000 >= 1400;
+    trace.push_back(is_scanned       ? 100'000 + at
+                    : shape == drift ? at / 10 + random.below(350)
+                                     : popular);
+  }
+  Bounded cache(false, 400);
+  double hits = 0;
+  for (std::size_t at = 0; at < trace.size(); ++at) {
+    if (cache.read(name(trace[at]))) {
+      ++hits;
+    } else {
+      cache.put(name(trace[at]));
+    }
+    if (at % 10 == 0) cache.propose_marks();
+  }
+  CHECK(hits / static_cast<double>(trace.size()) >= hits_of_lru(trace, 400) + gain);
+}
+
+// If this fails, the format has changed: that needs a new version of the machine, not a new sample.
+TEST_CASE("the command and the records of version 2 are these bytes", "[kv][evict][golden]") {
+  Bounded cache(GENERATE(false, true), 0, 1);
+  for (const char* key : {"a", "b", "c"}) cache.put(key, 1h, 1);
+  cache.driver.version = 2;
+  cache.apply({{Kind::set_limit, {}, "800"}});
+  cache.read("c");
+  CHECK(boost::algorithm::hex_lower(encode(Command{{Kind::mark_read, {}, cache.marks}})) ==
+        "010800000000000000000000000b000000006a536c46030000010063");
+  cache.propose_marks();
+  cache.put("d", 1h, 1);
+  cache.apply({});
+  CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
+        "726166746d617001"
+        "0200210000006462030000000000000003000000000000000100000000000000006a536c4603000076"
+        "0200210000006463040000000000000004000000000000000100000000000000006a536c4603000076"
+        "0200210000006464070000000000000007000000000000000100000000000000006a536c4603000076"
+        "0a000000000065000003466c536a0062"
+        "0a000900000065000003466c536a0063010000000000000006"
+        "0a000900000065000003466c536a0064000000000000000007"
+        "0900040000006700000000000000009c9db182"
+        "01000a0000006865000003466c536a0061"
+        "0b00080000007100000000000000000764006a536c46030000"
+        "0b00080000007101000000000000000663006a536c46030000"
+        "0100910000007302080000000000000000ca9a3b00000000006a536c460300000300000000000000090300"
+        "00000000000300000000000000000000000000000001000000000000002003000000000000000000000000"
+        "00000100000000000000010000000000000000000000000000000000000000000000010000000000000000"
+        "0000000200000001000000000000000100000000000000"
+        "00000b00000000000000");
+}
+
+}  // namespace
+}  // namespace kv
