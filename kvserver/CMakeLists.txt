@@ -14,6 +14,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/read_marks.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/http_server.cpp http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp
+  input/lines.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/joining.cpp process/shutdown.cpp process/system.cpp

@@ -44,6 +44,9 @@ constexpr std::size_t command_overhead = key_bytes_max + 256;
 // Bodies of membership requests, however small values are.
 constexpr std::size_t document_bytes_max = std::size_t{4} << 10;
 
+// Room for the largest value in base64.
+constexpr std::size_t batch_bytes_max = std::size_t{6} << 20;
+
 const std::string conflict_advice =
     "; to go on with that, start this node with --bootstrap instead of --join; to join, give it an "
     "empty directory with --data";
@@ -55,6 +58,7 @@ class App {
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
+    if (!configuration.only_checks) log_.info(version_line() + " starts: " + security());
     for (const std::string& line : configuration.warnings) log_.warning(line);
   }
 
@@ -243,6 +247,9 @@ class App {
     HttpLimits http_limits = within({}, descriptors_max_);
     http_limits.idle = options_.idle_timeout;
     http_limits.read.body_bytes_max = std::max(options_.value_bytes_max, document_bytes_max);
+    http_limits.read.body_advice = " (--max-value)";
+    http_limits.read.bulk_path = "/v1/batch";
+    http_limits.read.bulk_bytes_max = batch_bytes_max;
     if (http_limits.connections_max < HttpLimits{}.connections_max) {
       log_.warning("at most " + std::to_string(http_limits.connections_max) +
                    " clients may connect: the limit of open files is low (ulimit -n, LimitNOFILE)");
@@ -260,12 +267,21 @@ class App {
         [this](raft::LogLevel level, const std::string& line) { log_.write(level, "http", line); });
     server_->set_tls(tls_);
     service_->set_tokens(tokens_);
+    service_->set_certified_names(certified_names(tls_));
     server_->start();
     caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, log_);
     housekeeper_ = std::make_unique<Housekeeper>(
         *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"));
     joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
     shutdown_.watch({*node_, *cache_, *server_, counters_, *caretaker_, *housekeeper_});
+  }
+
+  std::string security() const {
+    const char* tls = !options_.tls                     ? "off"
+                      : options_.tls->authority.empty() ? "on for clients only"
+                                                        : "on";
+    return std::string("TLS is ") + tls + ", tokens are " +
+           (options_.token_file.empty() ? "off" : "on");
   }
 
   void greet() const {
@@ -299,6 +315,7 @@ class App {
     if (server_) {
       server_->set_tls(tls_);
       service_->set_tokens(tokens_);
+      service_->set_certified_names(certified_names(tls_));
     }
     log_.info("SIGHUP: files of TLS and tokens reloaded");
   }

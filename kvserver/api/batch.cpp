@@ -8,6 +8,7 @@
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
 #include "kvserver/api/refusals.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -15,7 +16,7 @@ namespace {
 namespace json = boost::json;
 
 struct NamedKind {
-  json::string_view name;
+  std::string_view name;
   Kind kind;
 };
 constexpr NamedKind kinds[] = {{"put", Kind::put},
@@ -24,20 +25,15 @@ constexpr NamedKind kinds[] = {{"put", Kind::put},
                                {"touch", Kind::touch},
                                {"get", Kind::get}};
 
-std::optional<raft::Duration> ttl_from(const json::value& value) {
-  if (value.is_string()) return parse_ttl({value.get_string().data(), value.get_string().size()});
-  return value.is_double() ? std::nullopt : parse_ttl(json::serialize(value));
-}
-
 // The operation is a view of strings that are added to `texts`.
 Operation parse_operation(const Cache& cache, const Call& call, const json::value& value,
                           std::list<Bytes>& texts) {
   const json::object& object =
       object_with(value, {"op", "key", "key_base64", "value", "value_base64", "ttl", "cas", "by"});
-  const json::value* const op = object.if_contains("op");
-  const auto* const named =
-      std::find_if(std::begin(kinds), std::end(kinds),
-                   [&](const NamedKind& each) { return op != nullptr && *op == each.name; });
+  const json::value* const op = member_of(object, "op");
+  const std::string name = op != nullptr ? input::word(scalar_text(*op)) : "";
+  const auto* const named = std::find_if(std::begin(kinds), std::end(kinds),
+                                         [&](const NamedKind& each) { return name == each.name; });
   if (named == std::end(kinds)) throw bad_request("op is put, delete, incr, touch or get");
   Operation operation{named->kind};
 
@@ -50,9 +46,9 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   if (content.has_value() != (operation.kind == Kind::put)) {
     throw bad_request("put needs a value, a string; no other op has one");
   }
-  const json::value* const by = object.if_contains("by");
+  const json::value* const by = member_of(object, "by");
   if (operation.kind == Kind::increment) {
-    content = by != nullptr ? json::serialize(*by) : "1";
+    content = by != nullptr ? scalar_text(*by) : "1";
     if (!parse_integer(*content)) throw bad_request("by is a whole number");
   } else if (by != nullptr) {
     throw bad_request("by is for incr");
@@ -60,9 +56,12 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   if (content) operation.value = texts.emplace_back(*std::move(content));
   call.check_value(operation.value);
 
-  if (const json::value* const ttl = object.if_contains("ttl")) {
-    const auto parsed = ttl_from(*ttl);
-    if (!parsed) throw bad_request("ttl is a time to live in seconds, or \"500ms\", \"5m\"");
+  if (const json::value* const ttl = member_of(object, "ttl")) {
+    const auto parsed = parse_ttl(scalar_text(*ttl));
+    if (!parsed) throw bad_request(std::string("ttl is ") + ttl_forms);
+    if (parsed->count() != 0 && !content && operation.kind != Kind::touch) {
+      throw bad_request("ttl is for put, incr and touch");
+    }
     operation.ttl = *parsed;
   } else if (operation.kind == Kind::touch) {
     throw bad_request("touch needs the new ttl; 0: for ever");

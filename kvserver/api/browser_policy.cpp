@@ -48,8 +48,12 @@ bool is_ours(std::string_view authority, const std::vector<std::string>& names) 
   const std::string_view last = host.substr(dot + 1);
   const bool is_number = !last.empty() && last.find_first_not_of("0123456789") == last.npos;
   if (is_number || iequals(last, "localhost")) return true;
-  return std::any_of(names.begin(), names.end(),
-                     [&](const std::string& name) { return iequals(name, host); });
+  return std::any_of(names.begin(), names.end(), [&](std::string_view name) {
+    if (name.ends_with('.')) name.remove_suffix(1);
+    // A certificate's wildcard stands for one label.
+    return name.starts_with("*.") ? iequals(name.substr(1), host.substr(host.find('.')))
+                                  : iequals(name, host);
+  });
 }
 
 }  // namespace

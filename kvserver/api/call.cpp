@@ -1,27 +1,26 @@
 #include "kvserver/api/call.hpp"
 
+#include <openssl/sha.h>
+
 #include <algorithm>
-#include <boost/beast/core/string.hpp>
 #include <limits>
 #include <utility>
 
 #include <libraft/settings.hpp>
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
 
+using input::trim;
+
+constexpr std::size_t client_bytes_max = 64;
 // The log's sequences end here. There is no end to reach: a new client's name begins anew.
 constexpr auto sequence_max = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
 constexpr raft::Duration ttl_max = std::chrono::hours(24 * 365 * 100);
 
 // In the order of raft::ReadLevel. Leases are off in this server, so a lease read is linearizable.
 constexpr std::string_view level_names[] = {"linearizable", "lease", "stale"};
-
-std::string_view trim(std::string_view text) {
-  const std::size_t first = text.find_first_not_of(" \t");
-  if (first == text.npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
 
 // Absent: not of the form "N". Weak tags are never given here, so none is taken.
 std::optional<Index> parse_tag(std::string_view text) {
@@ -35,23 +34,17 @@ std::optional<Index> parse_tag(std::string_view text) {
 
 std::vector<Index> parse_tags(std::string_view list) {
   std::vector<Index> tags;
-  while (!list.empty()) {
-    const std::size_t comma = std::min(list.find(','), list.size());
-    if (const auto index = parse_tag(trim(list.substr(0, comma)))) tags.push_back(*index);
-    list.remove_prefix(std::min(list.size(), comma + 1));
+  for (const std::string_view tag : input::list(list)) {
+    if (const auto index = parse_tag(tag)) tags.push_back(*index);
   }
   return tags;
 }
 
 // RFC 7240 2: preferences are separated by commas, and each may have a value and parameters.
 bool prefers(std::string_view list, std::string_view wanted) {
-  while (!list.empty()) {
-    const std::string_view preference = list.substr(0, list.find(','));
-    const std::string_view name = trim(preference.substr(0, preference.find_first_of("=;")));
-    if (boost::beast::iequals(name, wanted)) return true;
-    list.remove_prefix(std::min(list.size(), preference.size() + 1));
-  }
-  return false;
+  return std::ranges::any_of(input::list(list), [wanted](std::string_view preference) {
+    return input::word(preference.substr(0, preference.find_first_of("=;"))) == wanted;
+  });
 }
 
 // People read the plain routes and health, programs the others.
@@ -99,14 +92,22 @@ void check_parameters(const Query& query, std::string_view known) {
   }
 }
 
+// A part of a write that is dropped in silence would change what its success means.
+void check_write(const Request& request, const Route& route) {
+  // RFC 9110 14.5.
+  if (request.headers.content_range) {
+    throw bad_request("a value is written as a whole, without Content-Range");
+  }
+  if (request.headers.ttl && entry_of("ttl", route.parameters).empty()) {
+    throw bad_request(
+        "X-KV-TTL is for a write of one value; in a batch each operation has its ttl");
+  }
+}
+
 }  // namespace
 
 std::optional<raft::Duration> parse_ttl(std::string_view text) {
-  const auto seconds = raft::parse_number(text);
-  const auto most = static_cast<std::uint64_t>(ttl_max / std::chrono::seconds(1));
-  if (seconds && *seconds > most) return std::nullopt;
-  const auto ttl =
-      seconds ? raft::Duration(std::chrono::seconds(*seconds)) : raft::parse_duration(text);
+  const auto ttl = input::duration(text);
   if (!ttl || *ttl > ttl_max) return std::nullopt;
   return ttl;
 }
@@ -133,6 +134,7 @@ const Route& Call::find_route() {
   const auto parts = asks_for_all ? Target{"*", {}} : split_target(request.target);
   if (!parts) throw unfit_target(request.target);
   target = *parts;
+  if (target.path == "/ui/") target.path = "/ui";
   const Route& route = kv::find_route(request.method, target.path);
   if (request.method == Method::options) return route;
   rest = target.path.substr(fixed_part(route).size());
@@ -144,6 +146,7 @@ const Route& Call::find_route() {
   if (!parsed) throw bad_request(parsed.error().detail);
   query = *std::move(parsed);
   check_parameters(query, route.parameters);
+  if (route.right == Right::write) check_write(request, route);
   return route;
 }
 
@@ -155,8 +158,9 @@ bool Call::redirects(const Route& route) const {
 
 bool Call::flag(std::string_view name) const {
   const std::string* value = text(name);
-  if (value == nullptr || *value == "false") return false;
-  if (*value == "true") return true;
+  if (value == nullptr) return false;
+  if (value->empty()) return true;  // The bare name.
+  if (const auto given = input::boolean(*value)) return *given;
   const std::string flag(name);
   throw bad_request(flag + " is true or false, for example " + flag + "=true");
 }
@@ -175,7 +179,7 @@ raft::Duration Call::duration(std::string_view name, raft::Duration fallback,
                               raft::Duration least) const {
   const std::string* value = text(name);
   if (value == nullptr) return fallback;
-  const auto duration = raft::parse_duration(*value);
+  const auto duration = input::duration(*value);
   if (duration && *duration >= least && *duration <= limits.timeout_max) return *duration;
   throw bad_request(std::string(name) + " is a duration up to " +
                     raft::format_duration(limits.timeout_max) + ", for example " +
@@ -200,16 +204,20 @@ std::optional<Index> Call::index(std::string_view name) const {
 }
 
 std::optional<raft::Duration> Call::ttl() const {
-  const std::string* value = text("ttl");
-  if (value == nullptr) return std::nullopt;
-  if (const auto ttl = parse_ttl(*value)) return ttl;
-  throw bad_request("ttl is a time to live in seconds, for example ttl=60, ttl=500ms or ttl=5m");
+  const std::string* parameter = text("ttl");
+  const auto& header = request.headers.ttl;
+  if (parameter == nullptr && !header) return std::nullopt;
+  const auto ttl = parse_ttl(parameter != nullptr ? *parameter : *header);
+  if (!ttl) throw bad_request(std::string("ttl is ") + ttl_forms);
+  if (header && parse_ttl(*header) != ttl) throw bad_request("ttl and X-KV-TTL differ; give one");
+  return ttl;
 }
 
 raft::ReadLevel Call::level() const {
   const std::string* value = text("consistency");
   if (value == nullptr) return raft::ReadLevel::linearizable;
-  const auto* const name = std::find(std::begin(level_names), std::end(level_names), *value);
+  const auto* const name =
+      std::find(std::begin(level_names), std::end(level_names), input::word(*value));
   if (name != std::end(level_names)) return static_cast<raft::ReadLevel>(name - level_names);
   throw bad_request("consistency is linearizable or stale, for example consistency=stale");
 }
@@ -228,20 +236,34 @@ Bytes Call::key() const {
 
 Bytes Call::prefix() const {
   const std::string* given = text("prefix");
-  if (given == nullptr) return {};
-  if (!given->empty()) check_key(*given);
-  return *given;
+  if (given != nullptr && !given->empty()) {
+    check_key(*given);
+    return *given;
+  }
+  check_scope({});
+  return {};
 }
 
 void Call::check_key(BytesView key) const {
   if (key.empty()) throw bad_request("the key is empty; for example /v1/kv/name or key=name");
-  if (key.size() <= key_bytes_max) return;
+  if (key.size() <= key_bytes_max) return check_scope(key);
   throw too_large(414, "a key has at most " + raft::format_size(key_bytes_max));
 }
 
 void Call::check_value(BytesView value) const {
   if (value.size() <= limits.value_bytes_max) return;
-  throw too_large(413, "a value has at most " + raft::format_size(limits.value_bytes_max));
+  throw too_large(
+      413, "a value has at most " + raft::format_size(limits.value_bytes_max) + " (--max-value)");
+}
+
+void Call::check_no_body() const {
+  if (request.body.empty()) return;
+  throw bad_request(
+      "this request takes no body; its parameters go into the query, as in ?op=incr&by=5&ttl=60");
+}
+
+void Call::check_scope(BytesView key) const {
+  if (!permit.covers(key)) throw Problem{ProblemCode::forbidden, permit.refusal()};
 }
 
 void Call::check_unconditional() const {
@@ -271,6 +293,17 @@ Condition Call::condition() {
   throw bad_request("a write takes If-None-Match: * only, which asks for an absent key");
 }
 
+void Call::check_if_match(Index change_index) const {
+  const auto& list = request.headers.if_match;
+  if (!list || trim(*list) == "*") return;
+  const std::vector<Index> tags = parse_tags(*list);
+  if (std::find(tags.begin(), tags.end(), change_index) != tags.end()) return;
+  Problem problem{ProblemCode::precondition_failed,
+                  "the key was last changed at index " + raft::to_string(change_index)};
+  problem.current_index = change_index;
+  throw problem;
+}
+
 std::vector<Index> Call::known_changes() const {
   if (!request.headers.if_none_match) return {};
   const std::string_view list = trim(*request.headers.if_none_match);
@@ -281,18 +314,25 @@ std::vector<Index> Call::known_changes() const {
   return parse_tags(list);
 }
 
-// CLIENT:SEQUENCE. The client's name may contain colons itself.
+// CLIENT:SEQUENCE, where the name may contain colons itself. Any other key is the first and only
+// request of a client of that name. So is a quoted key, which is opaque by the IETF draft.
 raft::Session Call::session() const {
   if (!request.headers.idempotency_key) return {};
-  const std::string_view text = *request.headers.idempotency_key;
+  const std::string_view text = input::unquote(*request.headers.idempotency_key);
+  if (text.empty()) throw bad_request("Idempotency-Key is empty; send a UUID, or CLIENT:SEQUENCE");
+  const bool is_quoted = text.size() < trim(*request.headers.idempotency_key).size();
   const std::size_t colon = std::min(text.rfind(':'), text.size());
-  const auto sequence = raft::parse_number(text.substr(std::min(text.size(), colon + 1)));
-  if (colon > 0 && colon <= 64 && sequence && *sequence > 0 && *sequence <= sequence_max) {
-    return {Bytes(text.substr(0, colon)), *sequence};
+  const auto sequence =
+      raft::parse_number(text.substr(std::min(text.size(), colon + 1))).value_or(0);
+  const bool is_counted = sequence > 0 && sequence <= (is_quoted ? 1 : sequence_max);
+  if (colon > 0 && colon <= client_bytes_max && is_counted) {
+    return {Bytes(text.substr(0, colon)), sequence};
   }
-  throw bad_request("Idempotency-Key is CLIENT:SEQUENCE, 1 to 64 bytes and a number from 1 to " +
-                    std::to_string(sequence_max) +
-                    " that each request raises by one, for example Idempotency-Key: a1b2:1");
+  if (text.size() <= client_bytes_max) return {Bytes(text), 1};
+  Bytes digest(SHA256_DIGEST_LENGTH, '\0');
+  ::SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(),
+           reinterpret_cast<unsigned char*>(digest.data()));
+  return {std::move(digest), 1};
 }
 
 Index parse_index(std::string_view name, std::string_view text) {

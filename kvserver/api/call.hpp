@@ -11,6 +11,7 @@
 #include <libraft/request.hpp>
 #include "kvserver/api/routes.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/api/tokens.hpp"
 #include "kvserver/cache/access.hpp"
 #include "kvserver/http/problem.hpp"
 #include "kvserver/http/request.hpp"
@@ -31,8 +32,9 @@ struct RouteLimits {
   std::vector<std::string> host_names{};           ///< See check_page().
 };
 
-/// A time to live as a client writes it: seconds, or "500ms", "5m"; 0: for ever. Absent: neither,
-/// or more than a hundred years.
+inline constexpr char ttl_forms[] =
+    "a time to live of up to 100 years, in seconds or with units, for example 60, 500ms or 1h30m";
+/// 0: for ever. Absent: none of `ttl_forms`.
 std::optional<raft::Duration> parse_ttl(std::string_view text);
 /// What is left of a time to live, as replies have it: in seconds, a begun one counted. 0: none.
 std::uint64_t seconds_of(raft::Duration ttl);
@@ -60,6 +62,7 @@ class Call {
   Request& request;  ///< Its body may be moved away.
   Client& client;
   const RouteLimits& limits;
+  Permit permit;  ///< Which keys its token may use.
   Access access;  ///< See reading() and writing().
 
   /// Null: absent.
@@ -70,6 +73,7 @@ class Call {
                           raft::Duration least = raft::Duration(1)) const;
   /// Absent if the parameter is.
   std::optional<Index> index(std::string_view name) const;
+  /// From `?ttl=` or X-KV-TTL.
   std::optional<raft::Duration> ttl() const;
   /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
   bool redirects(const Route& route) const;
@@ -83,18 +87,23 @@ class Call {
   /// From the path, or from `?key=` where that has none.
   Bytes key() const;
   Bytes prefix() const;
-  /// Not empty and not too long.
+  /// Not empty, not too long, and permitted.
   void check_key(BytesView key) const;
   void check_value(BytesView value) const;
   /// Of a write: If-Match, If-None-Match or `?cas=`. Of several ETags the first; see `expected`.
   Condition condition();
   std::vector<Index> expected;  ///< All ETags of the condition, of which one is enough.
+  /// Refuses a body where it would be ignored.
+  void check_no_body() const;
+  /// Of a read of a key that is there.
+  void check_if_match(Index change_index) const;
   /// Refuses a condition where it would be ignored.
   void check_unconditional() const;
   /// Of a read, If-None-Match: the changes for which 304 is enough. Index 0 stands for all.
   std::vector<Index> known_changes() const;
 
  private:
+  void check_scope(BytesView key) const;
   /// From Idempotency-Key.
   raft::Session session() const;
 };

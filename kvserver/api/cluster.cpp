@@ -32,9 +32,11 @@ raft::Member parse_member(const json::value& value) {
   const auto http_address = address(object, "http");
   const json::value* const role = object.if_contains("role");
   if (id.value_or(0) == 0 || !raft_address || !http_address) {
-    throw bad_request(
-        "id, raft and http are needed, for example "
-        R"({"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"})");
+    throw bad_request(std::string(id.value_or(0) == 0 ? "id is a number from 1"
+                                  : !raft_address     ? "raft is HOST:PORT"
+                                                      : "http is HOST:PORT") +
+                      "; id, raft and http are needed, for example "
+                      R"({"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"})");
   }
   if (role != nullptr && *role != "learner" && *role != "voter") {
     throw bad_request(R"(role is "voter" or "learner")");

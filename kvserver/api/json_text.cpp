@@ -1,14 +1,22 @@
 #include "kvserver/api/json_text.hpp"
 
 #include <algorithm>
+#include <array>
 #include <boost/archive/iterators/base64_from_binary.hpp>
 #include <boost/archive/iterators/binary_from_base64.hpp>
 #include <boost/archive/iterators/transform_width.hpp>
-#include <boost/json/parse.hpp>
+#include <boost/json/parser.hpp>
+#include <boost/json/serialize.hpp>
 #include <boost/locale/utf.hpp>
+#include <charconv>
+#include <cmath>
 
+#include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
 #include "kvserver/http/problem.hpp"
+#include "kvserver/input/lines.hpp"
+#include "kvserver/input/values.hpp"
+#include "kvserver/kv/command.hpp"
 
 namespace kv {
 namespace {
@@ -35,23 +43,6 @@ std::string base64(BytesView bytes) {
   return text;
 }
 
-std::optional<Bytes> from_base64(BytesView text) {
-  using Decoder =
-      iterators::transform_width<iterators::binary_from_base64<BytesView::const_iterator>, 8, 6>;
-  const std::size_t padding = text.size() - std::min(text.size(), text.find_last_not_of('=') + 1);
-  if (text.size() % 4 != 0 || padding > 2) return std::nullopt;
-  text.remove_suffix(padding);
-  Bytes bytes;
-  try {
-    // Without its padding the text ends in the middle of a byte, which is none.
-    Decoder at(text.begin());
-    for (std::size_t left = text.size() * 6 / 8; left > 0; --left) bytes.push_back(*at++);
-  } catch (const iterators::dataflow_exception&) {
-    return std::nullopt;
-  }
-  return bytes;
-}
-
 }  // namespace
 
 void add_bytes(json::object& object, const std::string& name, BytesView bytes) {
@@ -62,15 +53,44 @@ void add_bytes(json::object& object, const std::string& name, BytesView bytes) {
   }
 }
 
-std::optional<Bytes> take_bytes(const json::object& object, const std::string& name) {
-  const json::value* const text = object.if_contains(name);
-  const json::value* const encoded = object.if_contains(name + "_base64");
-  const json::value* const value = text != nullptr ? text : encoded;
-  if (value == nullptr || !value->is_string() || (text != nullptr && encoded != nullptr)) {
+std::optional<Bytes> from_base64(BytesView given) {
+  using Decoder =
+      iterators::transform_width<iterators::binary_from_base64<Bytes::const_iterator>, 8, 6>;
+  Bytes text(given.substr(0, given.find_last_not_of('=') + 1));
+  const std::size_t padding = given.size() - text.size();
+  const bool is_padded_well = padding == 0 || (padding <= 2 && given.size() % 4 == 0);
+  if (!is_padded_well || text.size() % 4 == 1 || text.find('=') != text.npos) return std::nullopt;
+  std::replace(text.begin(), text.end(), '-', '+');
+  std::replace(text.begin(), text.end(), '_', '/');
+  Bytes bytes;
+  try {
+    // Without its padding the text ends in the middle of a byte, which is none.
+    Decoder at(text.cbegin());
+    for (std::size_t left = text.size() * 6 / 8; left > 0; --left) bytes.push_back(*at++);
+  } catch (const iterators::dataflow_exception&) {
     return std::nullopt;
   }
-  const BytesView bytes(value->get_string().data(), value->get_string().size());
-  return text != nullptr ? Bytes(bytes) : from_base64(bytes);
+  return bytes;
+}
+
+const json::value* member_of(const json::object& object, std::string_view name) {
+  const json::value* const value = object.if_contains({name.data(), name.size()});
+  return value != nullptr && !value->is_null() ? value : nullptr;
+}
+
+std::optional<Bytes> take_bytes(const json::object& object, const std::string& name) {
+  const json::value* const text = member_of(object, name);
+  const json::value* const encoded = member_of(object, name + "_base64");
+  if (text == nullptr && encoded == nullptr) return std::nullopt;
+  if (text != nullptr && encoded != nullptr)
+    throw bad_request("give " + name + " or " + name + "_base64, not both");
+  const json::string* const string = (text != nullptr ? text : encoded)->if_string();
+  if (string == nullptr) throw bad_request(name + " is a string");
+  const BytesView bytes(string->data(), string->size());
+  if (text != nullptr) return Bytes(bytes);
+  auto decoded = from_base64(bytes);
+  if (!decoded) throw bad_request(name + "_base64 is no base64");
+  return decoded;
 }
 
 // The quote that closes the one at `at`, or the end of the body.
@@ -95,13 +115,23 @@ std::size_t count_commas(std::string_view body) {
 
 json::value parse_body(std::string_view body) {
   constexpr std::size_t commas_max = 8 * operations_max;
-  if (count_commas(body) > commas_max) throw bad_request("the body has too many values");
+  if (count_commas(body) > commas_max) {
+    throw bad_request("the body has too many values; a batch has at most " +
+                      std::to_string(operations_max) + " operations");
+  }
+  const std::string_view text = input::without_bom(body);
   boost::system::error_code error;
   json::parse_options options;
   options.max_depth = 4;
-  json::value value = json::parse({body.data(), body.size()}, error, {}, options);
-  if (error) throw bad_request("the body is no JSON: " + error.message());
-  return value;
+  json::parser parser({}, options);
+  const std::size_t read = parser.write(text.data(), text.size(), error);
+  if (error == json::error::too_deep)
+    throw bad_request("the body is nested deeper than any request");
+  if (error) {
+    throw bad_request("the body is no JSON: " + error.message() + " at byte " +
+                      std::to_string(body.size() - text.size() + read));
+  }
+  return parser.release();
 }
 
 const json::object& object_with(const json::value& value,
@@ -116,13 +146,21 @@ const json::object& object_with(const json::value& value,
   return value.get_object();
 }
 
+std::string scalar_text(const json::value& value) {
+  if (const json::string* const text = value.if_string()) return {text->data(), text->size()};
+  if (!value.is_double()) return json::serialize(value);
+  // Beyond 2^53 a double may be another number than the one that was written.
+  const double number = value.get_double();
+  if (std::abs(number) >= 0x1p53) return {};
+  std::array<char, 400> digits;  // Enough for the smallest one.
+  return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number,
+                                       std::chars_format::fixed)
+                             .ptr};
+}
+
 std::optional<std::uint64_t> whole_number(const json::object& object, std::string_view name) {
-  const json::value* const value = object.if_contains({name.data(), name.size()});
-  if (value == nullptr || value->is_double()) return std::nullopt;
-  boost::system::error_code error;
-  const auto number = value->to_number<std::uint64_t>(error);
-  if (error) return std::nullopt;
-  return number;
+  const json::value* const value = member_of(object, name);
+  return value != nullptr ? raft::parse_number(input::trim(scalar_text(*value))) : std::nullopt;
 }
 
 }  // namespace kv

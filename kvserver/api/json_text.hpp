@@ -15,16 +15,23 @@ namespace kv {
 
 /// Text if they are UTF-8, else base64 (RFC 4648 4) under the name with "_base64" behind it.
 void add_bytes(boost::json::object& object, const std::string& name, raft::BytesView bytes);
-/// What add_bytes() has written. Absent: there is neither member, or not of that form.
-std::optional<raft::Bytes> take_bytes(const boost::json::object& object, const std::string& name);
+/// With or without padding, in the usual alphabet or that for URLs. Absent: it is no base64.
+std::optional<raft::Bytes> from_base64(raft::BytesView given);
+
+/// Null: there is no such member, or its value is null.
+const boost::json::value* member_of(const boost::json::object& object, std::string_view name);
+/// A string or a number as the text that a query would have: 60.0 and "60" give 60.
+std::string scalar_text(const boost::json::value& value);
 
 // These throw bad_request.
+/// What add_bytes() has written. Absent: there is neither member.
+std::optional<raft::Bytes> take_bytes(const boost::json::object& object, const std::string& name);
 boost::json::value parse_body(std::string_view body);
 /// An object without other members than these: a misspelt one must not be taken for an absent one.
 const boost::json::object& object_with(const boost::json::value& value,
                                        std::initializer_list<std::string_view> names);
 
-/// A whole number written in digits: 1e3 is a mistake. Absent: no such member, or another value.
+/// Absent: there is no such member, or its scalar_text() is no whole number from 0.
 std::optional<std::uint64_t> whole_number(const boost::json::object& object, std::string_view name);
 
 }  // namespace kv

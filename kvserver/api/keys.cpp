@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kvserver/api/handlers.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -53,6 +54,9 @@ boost::asio::awaitable<void> poll_value(Service& service, Call& call, Lookup& lo
                     return call.client.on_leaving(std::move(leave));
                   }};
   co_await service.cache().poll(lookup, poll);
+  // The token may have been revoked meanwhile.
+  call.permit = service.authorize(Right::read, call.request.headers.authorization.value_or(""));
+  call.check_key(lookup.key);
 }
 
 // `value` is a part of the call.
@@ -92,6 +96,7 @@ Answer get_value(Service& service, Call& call) {
   } else {
     co_await service.cache().get(lookup);
   }
+  if (lookup.item) call.check_if_match(lookup.item->change_index);
   Response response = lookup.item
                           ? found_response(service, call.style, known, *std::move(lookup.item))
                           : absent_response(call.style);
@@ -115,20 +120,24 @@ Answer plain_set(Service& service, Call& call) {
         "key and value are needed; in a shell put the URL in quotes, for example "
         "curl 'http://localhost:6000/set?key=name&value=text'");
   }
+  call.check_no_body();
   return put(service, call, *value);
 }
 
 Answer update_value(Service& service, Call& call) {
   const std::string* op = call.text("op");
   const std::string* by = call.text("by");
-  const bool counts = op != nullptr && *op == "incr";
+  const bool counts = op != nullptr && input::word(*op) == "incr";
   if (by != nullptr && !counts) throw bad_request("by is for op=incr, for example op=incr&by=5");
   if (op == nullptr) co_return co_await put_value(service, call);
   const Bytes key = call.key();
   const Bytes amount = by != nullptr ? *by : "1";
-  if (!counts && *op != "touch") throw bad_request("op is incr or touch, for example op=incr");
+  if (!counts && input::word(*op) != "touch") {
+    throw bad_request("op is incr or touch, for example op=incr");
+  }
+  call.check_no_body();
   if (!parse_integer(amount)) throw bad_request("by is a whole number, for example by=-1");
-  if (!counts && call.text("ttl") == nullptr) {
+  if (!counts && !call.ttl()) {
     throw bad_request("touch needs the new ttl, for example op=touch&ttl=60; 0: for ever");
   }
   const Command command{{counts ? Kind::increment : Kind::touch, key,
@@ -145,6 +154,7 @@ Answer update_value(Service& service, Call& call) {
 
 Answer delete_value(Service& service, Call& call) {
   const Bytes key = call.key();
+  call.check_no_body();
   const bool is_strict = call.flag("strict");
   const Command command{{Kind::erase, key, {}, call.condition()}};
   const Replies replies = co_await service.write(call, command);

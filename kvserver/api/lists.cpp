@@ -111,6 +111,7 @@ Answer list_keys(Service& service, Call& call) {
 
 Answer delete_prefix(Service& service, Call& call) {
   call.check_unconditional();
+  call.check_no_body();
   const std::string* confirm = call.text("confirm");
   const Bytes prefix = call.prefix();
   if (prefix.empty() && (confirm == nullptr || *confirm != "all")) {

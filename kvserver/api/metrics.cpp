@@ -226,10 +226,12 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
              facts.data_bytes_max);
   page.gauge("kv_full", "1 while writes that add data are refused.", facts.state.full);
   page.gauge("kv_keys_with_ttl", "Keys that expire.", facts.state.expiring);
-  page.counter("kv_expired_total", "Keys that have expired, in the whole cluster.",
-               facts.state.expired);
-  page.counter("kv_evicted_total", "Keys evicted for want of room, in the whole cluster.",
-               facts.state.evicted);
+  // Prometheus would take a fall for a reset, and count all since the founding again.
+  page.family("kv_expired_total", "counter", "Keys that have expired, in the whole cluster.");
+  if (!facts.is_replaying) page.sample(facts.state.expired);
+  page.family("kv_evicted_total", "counter",
+              "Keys evicted for want of room, in the whole cluster.");
+  if (!facts.is_replaying) page.sample(facts.state.evicted);
   page.counter("kv_hits_total", "Keys read here that were there.", facts.hits);
   page.counter("kv_misses_total", "Keys read here that were not there.", facts.misses);
   page.gauge("kv_watchers", "Open watches and long polls.", facts.watchers);

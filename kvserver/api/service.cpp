@@ -63,8 +63,8 @@ class ServiceDialog final : public Dialog {
 
 Answer Service::serve(Call& call) {
   const Route& route = call.find_route();
-  check_page(call.request, route.right, limits_.host_names);
-  if (tokens_) tokens_->demand(route.right, call.request.headers.authorization.value_or(""));
+  check_page(call.request, route.right, host_names_);
+  call.permit = authorize(route.right, call.request.headers.authorization.value_or(""));
   // Every node may give a stale answer, so there is no better one to redirect to.
   const bool may_redirect = call.redirects(route) && call.level() != raft::ReadLevel::stale;
   return may_redirect ? serve_or_redirect(call, route) : route.handle(*this, call);
@@ -87,6 +87,16 @@ boost::asio::awaitable<Replies> Service::write(Call& call, const Command& comman
   auto written = cache_.write(call.writing(), command, call.expected);
   std::string().swap(call.request.body);  // It may be large, and the cache has a copy now.
   return written;
+}
+
+void Service::set_tokens(std::shared_ptr<const Tokens> tokens) {
+  tokens_ = std::move(tokens);
+  cache_.watchers().notify();
+}
+
+void Service::set_certified_names(const std::vector<std::string>& names) {
+  host_names_ = limits_.host_names;
+  host_names_.insert(host_names_.end(), names.begin(), names.end());
 }
 
 std::unique_ptr<Dialog> Service::connect(Client& client) {

@@ -20,15 +20,20 @@ class Service final : public Responder {
  public:
   /// The cache and the counters, which `/metrics` shows, outlive it.
   Service(Cache& cache, RouteLimits limits, const HttpCounters& counters)
-      : cache_(cache), limits_(std::move(limits)), counters_(counters) {}
+      : cache_(cache),
+        limits_(std::move(limits)),
+        counters_(counters),
+        host_names_(limits_.host_names) {}
 
   /// Call and service outlive it. What goes wrong is thrown as a Problem or a Refusal, here or
   /// while it is awaited.
   Answer serve(Call& call);
   const RouteLimits& limits() const { return limits_; }
 
-  /// Null: clients need none.
-  void set_tokens(std::shared_ptr<const Tokens> tokens) { tokens_ = std::move(tokens); }
+  /// Null: clients need none. Watches that the new ones do not allow end.
+  void set_tokens(std::shared_ptr<const Tokens> tokens);
+  /// Names of this node beside RouteLimits::host_names.
+  void set_certified_names(const std::vector<std::string>& names);
 
   std::unique_ptr<Dialog> connect(Client& client) override;
   bool is_health_check(std::string_view target) const override;
@@ -39,6 +44,11 @@ class Service final : public Responder {
 
   /// Cache::write() on the call's terms. Frees the request's body, which the command may view.
   boost::asio::awaitable<Replies> write(Call& call, const Command& command);
+  /// See Tokens::demand().
+  Permit authorize(Right needed, std::string_view authorization) const {
+    return tokens_ ? tokens_->demand(needed, authorization) : Permit{};
+  }
+  const std::shared_ptr<const Tokens>& tokens() const { return tokens_; }
   Cache& cache() const { return cache_; }
   EventWriter& events() { return events_; }
   const HttpCounters& counters() const { return counters_; }
@@ -49,6 +59,7 @@ class Service final : public Responder {
   Cache& cache_;
   const RouteLimits limits_;
   const HttpCounters& counters_;
+  std::vector<std::string> host_names_;
   EventWriter events_;
   std::shared_ptr<const Tokens> tokens_;
 };

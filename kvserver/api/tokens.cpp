@@ -4,14 +4,14 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <boost/algorithm/string/trim.hpp>
-#include <boost/beast/core/string.hpp>
 #include <filesystem>
-#include <fstream>
-#include <iterator>
 #include <sstream>
 
+#include "kvserver/api/json_text.hpp"
+#include "kvserver/api/target.hpp"
 #include "kvserver/http/problem.hpp"
+#include "kvserver/input/lines.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -30,70 +30,143 @@ std::array<unsigned char, 32> digest_of(std::string_view token) {
   return digest;
 }
 
-raft::Result<std::string> read_secret(const std::string& file) {
+using Words = std::vector<std::string>;
+
+// The words of each line, without comments. A token may begin as a comment does.
+raft::Result<std::vector<Words>> read_secret(const std::string& file) {
   using std::filesystem::perms;
   std::error_code error;
   const auto status = std::filesystem::status(file, error);
   if (error) return unusable(file, error.message());
-  if ((status.permissions() & (perms::group_all | perms::others_all)) != perms::none) {
-    return unusable(file, "others than its owner may use it; take that away: chmod 600 " + file);
+  if ((status.permissions() & (perms::group_write | perms::others_write)) != perms::none) {
+    return unusable(file,
+                    "others than its owner may write to it; take that away: chmod 600 " + file);
   }
-  std::ifstream stream(file);
-  std::string text(std::istreambuf_iterator<char>(stream), {});
-  if (text.empty()) return unusable(file, "there is nothing in it, or it cannot be read");
-  return text;
+  const auto lines = input::read_lines(file);
+  if (!lines) return unusable(file, lines.error().detail);
+  std::vector<Words> all;
+  for (const std::string& line : *lines) {
+    Words& words = all.emplace_back();
+    std::istringstream stream(line);
+    for (std::string word; stream >> word; words.push_back(word)) {
+      if (words.size() != 1 && (word.front() == '#' || word.front() == ';')) break;
+    }
+  }
+  return all;
 }
 
-using Line = std::pair<Right, std::string>;
+struct Line {
+  Right right;
+  std::string token;  // With its quotes, if it has any.
+  std::string prefix;
+};
 
-raft::Result<std::vector<Line>> parse(const std::string& file, const std::string& text) {
+std::optional<Line> parse_line(const Words& words) {
+  constexpr std::string_view option = "prefix=";
+  const auto* const right =
+      std::find(right_names.begin() + 1, right_names.end(), input::word(words[0]));
+  if (right == right_names.end() || words.size() < 2 || words.size() > 3) return std::nullopt;
+  Line line{static_cast<Right>(right - right_names.begin()), words[1], {}};
+  if (words.size() == 2) return line;
+  if (!words[2].starts_with(option) || line.right == Right::admin) return std::nullopt;
+  line.prefix =
+      percent_decode(input::unquote(std::string_view(words[2]).substr(option.size())), Plus::plus)
+          .value_or("");
+  if (line.prefix.empty()) return std::nullopt;
+  return line;
+}
+
+raft::Result<std::vector<Line>> parse(const std::string& file, const std::vector<Words>& lines) {
   std::vector<Line> tokens;
-  std::istringstream lines(text);
-  std::size_t number = 1;
-  for (std::string line; std::getline(lines, line); ++number) {
-    std::istringstream words(line);
-    std::string right, token, more;
-    if (!(words >> right) || right.front() == '#') continue;
-    const auto* const found = std::find(right_names.begin() + 1, right_names.end(), right);
-    if (found == right_names.end() || !(words >> token) || words >> more) {
-      return unusable(file, "line " + std::to_string(number) +
-                                " is not RIGHT TOKEN, where RIGHT is read, write or admin");
+  for (std::size_t at = 0; at < lines.size(); ++at) {
+    if (lines[at].empty()) continue;
+    auto line = parse_line(lines[at]);
+    if (!line) {
+      return unusable(file,
+                      "line " + std::to_string(at + 1) +
+                          " is not RIGHT TOKEN, where RIGHT is read, write or admin; read and "
+                          "write may be followed by prefix=PREFIX");
     }
-    tokens.emplace_back(static_cast<Right>(found - right_names.begin()), token);
+    tokens.push_back(*std::move(line));
   }
   if (tokens.empty()) return unusable(file, "there is no token in it");
   return tokens;
 }
 
+// "Bearer TOKEN", or "Basic" with the token as the password (RFC 7617). Empty: neither.
+std::string token_in(std::string_view authorization) {
+  const std::size_t blank = authorization.find(' ');
+  if (blank == authorization.npos) return {};
+  const std::string scheme = input::word(authorization.substr(0, blank));
+  const std::string_view credentials = authorization.substr(blank + 1);
+  if (scheme == "bearer") return std::string(credentials);
+  const std::string pair = scheme == "basic" ? from_base64(credentials).value_or("") : "";
+  const std::size_t colon = pair.find(':');
+  return colon == pair.npos ? "" : pair.substr(colon + 1);
+}
+
 }  // namespace
 
 raft::Result<std::string> read_token(const std::string& file, Right needed) {
-  const auto text = read_secret(file);
-  if (!text) return text;
-  std::string word = boost::trim_copy(*text);
-  if (!word.empty() && word.find_first_of("# \t\n") == word.npos) return word;
-  const auto tokens = parse(file, *text);
+  const auto lines = read_secret(file);
+  if (!lines) return lines.error();
+  Words all;
+  for (const Words& words : *lines) all.insert(all.end(), words.begin(), words.end());
+  if (all.size() == 1) return std::string(input::unquote(all.front()));
+  const auto tokens = parse(file, *lines);
   if (!tokens) return tokens.error();
-  const auto found = std::find_if(tokens->rbegin(), tokens->rend(),
-                                  [needed](const Line& line) { return line.first >= needed; });
-  if (found != tokens->rend()) return found->second;
+  const auto found = std::find_if(tokens->rbegin(), tokens->rend(), [needed](const Line& line) {
+    return line.right >= needed && line.prefix.empty();
+  });
+  if (found != tokens->rend()) return std::string(input::unquote(found->token));
   return unusable(file, "no token in it has the right " + std::string(to_string(needed)));
 }
 
+bool Permit::covers(std::string_view key) const {
+  return prefixes.empty() ||
+         std::any_of(prefixes.begin(), prefixes.end(),
+                     [key](const std::string& prefix) { return key.starts_with(prefix); });
+}
+
+std::string Permit::refusal() const {
+  std::string text = "this token may do that only with keys that begin with ";
+  for (const std::string& prefix : prefixes) {
+    text += (&prefix == &prefixes.front() ? "" : " or ") + printable(prefix);
+  }
+  return text;
+}
+
 raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file) {
-  const auto text = read_secret(file);
-  if (!text) return text.error();
-  const auto lines = parse(file, *text);
+  const auto words = read_secret(file);
+  if (!words) return words.error();
+  const auto lines = parse(file, *words);
   if (!lines) return lines.error();
   const auto tokens = std::make_shared<Tokens>();
-  for (const auto& [right, token] : *lines) tokens->known_.emplace_back(digest_of(token), right);
+  for (const auto& [right, token, prefix] : *lines) {
+    // Clients may send a quoted token with or without its quotes.
+    tokens->grants_.push_back({digest_of(token), right, prefix});
+    const std::string_view bare = input::unquote(token);
+    if (bare != token) tokens->grants_.push_back({digest_of(bare), right, prefix});
+  }
   return std::shared_ptr<const Tokens>(tokens);
 }
 
-void Tokens::demand(Right needed, std::string_view authorization) const {
-  if (needed == Right::none) return;
-  const Right right = right_of(authorization);
-  if (right >= needed) return;
+// Takes as long for every token that is wrong.
+Permit Tokens::demand(Right needed, std::string_view authorization) const {
+  if (needed == Right::none) return {};
+  const std::string token = token_in(authorization);
+  const auto digest = digest_of(token);
+  Right right = Right::none;
+  Permit permit;
+  for (const Grant& grant : grants_) {
+    if (::CRYPTO_memcmp(grant.digest.data(), digest.data(), digest.size()) != 0 || token.empty())
+      continue;
+    right = std::max(right, grant.right);
+    if (grant.right < needed) continue;
+    if (grant.prefix.empty()) return {};
+    permit.prefixes.push_back(grant.prefix);
+  }
+  if (right >= needed) return permit;
   const std::string text =
       "a token with the right " + std::string(to_string(needed)) + " is needed";
   if (right == Right::none) {
@@ -102,20 +175,6 @@ void Tokens::demand(Right needed, std::string_view authorization) const {
   }
   throw Problem{ProblemCode::forbidden,
                 text + ", and this one has " + std::string(to_string(right))};
-}
-
-// Takes as long for every token that is wrong.
-Right Tokens::right_of(std::string_view authorization) const {
-  constexpr std::string_view scheme = "Bearer ";
-  if (!boost::beast::iequals(authorization.substr(0, scheme.size()), scheme)) return Right::none;
-  const Digest digest = digest_of(authorization.substr(scheme.size()));
-  Right right = Right::none;
-  for (const auto& [known, allows] : known_) {
-    if (::CRYPTO_memcmp(known.data(), digest.data(), digest.size()) == 0) {
-      right = std::max(right, allows);
-    }
-  }
-  return right;
 }
 
 }  // namespace kv

@@ -13,26 +13,36 @@
 
 namespace kv {
 
-/// The token to show to other nodes, from a file that only its owner may use: its only word, or,
-/// since a file for Tokens will do, too, the last token there that has the right. Errors:
-/// invalid_argument, saying what is wrong with the file, never what is in it.
+/// The token to show to other nodes, from a file that only its owner may write: its only word, or,
+/// since a file for Tokens will do, too, the last token there that has the right for all keys.
+/// Errors: invalid_argument, saying what is wrong with the file, never what is in it.
 raft::Result<std::string> read_token(const std::string& file, Right needed);
+
+/// The keys that a request may use.
+struct Permit {
+  std::vector<std::string> prefixes;  ///< Empty: all keys.
+
+  /// For a prefix: whether all keys that begin with it are covered.
+  bool covers(std::string_view key) const;
+  std::string refusal() const;
+};
 
 class Tokens {
  public:
-  /// Reads lines `RIGHT TOKEN`; empty ones and those that begin with # do not count. Errors as
-  /// above.
+  /// Reads lines `RIGHT TOKEN` or `RIGHT TOKEN prefix=PREFIX`, and comments. Errors as above.
   static raft::Result<std::shared_ptr<const Tokens>> read(const std::string& file);
 
   /// Throws a Problem unless the token in a request's Authorization field has the right.
-  void demand(Right needed, std::string_view authorization) const;
+  Permit demand(Right needed, std::string_view authorization) const;
 
  private:
-  using Digest = std::array<unsigned char, 32>;
+  struct Grant {
+    std::array<unsigned char, 32> digest;
+    Right right;
+    std::string prefix;
+  };
 
-  Right right_of(std::string_view authorization) const;
-
-  std::vector<std::pair<Digest, Right>> known_;
+  std::vector<Grant> grants_;
 };
 
 }  // namespace kv

@@ -3,6 +3,7 @@
 
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/refusals.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -11,8 +12,10 @@ namespace {
 // thing that the client hears is that.
 class WatchStream final : public BodyStream {
  public:
-  WatchStream(Service& service, KeyFilter filter, Index from, EventFormat format)
-      : watchers_(service.cache().watchers()),
+  WatchStream(Service& service, const Call& call, KeyFilter filter, Index from, EventFormat format)
+      : service_(service),
+        authorization_(call.request.headers.authorization.value_or("")),
+        watchers_(service.cache().watchers()),
         events_(service.events()),
         filter_(std::move(filter)),
         next_(from),
@@ -23,7 +26,7 @@ class WatchStream final : public BodyStream {
   }
 
   More read(std::string& out, std::size_t bytes) override {
-    if (watchers_.is_closed()) return More::never;
+    if (watchers_.is_closed() || !is_allowed()) return More::never;
     const auto page = watchers_.history().read(next_, filter_, bytes);
     if (!page) {
       append_overflow(out, watchers_.history(), format_);
@@ -46,6 +49,19 @@ class WatchStream final : public BodyStream {
   bool is_endless() const override { return true; }
 
  private:
+  // Asks again whenever the tokens have been reloaded.
+  bool is_allowed() {
+    if (std::exchange(tokens_, service_.tokens()) == service_.tokens()) return true;
+    try {
+      return service_.authorize(Right::read, authorization_).covers(filter_.bytes);
+    } catch (const Problem&) {
+      return false;
+    }
+  }
+
+  const Service& service_;
+  const std::string authorization_;
+  std::shared_ptr<const Tokens> tokens_;  // Those that have allowed it last.
   Watchers& watchers_;
   EventWriter& events_;
   const KeyFilter filter_;
@@ -66,10 +82,11 @@ Answer watch_changes(Service& service, Call& call) {
     from = parse_index("Last-Event-ID", *headers.last_event_id).next();
   }
   const std::string* name = call.text("format");
-  if (name != nullptr && *name != "sse" && *name != "ndjson") {
+  const std::string word = name != nullptr ? input::word(*name) : "sse";
+  if (word != "sse" && word != "ndjson") {
     throw bad_request("format is sse or ndjson, for example format=ndjson");
   }
-  const auto format = name != nullptr && *name == "ndjson" ? EventFormat::ndjson : EventFormat::sse;
+  const auto format = word == "ndjson" ? EventFormat::ndjson : EventFormat::sse;
   // A browser's EventSource gives up for good at any status but 200, so it gets errors inside.
   const bool is_event_source =
       format == EventFormat::sse &&
@@ -85,13 +102,14 @@ Answer watch_changes(Service& service, Call& call) {
     if (problem.code == ProblemCode::compacted) {
       from = Index{0};  // The stream says the same.
     } else if (is_retryable(problem)) {
-      response.body = "retry: 1000\n: " + problem.detail + "\n\n";
+      // Without an empty line, which would clear the last event id of the client.
+      response.body = "retry: 1000\n: " + problem.detail + "\n";
       co_return response;
     } else {
       throw;
     }
   }
-  response.stream = std::make_shared<WatchStream>(service, std::move(filter), *from, format);
+  response.stream = std::make_shared<WatchStream>(service, call, std::move(filter), *from, format);
   co_return response;
 }
 

@@ -156,6 +156,7 @@ class Cache {
   ReadMarks read_marks_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
+  mutable std::optional<Index> first_commit_;  // That facts() has seen with a leader.
 };
 
 /// For a person: why writes that add data are refused, and what helps.

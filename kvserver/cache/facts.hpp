@@ -23,7 +23,8 @@ struct Facts {
   std::optional<std::uint64_t> free_bytes{};  ///< On the disk of the log.
   raft::Duration uptime{0};
   bool draining = false;
-  bool is_current = false;  ///< It has just applied what the leader had committed.
+  bool is_replaying = false;  ///< After a start the store's totals are lower than they were before.
+  bool is_current = false;    ///< It has just applied what the leader had committed.
 };
 
 }  // namespace kv

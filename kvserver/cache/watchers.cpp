@@ -30,7 +30,6 @@ void Watchers::close() {
   notify();
 }
 
-// Any thread.
 void Watchers::notify() {
   if (!has_watchers_ || is_notified_.exchange(true)) return;
   boost::asio::post(executor_, [this] {

@@ -38,6 +38,8 @@ class Watchers {
   std::shared_ptr<const Wake> add(Wake wake);
   std::size_t size() const;
 
+  /// Wakes all soon. Any thread.
+  void notify();
   /// Wakes all, for the last time: there will be nothing more to wait for.
   void close();
   bool is_closed() const { return closed_; }
@@ -47,7 +49,6 @@ class Watchers {
   std::uint64_t overflows() const { return overflows_; }
 
  private:
-  void notify();
   void serve();
 
   const boost::asio::any_io_executor executor_;

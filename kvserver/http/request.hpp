@@ -31,6 +31,9 @@ struct RequestHeaders {
   std::optional<std::string_view> origin;
   std::optional<std::string_view> referer;
   std::optional<std::string_view> user_agent;
+  // Parts of a write.
+  std::optional<std::string_view> content_range{};
+  std::optional<std::string_view> ttl{};  ///< X-KV-TTL.
 };
 
 /// The views are valid until the reply.

@@ -47,8 +47,31 @@ Problem head_too_large(const ReadLimits& limits) {
                             " in " + std::to_string(limits.fields_max) + " fields");
 }
 
-Problem body_too_large(const ReadLimits& limits) {
-  return too_large(413, "a body has at most " + format_size(limits.body_bytes_max));
+std::size_t body_bytes_max(const ReadLimits& limits, std::string_view target) {
+  const bool is_bulk = target.substr(0, target.find('?')) == limits.bulk_path;
+  return is_bulk ? limits.bulk_bytes_max : limits.body_bytes_max;
+}
+
+Problem body_too_large(const ReadLimits& limits, std::string_view target) {
+  const std::size_t most = body_bytes_max(limits, target);
+  return too_large(413, "a body has at most " + format_size(most) +
+                            (most == limits.body_bytes_max ? limits.body_advice : ""));
+}
+
+// RFC 9110 7.2: a name or an address, and perhaps a port.
+bool is_host(std::string_view text) {
+  const std::size_t end = text.starts_with('[') ? text.find(']') : text.find(':');
+  if (text.starts_with('[') && end == text.npos) return false;
+  const bool is_literal = text.starts_with('[');
+  const std::string_view host = is_literal ? text.substr(1, end - 1) : text.substr(0, end);
+  const std::string_view port = text.substr(host.size() + (is_literal ? 2 : 0));
+  const auto belongs = [](char c) {
+    return is_digit(c) || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') ||
+           std::string_view("-._~%!$&'()*+,;=:").find(c) != std::string_view::npos;
+  };
+  return std::all_of(host.begin(), host.end(), belongs) &&
+         (port.empty() ||
+          (port.front() == ':' && std::all_of(port.begin() + 1, port.end(), is_digit)));
 }
 
 // Beast joins folded lines; RFC 9112 5.2 lets a server refuse them, and no client sends them.
@@ -60,15 +83,14 @@ bool has_folded_line(std::string_view head) {
 
 // Holds views of the fields that we use, and the body.
 struct RequestReader::Parser final : http::basic_parser<true> {
-  explicit Parser(const ReadLimits& limits) : fields_max(limits.fields_max) {
+  explicit Parser(const ReadLimits& bounds) : limits(bounds) {
     eager(true);
     header_limit(static_cast<std::uint32_t>(limits.head_bytes_max) + 1);
-    body_limit(limits.body_bytes_max);
   }
 
   std::optional<Problem> unfit_fields() const;
 
-  const std::size_t fields_max;
+  const ReadLimits& limits;
   Request request;
   bool is_http_1_0 = false;
   bool expects_continue = false;
@@ -78,6 +100,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
                        beast::error_code&) override {
     request.method = method_of(view(name));
     request.target = view(path);
+    body_limit(body_bytes_max(limits, request.target));
     is_http_1_0 = version == 10;
   }
 
@@ -86,7 +109,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
     if (is_header_done()) return;  // Trailers mean nothing here.
     field = view(name_text);
     RequestHeaders& headers = request.headers;
-    if (++fields > fields_max) error = http::error::header_limit;
+    if (++fields > limits.fields_max) error = http::error::header_limit;
     switch (name) {
       case http::field::host:
         ++hosts;
@@ -115,6 +138,8 @@ struct RequestReader::Parser final : http::basic_parser<true> {
         return join(headers.prefer, value);
       case http::field::content_encoding:
         return join(headers.content_encoding, value);
+      case http::field::content_range:
+        return keep(headers.content_range, value);
       case http::field::authorization:
         return keep(headers.authorization, value);
       case http::field::origin:
@@ -125,6 +150,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
         return keep(headers.user_agent, value);
       default:
         if (beast::iequals(name_text, "Idempotency-Key")) keep(headers.idempotency_key, value);
+        if (beast::iequals(name_text, "X-KV-TTL")) keep(headers.ttl, value);
         if (beast::iequals(name_text, "Last-Event-ID")) keep(headers.last_event_id, value);
         if (beast::iequals(name_text, "Sec-Fetch-Site")) keep(headers.fetch_site, value);
     }
@@ -178,6 +204,8 @@ std::optional<Problem> RequestReader::Parser::unfit_fields() const {
   if (hosts > 1 || (hosts == 0 && !is_http_1_0)) {
     return bad_request("exactly one Host field is needed");
   }
+  if (!is_host(request.headers.host.value_or("")))
+    return bad_request("Host is no HOST or HOST:PORT");
   if (!repeated.empty())
     return bad_request(std::string(repeated) + " takes one value, and occurs twice");
   // Beast accepts equal lengths and, worse, takes an unknown coding for no body at all, so that the
@@ -261,7 +289,7 @@ void RequestReader::parse_head(std::string_view head) {
   } else if (auto problem = parser_->unfit_fields()) {
     fail(*std::move(problem));
   } else if (error) {
-    fail(body_too_large(limits_));
+    fail(body_too_large(limits_, parser_->request.target));
   } else if (used != head.size()) {
     fail(bad_request("the request head is malformed"));
   }
@@ -276,7 +304,7 @@ std::size_t RequestReader::read_body(std::string_view bytes) {
   const bool is_endless =
       error == http::error::need_more && bytes.size() - used > unfinished_bytes_max;
   if (error == http::error::body_limit) {
-    fail(body_too_large(limits_));
+    fail(body_too_large(limits_, parser_->request.target));
   } else if (is_endless || (error && error != http::error::need_more)) {
     fail(bad_request("the chunked body is malformed"));
   }

@@ -17,6 +17,9 @@ struct ReadLimits {
   std::size_t head_bytes_max = std::size_t{32} << 10;
   std::size_t fields_max = 100;
   std::size_t body_bytes_max = std::size_t{1} << 20;
+  const char* body_advice = "";    ///< Ends the refusal of a larger body.
+  std::string_view bulk_path{};    ///< A constant: the one path whose bodies have another limit,
+  std::size_t bulk_bytes_max = 0;  ///< this one.
 };
 
 class RequestReader {

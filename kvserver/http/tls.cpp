@@ -1,6 +1,8 @@
 #include "kvserver/http/tls.hpp"
 
+#include <openssl/x509v3.h>
 #include <array>
+
 #include <boost/asio/ssl/context.hpp>
 #include <ctime>
 #include <new>
@@ -78,6 +80,22 @@ CertificateExpiry first_expiry(const HttpTls& tls) {
     }
   }
   return first;
+}
+
+std::vector<std::string> certified_names(const HttpTls& tls) {
+  const X509* const own = tls ? ::SSL_CTX_get0_certificate(tls->native_handle()) : nullptr;
+  if (own == nullptr) return {};
+  const std::unique_ptr<GENERAL_NAMES, decltype(&::GENERAL_NAMES_free)> all(
+      static_cast<GENERAL_NAMES*>(::X509_get_ext_d2i(own, NID_subject_alt_name, nullptr, nullptr)),
+      ::GENERAL_NAMES_free);
+  std::vector<std::string> names;
+  for (int at = 0; at < sk_GENERAL_NAME_num(all.get()); ++at) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(all.get(), at);
+    if (name->type != GEN_DNS) continue;
+    names.emplace_back(reinterpret_cast<const char*>(::ASN1_STRING_get0_data(name->d.dNSName)),
+                       static_cast<std::size_t>(::ASN1_STRING_length(name->d.dNSName)));
+  }
+  return names;
 }
 
 raft::Result<ClientTls> read_client_tls(const std::string& authority) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <libraft/error.hpp>
 
@@ -29,6 +30,9 @@ struct CertificateExpiry {
 
 /// The certificate that expires first in the chain from this node's own to its root.
 CertificateExpiry first_expiry(const HttpTls& tls);
+
+/// The DNS names in this node's certificate; some may begin with "*.".
+std::vector<std::string> certified_names(const HttpTls& tls);
 
 /// For asking servers. Without a context: plain HTTP.
 struct ClientTls {

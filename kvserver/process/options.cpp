@@ -3,17 +3,19 @@
 #include <algorithm>
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/classification.hpp>
-#include <boost/algorithm/string/split.hpp>
 #include <boost/algorithm/string/trim.hpp>
 #include <boost/program_options.hpp>
-#include <fstream>
+#include <filesystem>
 #include <map>
+#include <set>
 #include <sstream>
 
 #include <libraft/settings.hpp>
 #include "kvserver/api/call.hpp"
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/input/lines.hpp"
+#include "kvserver/input/values.hpp"
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/history.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -34,19 +36,30 @@ using Reader = std::string (*)(const std::string& text, Options& to);
 
 std::string expect(bool is_good, const std::string& expected) { return is_good ? "" : expected; }
 
+bool exists(std::string_view path) {
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored);
+}
+
+// Only a shell knows "~", and not even that one after "--data=".
+std::string check_path(const std::string& text) {
+  return expect(!text.starts_with('~') || exists(text),
+                "a ~ is not expanded here; write the whole path");
+}
+
 template <std::string Options::*Member>
-std::string read_text(const std::string& text, Options& to) {
+std::string read_path(const std::string& text, Options& to) {
   to.*Member = text;
-  return {};
+  return check_path(text);
 }
 
 std::string check_switch(const std::string& text, Options&) {
-  return expect(text == "true" || text == "false", "true or false is meant");
+  return expect(input::boolean(text).has_value(), "true or false is meant");
 }
 
 template <bool Options::*Member>
 std::string read_switch(const std::string& text, Options& to) {
-  to.*Member = text == "true";
+  to.*Member = input::boolean(text).value_or(false);
   return check_switch(text, to);
 }
 
@@ -69,7 +82,10 @@ template <raft::Duration Options::*Member, int least_ms, int most_ms>
 std::string read_duration(const std::string& text, Options& to) {
   constexpr raft::Duration least = std::chrono::milliseconds(least_ms);
   constexpr raft::Duration most = std::chrono::milliseconds(most_ms);
-  to.*Member = raft::parse_duration(text).value_or(raft::Duration(0));
+  // Where milliseconds are usual, a bare number is ambiguous.
+  const bool lacks_unit = most <= std::chrono::minutes(1) && raft::parse_number(text);
+  if (lacks_unit) return "a duration with its unit is meant, for example " + text + "ms";
+  to.*Member = input::duration(text).value_or(raft::Duration(0));
   return expect(to.*Member >= least && to.*Member <= most,
                 "a duration from " + raft::format_duration(least) + " to " +
                     raft::format_duration(most) + " is meant, for example 500ms, 30s, 5m");
@@ -77,18 +93,18 @@ std::string read_duration(const std::string& text, Options& to) {
 
 template <auto Member, std::size_t least, std::size_t most>
 std::string read_size(const std::string& text, Options& to) {
-  const auto size = raft::parse_size(text);
+  const auto size = input::size(text);
   if (size) to.*Member = *size;
-  return expect(size && *size >= least && *size <= most, "a size from " + raft::format_size(least) +
-                                                             " to " + raft::format_size(most) +
-                                                             " is meant, for example 64MiB");
+  return expect(size && *size >= least && *size <= most,
+                "a size from " + raft::format_size(least) + " to " + raft::format_size(most) +
+                    " is meant, for example 64MiB, 1.5GiB or 500MB");
 }
 
 template <std::string raft::TlsFiles::*Member>
 std::string read_tls_file(const std::string& text, Options& to) {
   if (!to.tls) to.tls.emplace();
   (*to.tls).*Member = text;
-  return {};
+  return check_path(text);
 }
 
 std::string read_node(const std::string& text, Options& to) {
@@ -99,7 +115,7 @@ std::string read_node(const std::string& text, Options& to) {
 std::string read_default_ttl(const std::string& text, Options& to) {
   const auto ttl = parse_ttl(text);
   if (ttl) to.default_ttl = *ttl;
-  return expect(ttl.has_value(), "a time to live of up to 100 years is meant, for example 24h");
+  return expect(ttl.has_value(), std::string("it takes ") + ttl_forms);
 }
 
 std::string read_hold_version(const std::string& text, Options& to) {
@@ -110,10 +126,14 @@ std::string read_hold_version(const std::string& text, Options& to) {
 }
 
 std::string read_join(const std::string& text, Options& to) {
-  to.join_wait = text == "wait";
+  to.join_wait = input::word(text) == "wait";
   if (to.join_wait) return {};
-  std::vector<std::string> parts;
-  for (const std::string& part : boost::split(parts, text, boost::is_any_of(","))) {
+  for (std::string_view part : input::list(text)) {
+    // The flags for TLS say how to connect.
+    for (const std::string_view scheme : {"http://", "https://"}) {
+      if (part.starts_with(scheme)) part.remove_prefix(scheme.size());
+    }
+    if (part.ends_with('/')) part.remove_suffix(1);
     const auto address = raft::parse_address(part);
     if (!address) return "give HOST:PORT of the others' --http, or wait";
     to.join.push_back(*address);
@@ -122,18 +142,26 @@ std::string read_join(const std::string& text, Options& to) {
 }
 
 std::string read_host_names(const std::string& text, Options& to) {
-  boost::split(to.host_names, text, boost::is_any_of(","));
-  return expect(text.find_first_of(":/* ") == text.npos, "names are meant, without ports: A,B,C");
+  for (const std::string_view name : input::list(text)) {
+    if (name.find_first_of(":/* \"'") != name.npos) return "names are meant, without ports: A,B,C";
+    to.host_names.emplace_back(name);
+  }
+  return {};
 }
 
 std::string read_store(const std::string& text, Options& to) {
-  to.store = parse_store(text);
+  to.store = parse_store(input::word(text));
   return expect(to.store.has_value(), "memory or rocksdb is meant");
 }
 
 std::string read_log_levels(const std::string& text, Options& to) {
   constexpr std::string_view own[] = {"server", "http"};
-  const auto levels = raft::parse_log_levels(text, own);
+  std::string clean;
+  for (const std::string_view part : input::list(text)) {
+    clean += (clean.empty() ? "" : ",") + input::word(part);
+    if (clean.ends_with("warn")) clean += "ing";
+  }
+  const auto levels = raft::parse_log_levels(clean, own);
   if (levels) to.log_levels = *levels;
   return expect(levels.has_value(),
                 "debug, info, warning or error is meant, for all or by component: server, http, "
@@ -141,8 +169,9 @@ std::string read_log_levels(const std::string& text, Options& to) {
 }
 
 std::string read_log_format(const std::string& text, Options& to) {
-  to.log_format = text == "json" ? raft::LogFormat::json : raft::LogFormat::text;
-  return expect(text == "json" || text == "text", "text or json is meant");
+  const std::string word = input::word(text);
+  to.log_format = word == "json" ? raft::LogFormat::json : raft::LogFormat::text;
+  return expect(word == "json" || word == "text", "text or json is meant");
 }
 
 struct Flag {
@@ -158,22 +187,22 @@ constexpr Flag flags[] = {
     {"http", "127.0.0.1:6000", read_address<&Options::http>, "address for clients, HOST:PORT"},
     {"raft", "127.0.0.1:7000", read_address<&Options::raft>, "address for other nodes, HOST:PORT"},
     {"node", "", read_node, "this node's id, a number from 1; needed"},
-    {"data", "", read_text<&Options::data>, "data directory; empty: data/node-ID"},
+    {"data", "", read_path<&Options::data>, "data directory; empty: data/node-ID"},
     {"bootstrap", "false", read_switch<&Options::bootstrap>,
      "found a new cluster; only on its very first node"},
-    {"restore", "", read_text<&Options::restore>,
+    {"restore", "", read_path<&Options::restore>,
      "with --bootstrap: begin with this backup, a file from GET /v1/snapshot"},
     {"join", "", read_join,
      "join a cluster: HTTP addresses A,B,C of any of its nodes; wait: wait to be added"},
     {"join-timeout", "30s", read_duration<&Options::join_timeout, 100, 86'400'000>,
      "how long joining may take"},
-    {"join-token-file", "", read_text<&Options::join_token_file>,
+    {"join-token-file", "", read_path<&Options::join_token_file>,
      "file with a token of that cluster that has the right admin"},
     {"store", "", read_store,
      "memory or rocksdb: where the keys are kept; empty: what the data directory was begun with, "
      "memory for a new one"},
     {"dev", "false", read_switch<&Options::dev>, "one node with temporary data, to try things out"},
-    {"token-file", "", read_text<&Options::token_file>,
+    {"token-file", "", read_path<&Options::token_file>,
      "file with the tokens of clients, lines RIGHT TOKEN; RIGHT is read, write or admin"},
     {"tls-cert", "", read_tls_file<&raft::TlsFiles::certificate>,
      "PEM file with this node's certificate; both ports then use TLS"},
@@ -258,31 +287,51 @@ class Settings {
       warnings.push_back("the variable " + printable(variable) + " names no setting; ignored");
       return std::string();
     };
-    add(po::parse_environment(flags_, setting_of), "environment");
+    po::parsed_options parsed = po::parse_environment(flags_, setting_of);
+    for (po::option& option : parsed.options) {
+      for (std::string& value : option.value) value = clean(option.string_key, value, value);
+    }
+    add(parsed, "environment");
   }
 
   void add_file(const std::string& path) {
-    std::ifstream file(path);
-    // A directory can be opened, and only reading it fails.
-    if (!file || (file.peek() == std::ifstream::traits_type::eof() && file.bad())) {
-      throw Usage{"cannot read the configuration file " + path};
+    const auto lines = input::read_lines(path);
+    if (!lines)
+      throw Usage{"cannot read the configuration file " + path + ": " + lines.error().detail};
+    po::parsed_options parsed(&flags_);
+    std::set<std::string> seen;
+    for (std::size_t at = 0; at < lines->size(); ++at) {
+      const std::string_view line = input::trim((*lines)[at]);
+      if (line.empty() || line.front() == '#' || line.front() == ';') continue;
+      const std::string place = path + ":" + std::to_string(at + 1) + ": ";
+      const std::size_t equals = line.find('=');
+      if (equals == line.npos) throw Usage{place + "a line is NAME = VALUE"};
+      std::string name = input::word(line.substr(0, equals));
+      std::replace(name.begin(), name.end(), '_', '-');
+      if (flags_.find_nothrow(name, false) == nullptr || name.starts_with('-')) {
+        throw Usage{place + "there is no setting '" + printable(name) + "'"};
+      }
+      if (!seen.insert(name).second) throw Usage{place + name + " is set twice"};
+      if (!is_given(name)) places_[name] = place;
+      const std::string_view rest = input::trim(line.substr(equals + 1));
+      const std::string_view literal = input::trim(rest.substr(0, rest.find('#')));
+      parsed.options.emplace_back(name, std::vector{clean(name, before_comment(rest), literal)});
     }
-    try {
-      add(po::parse_config_file(file, flags_), path);
-    } catch (const po::error& error) {
-      throw Usage{path + ": " + error.what()};
-    }
+    add(parsed, path);
   }
 
   const std::string& text(const std::string& name) const { return values_[name].as<std::string>(); }
-  bool is_on(const std::string& name) const { return text(name) == "true"; }
+  bool is_on(const std::string& name) const { return input::boolean(text(name)).value_or(false); }
+  bool is_given(const std::string& name) const { return origins_.contains(name); }
   bool is_typed(const std::string& name) const {
     const auto origin = origins_.find(name);
     return origin != origins_.end() && origin->second == command_line;
   }
 
   [[noreturn]] void reject(const std::string& name, const std::string& expected) const {
-    throw Usage{"--" + name + "=" + printable(text(name)) + ": " + expected};
+    const auto place = places_.find(name);
+    throw Usage{(place != places_.end() ? place->second : "") + "--" + name + "=" +
+                printable(text(name)) + ": " + expected};
   }
 
   std::string print() const {
@@ -290,7 +339,10 @@ class Settings {
     for (const auto& flag : flags_.options()) {
       const std::string& name = flag->long_name();
       const auto origin = origins_.find(name);
-      lines += name + " = " + text(name) + "  # " +
+      // The lines serve as a configuration file, which must not end its node by printing.
+      std::string value = name == "print-config" ? "false" : text(name);
+      if (value.find_first_of("#;") != value.npos) value = '"' + value + '"';
+      lines += name + " = " + value + "  # " +
                (origin == origins_.end() ? "default" : origin->second) + "\n";
     }
     return lines;
@@ -309,7 +361,7 @@ class Settings {
       const auto* flag = is_flag ? flags_.find_nothrow(name, false) : nullptr;
       const std::string next = at + 1 < words.size() ? words[at + 1] : "";
       const bool is_switch = flag != nullptr && flag->semantic()->min_tokens() == 0;
-      if (is_switch && (next == "true" || next == "false")) {
+      if (is_switch && input::boolean(next).has_value()) {
         word += "=" + next;
         words.erase(words.begin() + static_cast<std::ptrdiff_t>(at) + 1);
       } else if (is_flag && word.find('=') == word.size() - 1) {
@@ -318,6 +370,22 @@ class Settings {
       }
     }
     return words;
+  }
+
+  // A data directory that has come to be with quotes or a comment in its name stays in use.
+  static std::string clean(const std::string& name, std::string_view value,
+                           std::string_view literal) {
+    return std::string(name == "data" && exists(literal) ? literal : input::unquote(value));
+  }
+
+  // A comment begins with "#", or with ";" after a blank, outside of quotes.
+  static std::string_view before_comment(std::string_view value) {
+    const bool is_quoted = value.starts_with('"') || value.starts_with('\'');
+    const std::size_t closed = is_quoted ? value.find(value.front(), 1) : 0;
+    const std::size_t from = closed == value.npos ? 0 : closed;
+    if (value.starts_with(';')) return {};
+    return value.substr(
+        0, std::min({value.find('#', from), value.find(" ;", from), value.find("\t;", from)}));
   }
 
   void add(const po::parsed_options& parsed, const std::string& origin) {
@@ -336,6 +404,7 @@ class Settings {
   const po::options_description flags_ = describe();
   po::variables_map values_;
   std::map<std::string, std::string> origins_;
+  std::map<std::string, std::string> places_;  // "FILE:LINE: " of those that a file has given.
 };
 
 // Without TLS a client that can reach the Raft port can take over the cluster.
@@ -408,6 +477,24 @@ Options read_options(const Settings& settings) {
   return options;
 }
 
+// An unset variable in a template must not turn security off without a word.
+void warn_of_secrets(const Settings& settings, std::vector<std::string>& warnings) {
+  for (const std::string name :
+       {"token-file", "join-token-file", "tls-cert", "tls-key", "tls-ca"}) {
+    const std::string& file = settings.text(name);
+    if (settings.is_given(name) && file.empty()) {
+      warnings.push_back("--" + name + " is given but empty, which turns it off");
+    }
+    using std::filesystem::perms;
+    std::error_code error;
+    const perms mode = std::filesystem::status(file, error).permissions();
+    if (name.ends_with("token-file") && !error && (mode & perms::others_read) != perms::none) {
+      warnings.push_back("every user may read the tokens in " + file +
+                         "; take that away with chmod o-r");
+    }
+  }
+}
+
 EarlyExit help(const po::options_description& description) {
   std::ostringstream text;
   text << version_line() << ": a replicated key-value store\n\n"
@@ -435,7 +522,7 @@ std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::stri
     Settings settings;
     settings.add_command_line(arguments);
     settings.add_environment(configuration.warnings);
-    if (!settings.text("config").empty()) settings.add_file(settings.text("config"));
+    if (const std::string file = settings.text("config"); !file.empty()) settings.add_file(file);
     if (settings.is_on("help")) return help(settings.flags());
     if (settings.is_on("version")) return EarlyExit{exit_code::success, version_line() + "\n"};
     // What is wrong is still worth printing together with where it comes from.
@@ -447,6 +534,7 @@ std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::stri
           "tokens can be read on their way, since --http is not encrypted: add --tls-cert and "
           "--tls-key");
     }
+    warn_of_secrets(settings, configuration.warnings);
     configuration.only_checks = settings.is_on("check-config");
     return configuration;
   } catch (const Usage& usage) {

@@ -36,7 +36,10 @@ std::uint64_t usable_memory() {
   for (std::string line; std::getline(groups, line);) {
     const std::string path = line.substr(std::min(line.size(), line.find(":/") + 1));
     if (line.starts_with("0::")) {
-      usable = std::min(usable, least_limit("/sys/fs/cgroup", path, "memory.max"));
+      // Above memory.high the kernel throttles the process.
+      for (const char* file : {"memory.max", "memory.high"}) {
+        usable = std::min(usable, least_limit("/sys/fs/cgroup", path, file));
+      }
     } else if (line.find(":memory:") != line.npos) {
       const fs::path root = "/sys/fs/cgroup/memory";
       usable = std::min(usable, least_limit(root, path, "memory.limit_in_bytes"));

@@ -10,6 +10,7 @@ raft_test(http_test APART
     http_limits_test.cpp
     http_server_test.cpp
     https_test.cpp
+    input_test.cpp
     metrics_test.cpp
     options_test.cpp
     problem_test.cpp

@@ -186,4 +186,15 @@ TEST_CASE("files are rewritten when most of their data is dead", "[http][cache]"
   CHECK(rewrites(50, {0, 45, 45}) == "...");
 }
 
+TEST_CASE("totals are not reported until the node has caught up after its start", "[http][cache]") {
+  CacheFixture f;
+  CHECK(f.cache.facts().is_replaying);
+  f.backend.state.leader = {2};
+  f.backend.state.commit = {41};
+  CHECK(f.cache.facts().is_replaying);
+  f.backend.put("k", "v");
+  f.backend.state.commit = {50};
+  CHECK_FALSE(f.cache.facts().is_replaying);
+}
+
 }  // namespace http_test

@@ -329,4 +329,47 @@ TEST_CASE("a port in use is named", "[http][server]") {
   CHECK(second.error().detail.find("in use") != std::string::npos);
 }
 
+TEST_CASE("an invalid Host is refused", "[http][server]") {
+  ServerFixture f;
+  const auto status = [&](const std::string& host) {
+    return f.client().ask("GET /livez HTTP/1.1\r\nHost: " + host + "\r\n\r\n").status;
+  };
+  for (const char* host : {"a b", "a/b", "u@a", "a:b", "a:1:2", "[::1", "[::1]x", "<a>"}) {
+    INFO(host);
+    CHECK(status(host) == 400);
+  }
+  for (const char* host : {"", "a_b-1", "A.example.:80", "[::1]", "[fe80::1%25eth0]:6000"}) {
+    INFO(host);
+    CHECK(status(host) == 200);
+  }
+}
+
+TEST_CASE("names of the certificate are names of the node", "[http][server]") {
+  ServerFixture f;
+  f.service.set_certified_names({"kv.example.", "*.pods.example"});
+  const auto status = [&](const std::string& host) {
+    return f.client().ask("GET /v1/status HTTP/1.1\r\nHost: " + host + "\r\n\r\n").status;
+  };
+  CHECK(status("kv.example") == 200);
+  CHECK(status("one.pods.example:6000") == 200);
+  CHECK(status("a.b.pods.example") == 421);
+  CHECK(status("pods.example") == 421);
+}
+
+TEST_CASE("a batch has a limit of its own", "[http][server]") {
+  kv::HttpLimits limits;
+  limits.read.body_bytes_max = 100;
+  limits.read.bulk_path = "/v1/batch";
+  limits.read.bulk_bytes_max = 1000;
+  ServerFixture f(limits);
+  const auto batch = [&](std::size_t bytes) {
+    const std::string body =
+        R"([{"op":"put","key":"k","value":")" + std::string(bytes, 'v') + "\"}]";
+    return f.client().ask("POST" + put("/v1/batch?timeout=9s", body).substr(3)).status;
+  };
+  CHECK(batch(900) == 200);
+  CHECK(batch(1000) == 413);
+  CHECK(f.client().ask(put("/v1/kv/k", std::string(101, 'v'))).status == 413);
+}
+
 }  // namespace http_test

@@ -3,6 +3,7 @@
 
 #include <catch2/catch.hpp>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <map>
 
@@ -98,7 +99,7 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--raft=10.0.0.1:7000", "--tls-cert=c", "--tls-key=k"}, "--tls-ca"},
       {{"--node=1", "--advertise-http=0.0.0.0:1"}, "advertise-http"},
       {{"--node=1", "--allow-host=kv.example:80"}, "without ports"},
-      {{"--node=1", "--bootstrap=yes"}, "bootstrap"},
+      {{"--node=1", "--bootstrap=maybe"}, "bootstrap"},
       {{"--node=1", "--bootstrap", "--join=h:1"}, "choose"},
       {{"--node=1", "--join=h"}, "--join=h"},
       {{"--node=1", "--join=h:1,,h:2"}, "--join"},
@@ -108,6 +109,8 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--join-timeout=5x"}, "5x"},
       {{"--node=1", "--hold-version=0"}, "from 1 to 2"},
       {{"--node=1", "--hold-version=4294967297"}, "from 1 to 2"},
+      {{"--node=1", "--data=~/no/such"}, "not expanded"},
+      {{"--node=1", "--election-timeout=50"}, "50ms"},
       {{"--node=1", "--store=tape"}, "tape"},
       {{"--node=1", "--max-value=1furlong"}, "1furlong"},
       {{"--node=1", "--max-value=5MiB"}, "4MiB"},
@@ -172,6 +175,49 @@ TEST_CASE("flags go before variables, variables before the file", "[http][option
   const EarlyExit wrong = ended({"--config=" + file});
   CHECK(wrong.code == 2);
   CHECK(wrong.text.find("nod") != std::string::npos);
+}
+
+TEST_CASE("settings are read as people write and save them", "[http][options]") {
+  const auto folder = TemporaryFolder::make().value();
+  const std::string file = folder->path() + "/kvserver.ini";
+  std::ofstream(file)
+      << "\xef\xbb\xbf# comment\rstore = RocksDB ; note\rdata = \"/srv/k#v\" # note\r"
+         "MAX_DATA=1GB\rjoin = https://a:1/, b:2\rallow-host = 'a.example, b.example'\r"
+         "log-level = WARN\ridle-timeout = 75\rdefault-ttl = 1d\r";
+  const Words words{"--node=1", "--send-to-all", "yes", "--config=" + file};
+  const Options options = good(words, {{"KVSERVER_INSECURE", "\"True\""}}).options;
+  CHECK(options.store == StoreKind::rocksdb);
+  CHECK(options.data == "/srv/k#v");
+  CHECK(options.data_bytes_max == 1'000'000'000U);
+  CHECK(options.join == std::vector<raft::Address>{{"a", 1}, {"b", 2}});
+  CHECK(options.host_names.at(1) == "b.example");
+  CHECK(options.log_levels.lowest() == raft::LogLevel::warning);
+  CHECK(options.idle_timeout == std::chrono::seconds(75));
+  CHECK(options.default_ttl == std::chrono::hours(24));
+  CHECK((options.send_to_all && options.insecure));
+
+  const std::string printed = ended({"--node=1", "--config=" + file, "--print-config"}).text;
+  std::ofstream(file) << printed;
+  CHECK(good({"--config=" + file}).options.data == "/srv/k#v");
+  for (const char* line : {"max-data = much", "nod = 1", "node", "node = 2"}) {
+    std::ofstream(file) << "node = 1\n" << line << '\n';
+    CHECK_THAT(ended({"--config=" + file}).text, Catch::Contains(file + ":2: "));
+  }
+}
+
+TEST_CASE("a data directory with a comment in its name stays in use", "[http][options]") {
+  const auto folder = TemporaryFolder::make().value();
+  const std::string file = folder->path() + "/kvserver.ini";
+  const std::string odd = folder->path() + "/kv ; note";
+  std::ofstream(file) << "node = 1\ndata = " << odd << '\n';
+  CHECK(good({"--config=" + file}).options.data == folder->path() + "/kv");
+  std::filesystem::create_directory(odd);
+  CHECK(good({"--config=" + file}).options.data == odd);
+}
+
+TEST_CASE("a security setting that is given but empty is warned about", "[http][options]") {
+  CHECK(good({"--dev"}, {{"KVSERVER_TOKEN_FILE", ""}}).warnings.size() == 1);
+  CHECK(good({"--dev", "--tls-cert=", "--tls-key=", "--check-config"}).warnings.size() == 2);
 }
 
 // Orchestrators set KVSERVER_PORT and the like for a service of this name.

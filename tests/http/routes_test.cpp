@@ -157,6 +157,7 @@ TEST_CASE("conditions on writes", "[http][routes][K08]") {
     };
     CHECK(f.command(request) == expected(Kind::put, "v"));
     request.method = Method::delete_;
+    request.body.clear();
     CHECK(f.command(request) == expected(Kind::erase, ""));
     if (!row.condition) CHECK(code(f.serve(request)) == "bad_request");
   }
@@ -181,15 +182,15 @@ TEST_CASE("a condition that would be ignored is refused", "[http][routes]") {
 
 TEST_CASE("a time to live is in seconds or has a unit", "[http][routes][ttl]") {
   Routes f;
-  const std::pair<const char*, raft::Duration> rows[] = {{"60", 60 * second},
-                                                         {"500ms", std::chrono::milliseconds(500)},
-                                                         {"5m", 300 * second},
-                                                         {"0", {}}};
+  const std::pair<const char*, raft::Duration> rows[] = {
+      {"60", 60 * second},   {"500ms", std::chrono::milliseconds(500)},
+      {"5m", 300 * second},  {"1d", 86'400 * second},
+      {"60.0", 60 * second}, {"0", {}}};
   for (const auto& [text, ttl] : rows) {
     const std::string target = "/v1/kv/k?ttl=" + std::string(text);
     CHECK(f.command(Method::put, target, "v") == Command{{Kind::put, "k", "v", Always{}, ttl}});
   }
-  for (const char* text : {"", "-1", "1.5", "60x", "99999999999", "900000h"}) {
+  for (const char* text : {"", "-1", "1M", "60x", "99999999999", "900000h"}) {
     CHECK(f.serve(Method::put, "/v1/kv/k?ttl=" + std::string(text), "v").status == 400);
   }
 }
@@ -250,17 +251,27 @@ TEST_CASE("a batch is an array of operations", "[http][routes][batch]") {
   std::string many = "[";
   for (int i = 0; i < 129; ++i) many += R"({"op":"get","key":")" + std::to_string(i) + "\"},";
   many.back() = ']';
-  for (const std::string& bad :
-       {std::string(), std::string("[]"), std::string("{}"), std::string("[1]"), many,
-        std::string(R"([{"op":"put","key":"a"}])"), std::string(R"([{"op":"get"}])"),
-        std::string(R"([{"op":"get","key":""}])"), std::string(R"([{"op":"set","key":"a"}])"),
-        std::string(R"([{"op":"get","key":"a","value":"1"}])"),
-        std::string(R"([{"op":"get","key":"a","vaule":"1"}])"),
-        std::string(R"([{"op":"get","key":"a"},{"op":"get","key":"a"}])"),
-        std::string(R"([{"op":"put","key":"a","value":"1","ttl":1.5}])"),
-        std::string(R"([{"op":"put","key":"a","value_base64":"!!!!"}])"),
-        std::string(R"([{"op":"incr","key":"a","by":"x"}])"),
-        std::string(R"([{"op":"put","key":"a","value":"1","cas":-1}])")}) {
+  for (const std::string& bad : {std::string(),
+                                 std::string("[]"),
+                                 std::string("{}"),
+                                 std::string("[1]"),
+                                 many,
+                                 std::string(R"([{"op":"put","key":"a"}])"),
+                                 std::string(R"([{"op":"get"}])"),
+                                 std::string(R"([{"op":"get","key":""}])"),
+                                 std::string(R"([{"op":"set","key":"a"}])"),
+                                 std::string(R"([{"op":"get","key":"a","value":"1"}])"),
+                                 std::string(R"([{"op":"get","key":"a","vaule":"1"}])"),
+                                 std::string(R"([{"op":"get","key":"a"},{"op":"get","key":"a"}])"),
+                                 std::string(R"([{"op":"put","key":"a","value":"1","ttl":true}])"),
+                                 std::string(R"([{"op":"put","key":"a","value_base64":"!!!!"}])"),
+                                 std::string(R"([{"op":"incr","key":"a","by":"x"}])"),
+                                 std::string(R"([{"op":"incr","key":"a","by":1.5}])"),
+                                 std::string(R"([{"op":"incr","key":"a","value":5}])"),
+                                 std::string(R"([{"op":"get","key":"a","ttl":60}])"),
+                                 std::string(R"([{"op":"delete","key":"a","ttl":60}])"),
+                                 std::string(R"([{"op":"delete","key":"a","cas":null}])"),
+                                 std::string(R"([{"op":"put","key":"a","value":"1","cas":-1}])")}) {
     INFO(bad.substr(0, 100));
     CHECK(post(bad).empty());
   }
@@ -288,7 +299,58 @@ TEST_CASE("commas count only behind the quote that ends a string", "[http][route
   for (const char* open : {R"(")", R"("\")", R"("\\\")", R"(""")"}) CHECK_FALSE(is_too_many(open));
 }
 
-TEST_CASE("Idempotency-Key is a client and a number from one", "[http][routes]") {
+TEST_CASE("usual spellings mean the same as the clean ones", "[http][routes]") {
+  Routes f;
+  CHECK(f.command(
+            Method::post, "/v1/batch",
+            "\xef\xbb\xbf"
+            R"([{"op":"PUT","key":"a","value_base64":"_-8","ttl":60.0,"cas":"0"},)"
+            R"({"op":"incr","key":"n","by":2.0,"ttl":null},{"op":"touch","key":"t","ttl":0.5}])") ==
+        Command{{Kind::put, "a", "\xff\xef", Unchanged{{0}}, 60 * second},
+                {Kind::increment, "n", "2"},
+                {Kind::touch, "t", "", Always{}, std::chrono::milliseconds(500)}});
+  const std::string keys = f.serve(Method::get, "/v1/kv?keys=true").body;
+  for (const char* target :
+       {"/v1/kv?keys", "/v1/kv?keys=True", "/v1/kv?keys=1&timeout=5&consistency=Stale"}) {
+    CHECK(f.serve(Method::get, target).body == keys);
+  }
+  CHECK(f.status("/ui/") == 200);
+  CHECK_THAT(f.serve(Method::post, "/v1/batch", R"([{"op" "put"}])").body,
+             Catch::Contains("at byte 7"));
+}
+
+TEST_CASE("no part of a write is dropped in silence", "[http][routes]") {
+  Routes f;
+  for (const char* target :
+       {"/v1/kv/n?op=incr", "/v1/kv/n?op=touch&ttl=1", "/set?key=a&value=b", "/del?key=a"}) {
+    CHECK(f.serve(Method::post, target, "ttl=60").status == 400);
+  }
+  CHECK(f.serve(Method::delete_, "/v1/kv/a", "x").status == 400);
+  CHECK(f.serve(Method::delete_, "/v1/kv?prefix=a", "x").status == 400);
+  Request put{Method::put, "/v1/kv/a", {}, "tail"};
+  put.headers.content_range = "bytes 6-9/10";
+  CHECK(f.serve(put).status == 400);
+  put.headers.content_range.reset();
+  put.headers.ttl = "60";
+  CHECK(f.serve({Method::put, "/v1/kv/a?ttl=5", put.headers, "v"}).status == 400);
+  CHECK(f.serve({Method::post, "/v1/batch", put.headers, R"([{"op":"put","key":"a","value":""}])"})
+            .status == 400);
+  CHECK(f.backend.commands.empty());
+  CHECK(f.command(put) == Command{{Kind::put, "a", "tail", Always{}, 60 * second}});
+}
+
+TEST_CASE("a read heeds If-Match", "[http][routes]") {
+  Routes f;
+  f.backend.put("k", "v");  // 41
+  Request get{Method::get, "/v1/kv/k", {}, {}};
+  for (const auto& [tags, status] :
+       {std::pair{R"("7", "41")", 200U}, {"*", 200U}, {R"("7")", 412U}}) {
+    get.headers.if_match = tags;
+    CHECK(f.serve(get).status == status);
+  }
+}
+
+TEST_CASE("Idempotency-Key is a client and a number, or any other text", "[http][routes]") {
   Routes f;
   Request put{Method::put, "/v1/kv/k", {}, "v"};
   put.headers.idempotency_key = "urn:me:12";
@@ -297,13 +359,23 @@ TEST_CASE("Idempotency-Key is a client and a number from one", "[http][routes]")
   CHECK(f.backend.options.back().session.sequence == 12);
   put.headers.idempotency_key = "me:9223372036854775807";
   CHECK(f.serve(put).status == 200);
-  const std::string long_name(65, 'c');
-  for (const std::string& bad :
-       {std::string(""), std::string("me"), std::string(":1"), std::string("me:0"),
-        std::string("me:x"), long_name + ":1", std::string("me:9223372036854775808"),
-        std::string("me:18446744073709551615")}) {
-    INFO(bad);
-    put.headers.idempotency_key = bad;
+  const auto session = [&](std::string_view key) {
+    put.headers.idempotency_key = key;
+    CHECK(f.serve(put).status == 200);
+    const raft::Session& sent = f.backend.options.back().session;
+    CHECK(sent.client.size() <= 64);
+    return sent.client + " " + std::to_string(sent.sequence);
+  };
+  for (const char* key : {"8e03-4b", R"("8e03-4b")", "8e03-4b:1", R"("8e03-4b:1")"}) {
+    CHECK(session(key) == "8e03-4b 1");
+  }
+  CHECK(session(R"("order:4711")") == "order:4711 1");
+  CHECK(session("me:0") == "me:0 1");
+  const std::string long_name(200, 'c');
+  CHECK(session(long_name + ":2") != session(long_name + ":3"));
+  CHECK(session(long_name) == session('"' + long_name + '"'));
+  for (const char* empty : {"", R"("")"}) {
+    put.headers.idempotency_key = empty;
     CHECK(code(f.serve(put)) == "bad_request");
   }
 }
@@ -325,7 +397,7 @@ TEST_CASE("unknown, repeated and malformed parameters are refused", "[http][rout
   Routes f;
   for (const char* target : {"/v1/kv/k?consistancy=stale",
                              "/v1/kv/k?consistency=strong",
-                             "/v1/kv/k?timeout=5",
+                             "/v1/kv/k?timeout=5x",
                              "/v1/kv/k?timeout=0s",
                              "/v1/kv/k?timeout=9h",
                              "/v1/kv/k?timeout=1s&timeout=2s",
@@ -335,16 +407,16 @@ TEST_CASE("unknown, repeated and malformed parameters are refused", "[http][rout
                              "/get?k=v",
                              "/set?key=k&value=v&ttl=5y",
                              "/v1/status?x=1",
-                             "/v1/kv/k?forward=no",
+                             "/v1/kv/k?forward=never",
                              "/v1/kv?limit=0",
                              "/v1/kv?limit=10001",
                              "/v1/kv?limit=x",
                              "/v1/kv?after=zz",
                              "/v1/kv?after=616",
-                             "/v1/kv?keys=yes",
+                             "/v1/kv?keys=some",
                              "/v1/kv?count=true&keys=true",
                              "/v1/kv?count=true&limit=3",
-                             "/v1/kv?reverse=1",
+                             "/v1/kv?reverse=2",
                              "/v1/kv?key=a&prefix=b",
                              "/v1/kv?key=a&key="}) {
     INFO(target);
@@ -423,11 +495,11 @@ TEST_CASE("members come as JSON", "[http][routes]") {
   CHECK_FALSE(f.backend.added[1].promote);
   for (const char* bad :
        {"", "{", "[]", "{}", R"({"id":0,"raft":"h:1","http":"h:2"})",
-        R"({"id":-1,"raft":"h:1","http":"h:2"})", R"({"id":"4","raft":"h:1","http":"h:2"})",
+        R"({"id":-1,"raft":"h:1","http":"h:2"})", R"({"id":"x","raft":"h:1","http":"h:2"})",
         R"({"id":4,"raft":"h","http":"h:2"})", R"({"id":4,"raft":"h:1"})",
         R"({"id":4,"raft":"h:1","http":"h:2\r\nX: y"})",
         R"({"id":4,"raft":"h:1","http":"h:2","role":"king"})",
-        R"({"id":1e3,"raft":"h:1","http":"h:2"})", R"({"id":4.0,"raft":"h:1","http":"h:2"})",
+        R"({"id":1e30,"raft":"h:1","http":"h:2"})", R"({"id":4.5,"raft":"h:1","http":"h:2"})",
         R"({"id":4,"raft":"h:1","http":"h:2","rolle":"learner"})", "[[[[[[[[[[]]]]]]]]]]"}) {
     INFO(bad);
     CHECK(code(post(bad)) == "bad_request");

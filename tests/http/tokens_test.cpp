@@ -81,13 +81,75 @@ TEST_CASE("a file of tokens is used as a whole or not at all", "[http][tokens][S
     CHECK(read.error().detail.find("secret") == std::string::npos);
     return read.error().detail;
   };
-  CHECK(error("read secret\n", 0640).find("chmod 600") != std::string::npos);
+  CHECK(error("read secret\n", 0660).find("chmod 600") != std::string::npos);
   CHECK(error("read secret\nrule secret\n").find("line 2") != std::string::npos);
   CHECK(error("secret\n").find("line 1") != std::string::npos);
   CHECK(error("none secret\n").find("line 1") != std::string::npos);
   CHECK(error("read secret secret\n").find("line 1") != std::string::npos);
+  CHECK(error("admin secret prefix=a\n").find("line 1") != std::string::npos);
+  CHECK(error("read secret prefix=\n").find("line 1") != std::string::npos);
   CHECK(error("# nothing\n").find("no token") != std::string::npos);
   CHECK_FALSE(kv::Tokens::read("/no/such/file"));
+}
+
+TEST_CASE("a file of tokens is read as people save and mount it", "[http][tokens]") {
+  const TokenFile file("\xef\xbb\xbfREAD \"quoted\" # whose it is\rread #odd ; note\rread \"\"\r",
+                       GENERATE(0440U, 0640U, 0444U));
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  for (const char* token : {"quoted", "\"quoted\"", "#odd"}) {
+    CHECK(f.client().ask(get("/v1/kv/k", bearer(token))).status == 404);
+  }
+  CHECK(f.client().ask(get("/v1/kv/k")).status == 401);
+  // user:quoted, and quoted:wrong.
+  CHECK(f.client().ask(get("/v1/kv/k", "Authorization: Basic dXNlcjpxdW90ZWQ=\r\n")).status == 404);
+  CHECK(f.client().ask(get("/v1/kv/k", "Authorization: Basic cXVvdGVkOndyb25n\r\n")).status == 401);
+}
+
+TEST_CASE("a token with a prefix reaches no other key on any route", "[http][tokens]") {
+  const TokenFile file("write t prefix=a%2F\nread t prefix=r/\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const auto status = [&](const std::string& line, const std::string& body = "") {
+    return f.client()
+        .ask(line + " HTTP/1.1\r\nHost: t\r\n" + bearer("t") +
+             "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body)
+        .status;
+  };
+  for (const char* line :
+       {"GET /v1/kv/b", "PUT /v1/kv/r/1", "DELETE /v1/kv/a", "POST /v1/kv/b?op=incr",
+        "GET /get?key=b", "GET /set?key=b&value=1", "GET /del?key=b", "GET /v1/kv",
+        "GET /v1/kv?prefix=a", "GET /v1/kv?prefix=&count=true", "GET /v1/kv?key=a/1&key=b",
+        "DELETE /v1/kv?confirm=all", "DELETE /v1/kv?prefix=r/", "GET /v1/watch",
+        "GET /v1/watch?prefix=b", "GET /v1/snapshot"}) {
+    INFO(line);
+    CHECK(status(line) == 403);
+  }
+  CHECK(status("POST /v1/batch",
+               R"([{"op":"put","key":"a/1","value":""},{"op":"get","key":"b"}])") == 403);
+  CHECK(f.backend.commands.empty());
+  CHECK(status("PUT /v1/kv/a/1") == 201);
+  CHECK(status("GET /v1/kv?key=a/1&key=r/1") == 200);
+  CHECK(status("DELETE /v1/kv?prefix=a/") == 200);
+}
+
+TEST_CASE("a revoked token ends its watches and long polls, and no others", "[http][tokens]") {
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(TokenFile("read kept\nread leaked\n").path).value());
+  RawClient kept = f.client();
+  RawClient leaked = f.client();
+  RawClient polling = f.client();
+  kept.send(get("/v1/watch", bearer("kept")));
+  leaked.send(get("/v1/watch", bearer("leaked")));
+  polling.send(get("/v1/kv/k?index=40", bearer("leaked")));
+  REQUIRE(f.run_until([&] { return f.cache.facts().watchers == 3; }));
+  const std::string rest = GENERATE("", "read leaked prefix=other\n");
+  f.service.set_tokens(kv::Tokens::read(TokenFile("read kept\n" + rest).path).value());
+  REQUIRE(f.run_until([&] { return f.cache.facts().watchers == 2; }));
+  f.backend.put("k", "new secret");
+  const RawReply polled = polling.ask("");
+  CHECK(polled.status == (rest.empty() ? 401 : 403));
+  CHECK(f.cache.facts().watchers == 1);
 }
 
 // One file often serves as --token-file and as --join-token-file.

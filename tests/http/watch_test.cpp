@@ -178,7 +178,8 @@ TEST_CASE("a browser is told to come back where others get an error", "[http][wa
   CHECK(reply.status == 200);
   CHECK(reply.field("Content-Type") == "text/event-stream");
   CHECK(reply.body.starts_with("retry: 1000\n: "));
-  CHECK(reply.body.ends_with("\n\n"));
+  CHECK(reply.body.ends_with("\n"));
+  CHECK_FALSE(reply.body.ends_with("\n\n"));  // That would clear its last event id.
 }
 
 // A watcher that comes from a member that was ahead: what it has seen must not come again.

@@ -149,4 +149,29 @@ TEST_CASE("the documents' recipes hold while leaders die", "[system][clients]") 
   CHECK(number_at(cluster, "allowed") == std::min(asked, 20L));
 }
 
+TEST_CASE("ccache works with a cache a fifth the size of its output", "[system][clients][ccache]") {
+  Cluster cluster("memory", {"--max-data=60kB", "--default-ttl=7d"});
+  cluster.found(1);
+  const auto status = [&] { return cluster.client(1).get("/v1/status").json(); };
+  wait_for("the limit is in force", [&] { return status().at("bytes_max") == 60'000; });
+  const TemporaryFolder folder;
+  std::string recipe =
+      code_in(read_all(fs::path(repository()) / "docs" / "clients.md"), "ini").at(0);
+  replace_all(recipe, "localhost:6000", cluster.http(1));
+  write_all(folder.path() / "ccache.conf", recipe);
+  Command command;
+  command.words = {"/bin/bash",
+                   fs::path(repository()) / "tests" / "system" / "clients" / "ccache.sh"};
+  command.folder = folder.path();
+  command.log = folder.path() / "log";
+  const auto ended = Process(command).wait(6 * patience());
+  const std::string counters = read_all(command.log);
+  INFO(counters);
+  CHECK(ended == Ended{0, 0});
+  CHECK_THAT(counters, Catch::Contains("remote_storage_hit\t1\n") &&
+                           Catch::Contains("remote_storage_error\t0\n"));
+  CHECK(status().at("keys").as_int64() < 10);
+  CHECK(status().at("full") == false);
+}
+
 }  // namespace system_test

@@ -78,10 +78,11 @@ const std::map<std::string, Names, std::less<>>& server_layers() {
       {"kv", {}},
       {"cache", {"kv"}},
       {"http", {}},
-      {"api", {"kv", "cache", "http"}},
+      {"input", {}},
+      {"api", {"kv", "cache", "http", "input"}},
       {"ui", {"api"}},
       {"legacy", {}},
-      {"process", {"kv", "cache", "http", "api", "legacy"}},
+      {"process", {"kv", "cache", "http", "input", "api", "legacy"}},
   };
   return table;
 }
