@@ -9,7 +9,7 @@ target_link_libraries(kvserver_store PUBLIC raft_util_headers PRIVATE libraft_fl
 add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   app.cpp
   api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp
-  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/refusals.cpp api/routes.cpp api/service.cpp api/target.cpp
+  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/openapi.cpp api/refusals.cpp api/routes.cpp api/service.cpp api/target.cpp
   api/tokens.cpp api/watch.cpp
   cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/read_marks.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/http_server.cpp http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp

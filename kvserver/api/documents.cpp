@@ -109,6 +109,18 @@ json::array ids(const std::vector<raft::NodeId>& nodes) {
   return array;
 }
 
+// libraft counts open connections, which a process that hangs still has.
+std::size_t voters_reached(const Facts& facts) {
+  const std::vector<raft::NodeId> silent = silent_members(facts.status);
+  const auto is_heard = [&](raft::NodeId id) {
+    const auto is_cut = [id](const auto& peer) { return peer.id == id && !peer.connected; };
+    return std::ranges::count(silent, id) == 0 &&
+           std::ranges::none_of(facts.transport.peers, is_cut);
+  };
+  const auto heard = std::ranges::count_if(facts.status.membership.membership->voters(), is_heard);
+  return std::min(facts.status.voters_reached, static_cast<std::size_t>(heard));
+}
+
 // One line of a health page.
 struct Check {
   std::string_view name;
@@ -197,7 +209,8 @@ Response status_document(const Facts& facts) {
   body["leader"] = status.leader.value;
   if (status.leader) body["leader_ms"] = milliseconds(status.leader_for);
   if (status.leader) body["elected_in_ms"] = milliseconds(status.elected_in);
-  body["voters_reached"] = status.voters_reached;
+  body["voters_reached"] = voters_reached(facts);
+  body["silent"] = ids(silent_members(status));
   body["voters_needed"] = status.voters_needed;
   body["commit"] = status.commit.value;
   body["applied"] = status.applied.value;

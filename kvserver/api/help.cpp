@@ -1,27 +1,11 @@
 #include "kvserver/api/help.hpp"
 
-#include <algorithm>
-#include <boost/json/array.hpp>
-#include <boost/json/serialize.hpp>
 #include <vector>
 
 #include "kvserver/api/handlers.hpp"
 
 namespace kv {
 namespace {
-
-namespace json = boost::json;
-
-// "a, b" and "a b " alike.
-std::vector<std::string> words(std::string_view list) {
-  std::vector<std::string> words;
-  while (!list.empty()) {
-    const std::size_t end = std::min(list.find_first_of(", "), list.size());
-    if (end != 0) words.emplace_back(list.substr(0, end));
-    list.remove_prefix(std::min(list.size(), end + 1));
-  }
-  return words;
-}
 
 // "/v1/kv/{key}?ttl=&cas="
 std::string usage_of(const Route& route) {
@@ -34,40 +18,6 @@ std::string usage_of(const Route& route) {
     separator = '&';
   }
   return usage;
-}
-
-json::object parameter(std::string_view name, std::string_view place, std::string_view meaning,
-                       bool is_repeated) {
-  json::object schema{{"type", "string"}};
-  if (is_repeated) schema = {{"type", "array"}, {"items", std::move(schema)}};
-  json::object object;
-  object["name"] = json::string(name.data(), name.size());
-  object["in"] = json::string(place.data(), place.size());
-  object["description"] = json::string(meaning.data(), meaning.size());
-  object["required"] = place == "path";
-  object["schema"] = std::move(schema);
-  return object;
-}
-
-json::array parameters_of(const Route& route) {
-  json::array list;
-  if (const std::size_t brace = route.path.find('{'); brace != route.path.npos) {
-    const auto name = route.path.substr(brace + 1, route.path.size() - brace - 2);
-    list.push_back(parameter(name, "path", "percent-encoded", false));
-  }
-  for (std::string& name : words(route.parameters)) {
-    const bool is_repeated = std::erase(name, '*') != 0;
-    for (const Parameter& known : parameters()) {
-      if (known.name == name) list.push_back(parameter(name, "query", known.meaning, is_repeated));
-    }
-  }
-  return list;
-}
-
-std::string lower(std::string text) {
-  std::transform(text.begin(), text.end(), text.begin(),
-                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c; });
-  return text;
 }
 
 }  // namespace
@@ -98,27 +48,6 @@ A replicated cache. Any node takes any request.
     page.append("  ").append(methods).append(usage_of(route)).append("\n");
   }
   return page;
-}
-
-std::string openapi() {
-  json::object paths;
-  for (const Route& route : routes()) {
-    const json::string path(route.path.data(), route.path.size());
-    json::value& operations = paths[path];
-    if (!operations.is_object()) operations = json::object();
-    for (const std::string& method : words(route.methods)) {
-      json::object operation;
-      operation["summary"] = json::string(route.summary.data(), route.summary.size());
-      operation["parameters"] = parameters_of(route);
-      operation["responses"] = {{"default", {{"description", "see docs/http-api.md"}}}};
-      operations.get_object()[lower(method)] = std::move(operation);
-    }
-  }
-  json::object document;
-  document["openapi"] = "3.0.3";
-  document["info"] = {{"title", "kvserver"}, {"version", KVSERVER_VERSION}};
-  document["paths"] = std::move(paths);
-  return json::serialize(document) + "\n";
 }
 
 // Browsers ask for a page, curl for anything.

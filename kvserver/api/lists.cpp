@@ -31,13 +31,18 @@ json::object object_of(BytesView key, const Item& item, LogTime now) {
   return object;
 }
 
-std::string text_of(const Listing& listing, std::size_t at, LogTime now) {
+std::string text_of(const Listing& listing, std::size_t at, LogTime now, bool with_sizes) {
   if (listing.shown == Shown::items && !listing.items[at]) return "null";
   if (listing.shown == Shown::items) {
     return json::serialize(object_of(listing.keys[at], *listing.items[at], now));
   }
   json::object object;
   add_bytes(object, "key", listing.keys[at]);
+  if (with_sizes) {
+    const auto& [bytes, expires] = listing.sizes[at];
+    object["size"] = bytes;
+    if (expires != LogTime{}) object["ttl"] = seconds_of(left_until(expires, now));
+  }
   return json::serialize(object);
 }
 
@@ -46,11 +51,16 @@ Answer show(Service& service, const Call& call, const Listing& listing) {
   const LogTime now = service.cache().now();
   std::string body = "{\"index\":" + raft::to_string(*call.access.as_of);
   body.append(",\"count\":").append(std::to_string(listing.count));
+  const bool with_sizes = call.flag("sizes");
+  if (with_sizes) {
+    body.append(",\"bytes\":").append(std::to_string(listing.bytes));
+    body.append(",\"keys_with_ttl\":").append(std::to_string(listing.expiring));
+  }
   if (listing.shown != Shown::count) body.append(",\"items\":[");
   auto until = Access::Clock::now() + turn;
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     if (at != 0) body.push_back(',');
-    body.append(text_of(listing, at, now));
+    body.append(text_of(listing, at, now, with_sizes));
     if (Access::Clock::now() < until) continue;
     co_await asio::post(service.cache().backend().executor(), asio::deferred);
     until = Access::Clock::now() + turn;

@@ -1,5 +1,7 @@
 #include "kvserver/api/routes.hpp"
 
+#include <algorithm>
+
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
 
@@ -48,29 +50,34 @@ Answer show_methods(Service&, Call& call) {
 
 constexpr Parameter all_parameters[] = {
     {"after", "the `next` of the page before"},
-    {"by", "what `op=incr` adds: a whole number, also below 0; 1 if absent"},
-    {"cas", "only if the key's last change is the entry at this index; 0: only if it is absent"},
+    {"by", "what `op=incr` adds: a whole number, also below 0; 1 if absent", "integer"},
+    {"cas", "only if the key's last change is the entry at this index; 0: only if it is absent",
+     "integer"},
     {"confirm", "`all`: yes, every key"},
     {"consistency",
      "`linearizable` (default): sees every write acknowledged before; `stale`: what this node has "
      "applied"},
-    {"count", "`true`: only how many keys there are"},
+    {"count", "`true`: only how many keys there are", "boolean"},
     {"format", "`sse` (default) or `ndjson`"},
-    {"forward", "`false`: `307` to the leader instead of forwarding"},
-    {"from", "the index of the first entry whose changes count"},
-    {"index", "answer only once the key changes after the entry at this index"},
+    {"forward", "`false`: `307` to the leader instead of forwarding", "boolean"},
+    {"from", "the index of the first entry whose changes count", "integer"},
+    {"index", "answer only once the key changes after the entry at this index", "integer"},
     {"key", "the key, percent-encoded"},
-    {"keys", "`true`: without values"},
-    {"limit", "how many keys a page has at most: 1000, up to 10000"},
+    {"keys", "`true`: without values", "boolean"},
+    {"limit", "how many keys a page has at most: 1000, up to 10000", "integer"},
     {"op", "`incr` or `touch`"},
     {"prefix", "only keys that begin with it"},
-    {"reverse", "`true`: downwards"},
-    {"strict", "`true`: `404` if there is no such key"},
-    {"timeout", "how long to wait, as `500ms`, `5s`, `1m`; 5 s if absent, 30 s for members"},
+    {"reverse", "`true`: downwards", "boolean"},
+    {"sizes", "`true`: with `keys` the size and `ttl` of each key, with `count` their totals",
+     "boolean"},
+    {"strict", "`true`: `404` if there is no such key", "boolean"},
+    {"timeout", "how long to wait, as `500ms`, `5s`, `1m`; 5 s if absent, 30 s for members",
+     "duration"},
     {"ttl",
-     "how long the key lives: seconds, or as `500ms`, `5m`; 0: for ever; absent: `--default-ttl`"},
+     "how long the key lives: seconds, or as `500ms`, `5m`; 0: for ever; absent: `--default-ttl`",
+     "duration"},
     {"value", "the value, percent-encoded"},
-    {"wait", "how long to wait for a change, as `30s`"},
+    {"wait", "how long to wait for a change, as `30s`", "duration"},
 };
 
 }  // namespace
@@ -82,16 +89,17 @@ std::span<const Route> routes() {
   static constexpr Route table[] = {
       {"GET, HEAD", "/v1/kv/{key}", kv, read, "consistency timeout forward index wait ",
        "the exact bytes; `304` with `If-None-Match`; with `index=N` once the key changes after N",
-       get_value},
+       get_value, "bytes", "200 304"},
       {"PUT", "/v1/kv/{key}", kv, write, "ttl cas timeout forward ",
-       "the body becomes the value: `201` created, `200` replaced", put_value},
+       "the body becomes the value: `201` created, `200` replaced", put_value, "", "200 201",
+       "bytes"},
       {"POST", "/v1/kv/{key}", kv, write, "op by ttl cas timeout forward ",
        "as PUT; `op=incr` adds `by` and answers the sum; `op=touch` sets a new `ttl` and answers "
        "the "
        "value",
-       update_value},
+       update_value, "bytes", "200 201", "bytes"},
       {"DELETE", "/v1/kv/{key}", kv, write, "cas strict timeout forward ",
-       "`204`, also when there was none; `strict=true` makes that `404`", delete_value},
+       "`204`, also when there was none; `strict=true` makes that `404`", delete_value, "", "204"},
       {"GET, HEAD", "/get", plain, read, "key consistency timeout forward ",
        "the value and a newline, or `404` with a line of text", get_value},
       {"GET, POST, PUT", "/set", plain, write, "key value ttl timeout forward ",
@@ -99,52 +107,55 @@ std::span<const Route> routes() {
       {"GET, POST", "/del", plain, write, "key timeout forward ",
        "deletes a key; `ok`, also when there was none", delete_value},
       {"GET, HEAD", "/v1/kv", kv, read,
-       "prefix after limit keys count reverse key* consistency timeout forward ",
+       "prefix after limit keys count sizes reverse key* consistency timeout forward ",
        "a page of the keys with a prefix; with `key=A&key=B` those keys, `null` for absent ones",
-       list_keys},
+       list_keys, "List"},
       {"DELETE", "/v1/kv", kv, write, "prefix confirm timeout ",
        "deletes all keys with the prefix and answers how many; all of them with `confirm=all`",
-       delete_prefix},
+       delete_prefix, "Deleted"},
       {"POST", "/v1/batch", kv, write, "timeout forward ",
-       "up to 128 operations, all or none, as of one moment", batch},
+       "up to 128 operations, all or none, as of one moment", batch, "Results", "200", "Batch"},
       {"GET", "/v1/watch", watch, read, "prefix from format timeout ",
        "every change under the prefix, as it happens", watch_changes},
       {"GET, HEAD", "/v1/status", status, read, "",
-       "this node: role, term, leader, indexes, peers, data and disk", show<status_document>},
+       "this node: role, term, leader, indexes, peers, data and disk", show<status_document>,
+       "Status"},
       {"GET, HEAD", "/v1/cluster", cluster, read, "",
        "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`); on the leader also "
        "lag "
        "and last contact",
-       show<cluster_document>},
+       show<cluster_document>, "Cluster"},
       {"GET, HEAD", "/v1/cluster/leader", cluster, read, "",
-       "`{\"id\":2,\"http\":\"127.0.0.1:6001\"}`; `503` while there is none",
-       show<leader_document>},
+       "`{\"id\":2,\"http\":\"127.0.0.1:6001\"}`; `503` while there is none", show<leader_document>,
+       "Leader"},
       {"POST", "/v1/cluster/leader", cluster, admin, "timeout ",
        "`{\"to\":2}` moves leadership; without a body to the most up-to-date voter; `204`",
-       transfer_leadership},
+       transfer_leadership, "", "204", "Transfer"},
       {"POST", "/v1/cluster/members", cluster, admin, "timeout ",
        "`{\"id\":4,\"raft\":\"HOST:PORT\",\"http\":\"HOST:PORT\"}` adds a node that was started "
        "with "
        "`--join=wait`; `201`",
-       add_member},
+       add_member, "Object", "201", "Member"},
       {"PUT", "/v1/cluster/members", cluster, admin, "timeout ",
        "`[{\"id\":4,...},...]`: makes these the voters, in one change, once newcomers have caught "
        "up; "
        "`If-Match` with the `ETag` of `/v1/cluster`; `204`",
-       replace_voters},
+       replace_voters, "", "204", "Members"},
       {"DELETE", "/v1/cluster/members/{id}", cluster, admin, "timeout ", "removes a member; `204`",
-       remove_member},
+       remove_member, "", "204"},
       {"POST", "/v1/cluster/join", cluster, admin, "",
-       "what `--join` asks: the cluster's id and its members' Raft addresses", show<join_document>},
+       "what `--join` asks: the cluster's id and its members' Raft addresses", show<join_document>,
+       "Object"},
       {"GET", "/v1/snapshot", cluster, admin, "consistency timeout ",
-       "a backup: all keys as of one moment, for `--bootstrap --restore=FILE`", back_up},
+       "a backup: all keys as of one moment, for `--bootstrap --restore=FILE`", back_up, "bytes"},
       {"GET, HEAD", "/livez", health, none, "", "whether the process answers", show<live_document>},
       {"GET, HEAD", "/readyz", health, none, "",
        "whether requests have a good chance here: lines `[+]name ok` or `[-]name reason`; `503`",
        show_readiness<ready_document>},
       {"GET, HEAD", "/healthz", health, none, "", "both", show_readiness<health_document>},
       {"GET, HEAD", "/metrics", metrics, read, "", "Prometheus text", show_metrics},
-      {"GET, HEAD", "/openapi.json", other, none, "", "this table for programs", show_openapi},
+      {"GET, HEAD", "/openapi.json", other, none, "", "this table for programs", show_openapi,
+       "Object"},
       {"GET, HEAD", "/version", other, none, "", "the version", show_version},
       {"GET, HEAD", "/ui", other, none, "", "the dashboard, for browsers", show_dashboard},
       {"GET, HEAD", "/", other, none, "", "help for curl; browsers are sent to `/ui`", show_help},
@@ -153,6 +164,16 @@ std::span<const Route> routes() {
 }
 
 std::span<const Parameter> parameters() { return all_parameters; }
+
+std::vector<std::string> words(std::string_view list) {
+  std::vector<std::string> words;
+  while (!list.empty()) {
+    const std::size_t end = std::min(list.find_first_of(", "), list.size());
+    if (end != 0) words.emplace_back(list.substr(0, end));
+    list.remove_prefix(std::min(list.size(), end + 1));
+  }
+  return words;
+}
 
 std::string_view fixed_part(const Route& route) {
   return route.path.substr(0, route.path.find('{'));

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kvserver/http/http_counters.hpp"
 #include "kvserver/http/request.hpp"
@@ -31,6 +32,10 @@ struct Route {
   std::string_view parameters;  ///< Names, a space behind each; one with "*" may occur repeatedly.
   std::string_view summary;
   Handler* handle;
+  // For /openapi.json. A body is "bytes", "text", or the name of a schema there; empty: none.
+  std::string_view gives = "text";
+  std::string_view statuses = "200";  ///< Of success, separated by blanks.
+  std::string_view takes{};
 };
 
 std::span<const Route> routes();
@@ -39,8 +44,12 @@ std::span<const Route> routes();
 struct Parameter {
   std::string_view name;
   std::string_view meaning;
+  std::string_view type = "string";  ///< Also "integer", "boolean", or "duration".
 };
 std::span<const Parameter> parameters();
+
+/// The words of a list in the table: of "a, b" and of "a b " alike.
+std::vector<std::string> words(std::string_view list);
 
 /// The path before the part that is left to the handler.
 std::string_view fixed_part(const Route& route);

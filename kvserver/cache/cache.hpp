@@ -46,11 +46,19 @@ struct Poll {
 /// Keys as of one moment.
 struct Listing {
   enum class Shown : std::uint8_t { items, keys, count };
+  /// What a key takes of the limit on data, and until when.
+  struct Size {
+    std::uint64_t bytes;
+    LogTime expires;
+  };
 
   Shown shown = Shown::items;
   std::size_t count = 0;
   std::vector<Bytes> keys;
   std::vector<std::optional<Item>> items;  ///< One for each key if they are shown; or absent.
+  std::vector<Size> sizes;                 ///< Of a page: one for each key.
+  std::uint64_t bytes = 0;                 ///< Of a page: the sum of all sizes,
+  std::size_t expiring = 0;                ///< and the number of keys with a time to live.
   std::optional<Bytes> next;               ///< There are more keys after this one.
 };
 

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include <libraft/status.hpp>
 #include "kvserver/kv/records.hpp"
@@ -26,5 +27,14 @@ struct Facts {
   bool is_replaying = false;  ///< After a start the store's totals are lower than they were before.
   bool is_current = false;    ///< It has just applied what the leader had committed.
 };
+
+/// On the leader: the members that do not answer, also where their connections stand.
+inline std::vector<raft::NodeId> silent_members(const raft::Status& status) {
+  std::vector<raft::NodeId> silent;
+  for (const raft::PeerStatus& peer : status.peers) {
+    if (peer.since_contact > std::chrono::seconds(3)) silent.push_back(peer.id);
+  }
+  return silent;
+}
 
 }  // namespace kv

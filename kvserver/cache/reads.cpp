@@ -27,8 +27,13 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
     }
     ++listing.count;
     last = key;
+    const bool expires = item.expires != LogTime{};
+    const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
+    listing.bytes += cost;
+    if (expires) ++listing.expiring;
     if (listing.shown == Listing::Shown::count) return true;
     listing.keys.emplace_back(key);
+    listing.sizes.push_back({cost, item.expires});
     bytes += key.size();
     if (listing.shown == Listing::Shown::keys) return true;
     listing.items.emplace_back(copy(item));

@@ -77,6 +77,11 @@ struct State {
   OrderState order{};
   bool operator==(const State&) const = default;
 
+  /// What a key adds to `bytes`. One that expires has a second record, that of its deadline.
+  static std::uint64_t cost_of(BytesView key, std::size_t value_bytes, bool expires) {
+    return (key_overhead + key.size()) * (expires ? 2 : 1) + value_bytes;
+  }
+
   /// How many records the map has, the state's own included.
   std::uint64_t records() const {
     const std::uint64_t sweeps = order.sweep == OrderState::under_way ? 1 : 0;

@@ -1,5 +1,6 @@
 #include "kvserver/process/caretaker.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <ctime>
 #include <utility>
@@ -60,6 +61,7 @@ void Caretaker::wait() {
 void Caretaker::look() {
   const raft::Status status = backend_.status();
   tell_leaderless(status);
+  tell_silence(status);
   tell_progress(status);
   tell_space(status);
   const State state = backend_.store().state();
@@ -74,6 +76,16 @@ void Caretaker::tell_leaderless(const raft::Status& status) {
   leaderless_ = is_leaderless ? leaderless_ + 1 : 0;
   if (!is_leaderless || leaderless_ % leaderless_interval != 0) return;
   log_.warning(leaderless_line(backend_.transport_status()));
+}
+
+void Caretaker::tell_silence(const raft::Status& status) {
+  const std::vector<raft::NodeId> before = std::exchange(silent_, silent_members(status));
+  for (const raft::PeerStatus& peer : status.peers) {
+    const bool is_silent = std::ranges::count(silent_, peer.id) != 0;
+    if (is_silent == (std::ranges::count(before, peer.id) != 0)) continue;
+    const std::string node = "node " + raft::to_string(peer.id);
+    is_silent ? log_.warning(node + " does not answer") : log_.info(node + " answers again");
+  }
 }
 
 void Caretaker::tell_progress(const raft::Status& status) {

@@ -5,6 +5,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <libraft/log_writer.hpp>
 #include <libraft/node.hpp>
@@ -41,6 +42,7 @@ class Caretaker {
   void wait();
   void look();
   void tell_leaderless(const raft::Status& status);
+  void tell_silence(const raft::Status& status);
   void tell_progress(const raft::Status& status);
   void tell_space(const raft::Status& status);
   void tell_full(const State& state);
@@ -52,6 +54,7 @@ class Caretaker {
   const HttpCounters& http_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
+  std::vector<raft::NodeId> silent_;
   SpaceWatch space_;
   SpaceWatch fullness_;
   std::uint64_t limit_seen_;            // At the last look,

@@ -89,6 +89,16 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
                                           Catch::Contains("_max_version{peer=\"2\"} 1\n"));
 }
 
+TEST_CASE("a voter that hangs with an open connection is not reached", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  facts.status.voters_reached = 2;
+  CHECK(json(status_document(facts)).at("voters_reached") == 2);
+  facts.status.peers[0].since_contact = std::chrono::seconds(60);
+  const auto body = json(status_document(facts));
+  CHECK(body.at("voters_reached") == 1);
+  CHECK(body.at("silent").at(0) == 2);
+}
+
 TEST_CASE("the cluster document names all members and their roles", "[http][documents]") {
   const auto body = json(cluster_document(facts_of_leader()));
   const auto& members = body.at("members").as_array();

@@ -531,6 +531,22 @@ TEST_CASE("browsers get the dashboard, and may ask no other origin but whether i
   CHECK_THAT(policy, Catch::EndsWith("connect-src 'self' *:*/livez"));
 }
 
+TEST_CASE("the OpenAPI document has bodies, schemas and security", "[http][routes][table]") {
+  const std::string text = openapi();
+  const auto document = boost::json::parse(text);
+  const auto& put = document.at("paths").at("/v1/kv/{key}").at("put");
+  CHECK(put.at("requestBody").at("content").as_object().contains("application/octet-stream"));
+  CHECK(put.at("responses").as_object().contains("201"));
+  CHECK(put.at("security").at(0).as_object().contains("bearer"));
+  const std::string reference = "#/components/schemas/";
+  for (auto at = text.find(reference); at != text.npos; at = text.find(reference, at)) {
+    at += reference.size();
+    const std::string name = text.substr(at, text.find('"', at) - at);
+    INFO(name);
+    CHECK(document.at("components").at("schemas").as_object().contains(name));
+  }
+}
+
 // The table is what all the rest is made from.
 TEST_CASE("every operation is told to people and programs", "[http][routes][table]") {
   Routes f;

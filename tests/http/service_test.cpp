@@ -212,6 +212,21 @@ TEST_CASE("keys are listed page by page", "[http][service][list]") {
   CHECK(f.backend.barriers == 5);
 }
 
+TEST_CASE("a list tells what its keys take of the cache", "[http][service][list]") {
+  Fixture f;
+  f.backend.put("a", "12");
+  f.serve(Method::put, "/v1/kv/b?ttl=1h", "123");
+  const auto list = [&](std::string_view target) {
+    return boost::json::parse(f.serve(Method::get, target).body);
+  };
+  const auto total = list("/v1/kv?count=true&sizes=true");
+  CHECK(total.at("bytes") == f.backend.store().state().bytes);
+  CHECK(total.at("keys_with_ttl") == 1);
+  const auto items = list("/v1/kv?keys=true&sizes=true").at("items");
+  CHECK(boost::json::serialize(items.at(0)) == R"({"key":"a","size":131})");
+  CHECK(items.at(1).at("ttl").as_int64() > 3500);
+}
+
 // A page must fit memory and the patience of the other nodes, whatever it is asked for.
 TEST_CASE("a page ends with a mebibyte, and counting with 50,000 keys", "[http][service][list]") {
   Fixture f;

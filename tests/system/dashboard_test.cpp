@@ -24,7 +24,7 @@ TEST_CASE("the dashboard shows the next leader, and goes on when its own node di
   const int follower = cluster.some_follower();
   Browser browser;
   browser.open(page_of(cluster, follower) + "#user%2f");
-  browser.wait_text("#health", "Healthy. One node may fail.");
+  browser.wait_text("#health", "It works. All nodes are connected.");
   browser.wait_text(role_of(leader), "leader");
   browser.run("window.isSamePage = true");
 
@@ -35,7 +35,8 @@ TEST_CASE("the dashboard shows the next leader, and goes on when its own node di
   const int next = cluster.wait_leader();
   browser.wait_text(role_of(next), "leader");
   cluster.restart(leader);
-  browser.wait_text("#health", "Healthy.");
+  wait_for("all is well",
+           [&] { return browser.run("return document.documentElement.dataset.state") == "good"; });
   CHECK(browser.run("return window.isSamePage === true").as_bool());
 
   cluster.kill(follower);
@@ -148,6 +149,23 @@ TEST_CASE("the dashboard adds and removes members", "[system][ui]") {
   browser.click("#yes");
   CHECK(cluster.wait_end(2).code == 78);
   wait_for("one member", [&] { return browser.text(row_of(2)).empty(); });
+}
+
+TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[system][ui]") {
+  Cluster cluster("memory");
+  cluster.found();
+  const int leader = cluster.wait_leader();
+  const int follower = cluster.some_follower();
+  REQUIRE(cluster.client(leader).put("/v1/kv/user/1", "a").status == 201);
+  REQUIRE(cluster.client(leader).put("/v1/kv/user/2?ttl=1h", "b").status == 201);
+  Browser browser;
+  browser.open(page_of(cluster, leader));
+  browser.wait_text("#keys small", "2 keys · 404 B · 1 with ttl");
+  cluster.pause(follower);
+  const std::string silence = "ode " + std::to_string(follower) + " does not answer";
+  browser.wait_text("#health", "N" + silence + ". No other node may fail.");
+  wait_for("the log says so",
+           [&] { return cluster.log(leader).find("n" + silence) != std::string::npos; });
 }
 
 }  // namespace system_test

@@ -1,0 +1,203 @@
+// /openapi.json, from the table of operations and the schemas of their bodies.
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <string>
+
+#include "kvserver/api/help.hpp"
+#include "kvserver/api/routes.hpp"
+#include "kvserver/input/values.hpp"
+
+namespace kv {
+namespace {
+
+namespace json = boost::json;
+
+constexpr char components[] = R"json({
+"securitySchemes": {"bearer": {"type": "http", "scheme": "bearer"},
+                    "basic": {"type": "http", "scheme": "basic"}},
+"schemas": {
+  "Object": {"type": "object", "additionalProperties": true},
+  "Duration": {"oneOf": [{"type": "number"}, {"type": "string"}],
+               "description": "seconds, or with units as in 1h30m"},
+  "Item": {"type": "object", "nullable": true, "properties": {
+    "key": {"type": "string"}, "key_base64": {"type": "string"},
+    "value": {"type": "string"}, "value_base64": {"type": "string"},
+    "create_index": {"type": "integer"}, "change_index": {"type": "integer"},
+    "version": {"type": "integer"}, "size": {"type": "integer"}, "ttl": {"type": "integer"}}},
+  "List": {"type": "object", "required": ["index", "count"], "properties": {
+    "index": {"type": "integer"}, "count": {"type": "integer"}, "next": {"type": "string"},
+    "bytes": {"type": "integer"}, "keys_with_ttl": {"type": "integer"},
+    "items": {"type": "array", "items": {"$ref": "#/components/schemas/Item"}}}},
+  "Deleted": {"type": "object", "required": ["deleted"], "properties": {
+    "deleted": {"type": "integer"}}},
+  "Batch": {"type": "array", "minItems": 1, "maxItems": 128, "items": {
+    "type": "object", "required": ["op"], "additionalProperties": false, "properties": {
+      "op": {"type": "string", "enum": ["put", "delete", "incr", "touch", "get"]},
+      "key": {"type": "string"}, "key_base64": {"type": "string"},
+      "value": {"type": "string"}, "value_base64": {"type": "string"},
+      "ttl": {"$ref": "#/components/schemas/Duration"},
+      "cas": {"type": "integer"}, "by": {"type": "integer"}}}},
+  "Results": {"type": "object", "required": ["results"], "properties": {
+    "results": {"type": "array", "items": {"type": "object", "required": ["outcome"], "properties": {
+      "outcome": {"type": "string",
+                  "enum": ["created", "replaced", "deleted", "found", "not_found"]},
+      "value": {"type": "string"}, "value_base64": {"type": "string"},
+      "change_index": {"type": "integer"}, "ttl": {"type": "integer"}}}}}},
+  "Member": {"type": "object", "required": ["id", "raft", "http"], "properties": {
+    "id": {"type": "integer"}, "raft": {"type": "string"}, "http": {"type": "string"},
+    "role": {"type": "string"}}},
+  "Members": {"type": "array", "items": {"$ref": "#/components/schemas/Member"}},
+  "Transfer": {"type": "object", "required": ["to"], "properties": {"to": {"type": "integer"}}},
+  "Leader": {"type": "object", "required": ["id", "http"], "properties": {
+    "id": {"type": "integer"}, "http": {"type": "string"}}},
+  "Cluster": {"type": "object", "additionalProperties": true, "properties": {
+    "cluster": {"type": "string"}, "term": {"type": "integer"}, "leader": {"type": "integer"},
+    "cluster_version": {"type": "integer"}, "members": {"$ref": "#/components/schemas/Members"}}},
+  "Status": {"type": "object", "additionalProperties": true, "properties": {
+    "id": {"type": "integer"}, "role": {"type": "string"}, "term": {"type": "integer"},
+    "leader": {"type": "integer"}, "commit": {"type": "integer"}, "applied": {"type": "integer"},
+    "keys": {"type": "integer"}, "bytes": {"type": "integer"}, "bytes_max": {"type": "integer"},
+    "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
+    "max_version": {"type": "integer"}}},
+  "Problem": {"type": "object", "additionalProperties": true,
+    "required": ["status", "code", "detail", "retryable", "applied"], "properties": {
+    "status": {"type": "integer"}, "code": {"type": "string"}, "detail": {"type": "string"},
+    "retryable": {"type": "boolean"}, "retry_after_ms": {"type": "integer"},
+    "applied": {"type": "string", "enum": ["no", "unknown", "yes"]},
+    "current_index": {"type": "integer"}, "operation": {"type": "integer"}}}
+}})json";
+
+json::object object_with_one(const std::string& name, json::value value) {
+  json::object object;
+  object[name] = std::move(value);
+  return object;
+}
+
+// Names in upper case are those of `components`.
+json::object schema_of(std::string_view type) {
+  if (type == "duration") type = "Duration";
+  const std::string name(type == "bytes" || type == "text" ? "string" : type);
+  if (name != input::word(name))
+    return object_with_one("$ref", json::value("#/components/schemas/" + name));
+  json::object schema = object_with_one("type", json::value(name));
+  if (type == "bytes") schema["format"] = "binary";
+  return schema;
+}
+
+json::object content_of_body(std::string_view type) {
+  const char* media = "application/json";
+  if (type == "bytes") media = "application/octet-stream";
+  if (type == "text") media = "text/plain";
+  if (type == "Problem") media = "application/problem+json";
+  return object_with_one(media, object_with_one("schema", schema_of(type)));
+}
+
+json::object parameter(const Parameter& known, const char* place) {
+  json::object object;
+  object["name"] = std::string(known.name);
+  object["in"] = place;
+  object["description"] = std::string(known.meaning);
+  object["required"] = std::string_view(place) == "path";
+  object["schema"] = schema_of(known.type);
+  return object;
+}
+
+json::array parameters_of(const Route& route) {
+  json::array list;
+  if (const std::size_t brace = route.path.find('{'); brace != std::string_view::npos) {
+    const auto name = route.path.substr(brace + 1, route.path.size() - brace - 2);
+    list.push_back(parameter({name, "percent-encoded"}, "path"));
+  }
+  for (std::string& name : words(route.parameters)) {
+    const bool is_repeated = std::erase(name, '*') != 0;
+    for (const Parameter& known : parameters()) {
+      if (known.name != name) continue;
+      json::object described = parameter(known, "query");
+      if (is_repeated) {
+        json::object several = object_with_one("items", schema_of(known.type));
+        several["type"] = "array";
+        described["schema"] = std::move(several);
+      }
+      list.push_back(std::move(described));
+    }
+  }
+  if (route.path.ends_with("{key}")) {
+    list.push_back(parameter({"If-Match", "only if the key has one of these ETags"}, "header"));
+    list.push_back(parameter(
+        {"If-None-Match", "a read: `304` for these ETags; a write: `*`, only if the key is absent"},
+        "header"));
+  }
+  if (route.right == Right::write && route.path != "/v1/kv") {
+    list.push_back(parameter({"Idempotency-Key", "executes the write exactly once"}, "header"));
+  }
+  if (route.group == RouteClass::watch) {
+    list.push_back(parameter({"Last-Event-ID", "resumes after this event"}, "header"));
+  }
+  return list;
+}
+
+json::object responses_of(const Route& route, bool is_head) {
+  json::object headers;
+  headers["X-Raft-Index"] = object_with_one("schema", schema_of("integer"));
+  if (route.path.ends_with("{key}")) {
+    headers["ETag"] = object_with_one("schema", schema_of("string"));
+    headers["X-KV-TTL"] = object_with_one("schema", schema_of("integer"));
+  }
+  json::object responses;
+  for (const std::string& status : words(route.statuses)) {
+    json::object response = object_with_one("headers", headers);
+    response["description"] = status == "304" ? "not modified" : "success";
+    if (!route.gives.empty() && status != "304" && !is_head) {
+      response["content"] = content_of_body(route.gives);
+    }
+    responses[status] = std::move(response);
+  }
+  const bool is_for_people = route.group == RouteClass::plain || route.right == Right::none;
+  json::object error =
+      object_with_one("content", content_of_body(is_for_people ? "text" : "Problem"));
+  error["description"] = "an error";
+  responses["default"] = std::move(error);
+  return responses;
+}
+
+json::object operation_of(const Route& route, const std::string& method) {
+  std::string id = method;
+  for (const char c : route.path) {
+    if (c != '{' && c != '}') id += c == '/' || c == '.' ? '_' : c;
+  }
+  json::object operation;
+  operation["operationId"] = id;
+  operation["summary"] = std::string(route.summary);
+  operation["parameters"] = parameters_of(route);
+  if (!route.takes.empty()) {
+    operation["requestBody"] = object_with_one("content", content_of_body(route.takes));
+  }
+  operation["responses"] = responses_of(route, method == "head");
+  // Without --token-file no token is needed.
+  if (route.right != Right::none) {
+    operation["security"] = json::parse(R"([{"bearer": []}, {"basic": []}, {}])");
+  }
+  return operation;
+}
+
+}  // namespace
+
+std::string openapi() {
+  json::object paths;
+  for (const Route& route : routes()) {
+    json::value& operations = paths[std::string(route.path)];
+    if (!operations.is_object()) operations = json::object();
+    for (const std::string& name : words(route.methods)) {
+      const std::string method = input::word(name);
+      operations.get_object()[method] = operation_of(route, method);
+    }
+  }
+  json::object document;
+  document["openapi"] = "3.0.3";
+  document["info"] = {{"title", "kvserver"}, {"version", KVSERVER_VERSION}};
+  document["paths"] = std::move(paths);
+  document["components"] = json::parse(components);
+  return json::serialize(document) + "\n";
+}
+
+}  // namespace kv
