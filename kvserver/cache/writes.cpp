@@ -29,8 +29,8 @@ Refusal refusal_of(const Replies& replies) {
   return refusal;
 }
 
-// Whether a command would add to State::bytes.
-raft::Result<bool> is_growing(const Command& command, const Store& store) {
+// What a command would add to State::bytes; 0 if it would not grow.
+raft::Result<std::uint64_t> growth_of(const Command& command, const Store& store) {
   std::uint64_t added = 0;
   std::uint64_t removed = 0;
   for (const Operation& operation : command) {
@@ -46,7 +46,12 @@ raft::Result<bool> is_growing(const Command& command, const Store& store) {
     if (old && erases) removed += key_bytes * (old->expires != LogTime{} ? 2 : 1);
     if (old && (puts || erases)) removed += old->value.size();
   }
-  return added > removed;
+  return added - std::min(added, removed);
+}
+
+// Whether so many more bytes would pass the limit while no key could make room for them.
+bool cannot_fit(std::uint64_t bytes, const State& state) {
+  return state.limit != 0 && state.expiring == 0 && state.bytes + bytes > state.limit;
 }
 
 }  // namespace
@@ -65,7 +70,10 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
   if (any_of.size() > 1) co_await choose_condition(access, command, any_of);
-  if (store_.state().full != 0) co_await refuse_if_growing(access, command);
+  const State state = store_.state();
+  if (state.full != 0 || cannot_fit(command.size(), state)) {
+    co_await refuse_if_growing(access, command);
+  }
   raft::ProposeOptions options(access.session, access.time_left());
   options.machine_version = shape.version;
   const auto applied = co_await backend_.propose(std::move(command), std::move(options));
@@ -104,19 +112,25 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command,
   command = encode(decoded);
 }
 
-// Above the limit, what adds data is refused before it costs an entry.
+// Above the limit, what adds data is refused before it costs an entry. So is an evictable key that
+// would be the only one and does not fit: the next entry would evict it.
 Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command) {
   const Command decoded = decode_command(command).value();
-  bool grows = false;
+  std::uint64_t growth = 0;
   const Look look = [&](const Store& store) -> raft::Result<void> {
-    const auto growing = is_growing(decoded, store);
-    if (!growing) return growing.error();
-    grows = *growing;
+    const auto added = growth_of(decoded, store);
+    if (!added) return added.error();
+    growth = *added;
     return {};
   };
   co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-  if (!grows) co_return;
-  Refusal refusal(Refusal::Cause::full, why_full(store_.state()));
+  const State state = store_.state();
+  const auto is_evictable = [](const Operation& operation) {
+    return operation.ttl > protected_time;
+  };
+  const bool is_futile = cannot_fit(growth, state) && std::ranges::any_of(decoded, is_evictable);
+  if (growth == 0 || (state.full == 0 && !is_futile)) co_return;
+  Refusal refusal(Refusal::Cause::full, why_full(state));
   // Only the log knows whether an earlier attempt with this number was applied.
   refusal.may_have_written = !access.session.client.empty();
   throw std::move(refusal);
@@ -142,8 +156,9 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, BytesView pre
 
 std::string why_full(const State& state) {
   return std::to_string(state.bytes) +
-         " bytes of data are above --max-data=" + raft::format_size(state.limit) + ", and " +
-         std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
+         " bytes of data leave no room below --max-data=" + raft::format_size(state.limit) +
+         ", and " + std::to_string(state.keys - state.expiring) + " of " +
+         std::to_string(state.keys) +
          " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
          "--default-ttl";
 }

@@ -85,6 +85,20 @@ TEST_CASE("a full cache does not deny that a repeated write was applied", "[http
   CHECK(f.refusal_of(f.cache.write(f.access, command)).may_have_written);
 }
 
+TEST_CASE("an evictable key that cannot fit beside permanent ones is refused", "[http][cache]") {
+  CacheFixture f;
+  f.backend.apply({{Kind::set_limit, {}, "10000"}});
+  f.backend.put("permanent", std::string(9000, 'v'));
+  const std::string large(2000, 'v');
+  const Command futile{{Kind::put, "k", large, Always{}, 1h}};
+  CHECK(f.refusal_of(f.cache.write(f.access, futile)).cause == Refusal::Cause::full);
+  CHECK(f.backend.commands.empty());
+  const Command small{{Kind::put, "k", "small", Always{}, 1h}};
+  const Command shrinking{{Kind::put, "permanent", large, Always{}, 1h}};
+  const Command& command = GENERATE(true, false) ? small : shrinking;
+  CHECK_FALSE(has_failed(f.run(f.cache.write(f.access, command)).front().outcome));
+}
+
 TEST_CASE("a write names its own entry, not that of a key it has read", "[http][cache]") {
   CacheFixture f;
   f.backend.put("a", "1");  // 41
