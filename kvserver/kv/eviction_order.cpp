@@ -1,8 +1,8 @@
-// record := "q" place key -> expires:u64        a key in a queue
-//         | "e" deadline key -> place?          as in records.cpp, with the key's place if it has
-//         one | "g" bucket:u64 -> ghost:u32*        oldest first; the lowest bit is the queue | "h"
-//         -> the last "e" key that the sweep has passed
-// place  := queue:u8 used:u64                   the index of the entry that used the key last
+// record := "q" place key -> expires:u64     a key in a queue
+//         | "e" deadline key -> place?       as in records.cpp, with the key's place if it has one
+//         | "g" bucket:u64 -> ghost:u32*     oldest first; the lowest bit is the queue
+//         | "h" -> key                       the last "e" key that the sweep has passed
+// place  := queue:u8 used:u64                the index of the entry that used the key last
 //
 // `used` is big-endian, so that a queue sorts by it; other numbers are little-endian.
 #include "kvserver/kv/eviction_order.hpp"
