@@ -200,7 +200,8 @@ class Converter final : public raft::legacy::Converter {
       if (!in.status()) break;
       append_record(Bytes("d").append(key), records.item(key, indexes, value), slice);
       if (slice.size() < slice_bytes) continue;
-      if (auto written = output(std::exchange(slice, {})); !written) return written;
+      if (auto written = output(slice); !written) return written;
+      slice.clear();
     }
     const std::uint64_t items = Reader(in.take(8)).u64();
     if (!in.status()) return in.status();
