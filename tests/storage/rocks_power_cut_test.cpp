@@ -239,9 +239,18 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
     fs::copy(folder / "live", folder / "cut", fs::copy_options::recursive);
   }
   const std::string wal = folder / ("cut/" + only_wal_in(folder / "cut"));
-  const std::size_t torn = GENERATE(0U, 512U);
-  write_file(wal, read_file(wal).replace(torn, 512, 512, '\0'));
-  CHECK(World::keys_in(*value_of(open(folder / "cut"))).empty());
+  SECTION("the first sector shows that records have marks") {
+    write_file(wal, read_file(wal).replace(512, 512, 512, '\0'));
+    CHECK(World::keys_in(*value_of(open(folder / "cut"))).empty());
+  }
+  SECTION("without it they may be synced records of release aa8bf2e, and stay") {
+    const Bytes damaged = read_file(wal).replace(0, 512, 512, '\0');
+    write_file(wal, damaged);
+    const auto engine = open(folder / "cut");
+    REQUIRE_FALSE(engine);
+    CHECK(engine.error().code == Errc::corrupt);
+    CHECK(read_file(wal) == damaged);
+  }
 }
 
 }  // namespace raft

@@ -142,10 +142,11 @@ Bytes mark_at(BytesView wal, std::size_t offset) {
 }
 
 // What all records of the file begin with, as far as that is known. Those of release aa8bf2e have
-// no mark, so any record counts there. A first sector of zeros was torn, and tells nothing.
+// no mark, so any record counts there. It also does behind a first sector of zeros, which may have
+// been of either kind: a refused start loses nothing, and a cut does.
 Bytes mark_of_file(BytesView wal) {
   const BytesView first = wal.substr(std::min(wal.size(), header_bytes + mark_offset));
-  if (!first.starts_with(mark_begin) && !is_zero(wal.substr(0, sector_bytes))) return {};
+  if (!first.starts_with(mark_begin)) return {};
   const Bytes known = mark_at(wal, 0);
   return known.empty() ? Bytes(mark_begin) : known;
 }
