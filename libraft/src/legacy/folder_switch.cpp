@@ -89,7 +89,7 @@ Result<void> move_new_files(const fs::path& folder) {
   const bool has_current = std::erase(*paths, work / current_name) > 0;
   Result<void> done = move_durably(*paths, folder);
   if (done && has_current) done = move_durably({work / current_name}, folder);
-  if (const fs::path mark = pending_mark_of(folder); done && is_there(mark)) {
+  if (const fs::path mark = pending_mark_of(folder); done && is_there(mark.parent_path())) {
     done = remove_tree(mark);
     if (done) done = sync_folder(mark.parent_path());
   }
