@@ -22,6 +22,20 @@ constexpr raft::Duration ttl_max = std::chrono::hours(24 * 365 * 100);
 // In the order of raft::ReadLevel. Leases are off in this server, so a lease read is linearizable.
 constexpr std::string_view level_names[] = {"linearizable", "lease", "stale"};
 
+// A client's name that no header can spell. It depends on the token's prefixes, since a repetition
+// gets the first reply and must not get one about keys that its token cannot reach.
+Bytes derived_client(const Permit& permit, std::string_view kind, std::string_view text) {
+  std::vector<std::string> prefixes = permit.prefixes;
+  std::sort(prefixes.begin(), prefixes.end());
+  std::string all;
+  for (const std::string& prefix : prefixes) all += std::to_string(prefix.size()) + ':' + prefix;
+  all.append(kind).append(text);
+  Bytes name(1 + SHA256_DIGEST_LENGTH, '\n');
+  ::SHA256(reinterpret_cast<const unsigned char*>(all.data()), all.size(),
+           reinterpret_cast<unsigned char*>(name.data() + 1));
+  return name;
+}
+
 // Absent: not of the form "N". Weak tags are never given here, so none is taken.
 std::optional<Index> parse_tag(std::string_view text) {
   // A proxy that compresses makes tags weak. Ours name the very bytes all the same.
@@ -315,7 +329,7 @@ std::vector<Index> Call::known_changes() const {
 }
 
 // CLIENT:SEQUENCE, where the name may contain colons itself. Any other key is the first and only
-// request of a client of that name. So is a quoted key, which is opaque by the IETF draft.
+// request of a client of its own. So is a quoted key, which is opaque by the IETF draft.
 raft::Session Call::session() const {
   if (!request.headers.idempotency_key) return {};
   const std::string_view text = input::unquote(*request.headers.idempotency_key);
@@ -324,15 +338,12 @@ raft::Session Call::session() const {
   const std::size_t colon = std::min(text.rfind(':'), text.size());
   const auto sequence =
       raft::parse_number(text.substr(std::min(text.size(), colon + 1))).value_or(0);
-  const bool is_counted = sequence > 0 && sequence <= (is_quoted ? 1 : sequence_max);
-  if (colon > 0 && colon <= client_bytes_max && is_counted) {
-    return {Bytes(text.substr(0, colon)), sequence};
+  const bool is_counted = !is_quoted && sequence > 0 && sequence <= sequence_max;
+  if (!is_counted || colon == 0 || colon > client_bytes_max) {
+    return {derived_client(permit, "key", text), 1};
   }
-  if (text.size() <= client_bytes_max) return {Bytes(text), 1};
-  Bytes digest(SHA256_DIGEST_LENGTH, '\0');
-  ::SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(),
-           reinterpret_cast<unsigned char*>(digest.data()));
-  return {std::move(digest), 1};
+  const std::string_view name = text.substr(0, colon);
+  return {permit.prefixes.empty() ? Bytes(name) : derived_client(permit, "name", name), sequence};
 }
 
 Index parse_index(std::string_view name, std::string_view text) {

@@ -366,11 +366,12 @@ TEST_CASE("Idempotency-Key is a client and a number, or any other text", "[http]
     CHECK(sent.client.size() <= 64);
     return sent.client + " " + std::to_string(sent.sequence);
   };
-  for (const char* key : {"8e03-4b", R"("8e03-4b")", "8e03-4b:1", R"("8e03-4b:1")"}) {
-    CHECK(session(key) == "8e03-4b 1");
+  CHECK(session("8e03-4b") == session(R"("8e03-4b")"));
+  std::set<std::string> sessions;
+  for (const char* key : {"job", "job:1", R"("job:1")", "job:0", "job:2", R"("job:2")"}) {
+    CHECK(sessions.insert(session(key)).second);
   }
-  CHECK(session(R"("order:4711")") == "order:4711 1");
-  CHECK(session("me:0") == "me:0 1");
+  CHECK(session(R"("order:4711")").ends_with(" 1"));
   const std::string long_name(200, 'c');
   CHECK(session(long_name + ":2") != session(long_name + ":3"));
   CHECK(session(long_name) == session('"' + long_name + '"'));

@@ -133,6 +133,22 @@ TEST_CASE("a token with a prefix reaches no other key on any route", "[http][tok
   CHECK(status("DELETE /v1/kv?prefix=a/") == 200);
 }
 
+TEST_CASE("tokens with other prefixes share no Idempotency-Key", "[http][tokens]") {
+  const TokenFile file("write a prefix=a\nwrite rotated prefix=a\nwrite b prefix=b\nwrite all\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const std::string header = GENERATE("Idempotency-Key: worker:1", "Idempotency-Key: 8e03-4b");
+  const auto client_of = [&](const std::string& token, const std::string& key) {
+    const std::string head = "PUT /v1/kv/" + key + " HTTP/1.1\r\nHost: t\r\n" + bearer(token);
+    REQUIRE(f.client().ask(head + header + "\r\nContent-Length: 0\r\n\r\n").status == 201);
+    return f.backend.options.back().session.client;
+  };
+  const std::string first = client_of("a", "a1");
+  CHECK(client_of("rotated", "a2") == first);
+  CHECK(client_of("b", "b1") != first);
+  CHECK(client_of("all", "a3") != first);
+}
+
 TEST_CASE("a revoked token ends its watches and long polls, and no others", "[http][tokens]") {
   ServerFixture f;
   f.service.set_tokens(kv::Tokens::read(TokenFile("read kept\nread leaked\n").path).value());
