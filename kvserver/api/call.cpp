@@ -271,7 +271,9 @@ void Call::check_value(BytesView value) const {
 }
 
 void Call::check_no_body() const {
-  if (request.body.empty()) return;
+  // JSON clients send these for "no body".
+  const std::string_view body = trim(request.body);
+  if (body.empty() || body == "{}" || body == "null") return;
   throw bad_request(
       "this request takes no body; its parameters go into the query, as in ?op=incr&by=5&ttl=60");
 }

@@ -118,7 +118,7 @@ raft::Result<std::string> read_token(const std::string& file, Right needed) {
   const auto found = std::find_if(tokens->rbegin(), tokens->rend(), [needed](const Line& line) {
     return line.right >= needed && line.prefix.empty();
   });
-  if (found != tokens->rend()) return std::string(input::unquote(found->token));
+  if (found != tokens->rend()) return std::string(found->token);
   return unusable(file, "no token in it has the right " + std::string(to_string(needed)));
 }
 

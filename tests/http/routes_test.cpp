@@ -350,6 +350,12 @@ TEST_CASE("a read heeds If-Match", "[http][routes]") {
   }
 }
 
+TEST_CASE("an empty JSON body counts as no body", "[http][routes]") {
+  Routes f;
+  CHECK(f.serve({Method::post, "/set?key=a&value=1", {}, GENERATE("{}", "null")}).status == 200);
+  CHECK(f.serve({Method::post, "/set?key=a&value=1", {}, R"({"ttl":5})"}).status == 400);
+}
+
 TEST_CASE("Idempotency-Key is a client and a number, or any other text", "[http][routes]") {
   Routes f;
   Request put{Method::put, "/v1/kv/k", {}, "v"};
