@@ -71,7 +71,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
                                          std::span<const Index> any_of) {
   if (any_of.size() > 1) co_await choose_condition(access, command, any_of);
   const State state = store_.state();
-  if (state.full != 0 || cannot_fit(command.size(), state)) {
+  const std::uint64_t growth_max = 2 * (command.size() + shape.operations * State::key_overhead);
+  if (state.full != 0 || cannot_fit(growth_max, state)) {
     co_await refuse_if_growing(access, command);
   }
   raft::ProposeOptions options(access.session, access.time_left());
@@ -123,7 +124,10 @@ Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command) {
     growth = *added;
     return {};
   };
-  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+  // Below the limit, a node that lags must not refuse what an acknowledged deletion made room for.
+  const auto level =
+      store_.state().full != 0 ? raft::ReadLevel::stale : raft::ReadLevel::linearizable;
+  co_await backend_.read(level, access.time_left(), look);
   const State state = store_.state();
   const auto is_evictable = [](const Operation& operation) {
     return operation.ttl > protected_time;

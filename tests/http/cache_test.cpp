@@ -99,6 +99,14 @@ TEST_CASE("an evictable key that cannot fit beside permanent ones is refused", "
   CHECK_FALSE(has_failed(f.run(f.cache.write(f.access, command)).front().outcome));
 }
 
+TEST_CASE("the overhead of a small evictable key counts for whether it fits", "[http][cache]") {
+  CacheFixture f;
+  f.backend.apply({{Kind::set_limit, {}, "10000"}});
+  f.backend.put("p", std::string(10000 - 200 - State::key_overhead - 1, 'v'));
+  const Command futile{{Kind::put, "k", "small", Always{}, 1h}};
+  CHECK(f.refusal_of(f.cache.write(f.access, futile)).cause == Refusal::Cause::full);
+}
+
 TEST_CASE("a write names its own entry, not that of a key it has read", "[http][cache]") {
   CacheFixture f;
   f.backend.put("a", "1");  // 41
