@@ -110,7 +110,7 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
   struct Job {
-    Job(asio::any_io_executor executor, Clock::time_point until) : timer(executor, until) {}
+    Job(const asio::any_io_executor& executor, Clock::time_point until) : timer(executor, until) {}
 
     asio::steady_timer timer;
     std::atomic_flag is_taken{};
