@@ -102,8 +102,10 @@ class Checkers {
 
   /// The deadline of the command's last attempt has passed, and its client was told so.
   void timed_out(const Command& command) { timed_out_.insert(fingerprint(command)); }
+  /// Never for a command that several requests have made: the others may still be in time.
   bool has_timed_out(const Command& command) const {
-    return timed_out_.contains(fingerprint(command));
+    const std::uint64_t asked = fingerprint(command);
+    return timed_out_.contains(asked) && ghost_.requests_of.at(asked) == 1;
   }
 
   /// A client's linearizable read. Each ends once.
