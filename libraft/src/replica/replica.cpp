@@ -120,7 +120,7 @@ Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered 
                 [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
                   snapshot_ended(wanted, result);
                 }),
-      versions_(self.id, self.instance, options, ports.transport),
+      versions_(self.id, self.instance, options, ports.transport, connected_),
       last_question_(core::Random(self.seed).next()),
       looked_at_clock_(ports.driver.now()),
       applied_membership_(machine_->applied().membership),

@@ -47,11 +47,12 @@ Result<void> check_version(const Hello& hello, ClusterVersion cluster) {
 }
 
 Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
-                   Transport& transport)
+                   Transport& transport, const std::set<NodeId>& connected)
     : id_(id),
       group_(options.group),
       own_{instance, newest_version(options), accepted_version(options)},
-      transport_(transport) {}
+      transport_(transport),
+      connected_(connected) {}
 
 void Versions::ask(const Membership& membership, Instant now) {
   for (const Member& member : membership.members) {
@@ -92,7 +93,12 @@ ClusterVersion Versions::agreed(const Membership& membership) const {
 std::vector<MemberVersion> Versions::of_members(const Membership& membership) const {
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
-  for (const Member& member : membership.members) versions.push_back(of(member));
+  for (const Member& member : membership.members) {
+    // A replica's first status is taken off the loop, where the transport must not be used. No peer
+    // counts as connected then.
+    const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
+    versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
+  }
   return versions;
 }
 
@@ -103,7 +109,7 @@ std::string Versions::waits_for(const Membership& membership) const {
     if (accepted && accepted->covers(own_.newest)) continue;
     text += (text.empty() ? "node " : "; node ") + to_string(id);
     if (!newest || !accepted) {
-      text += transport_.is_connected(id) ? " has not reported its version" : " is not connected";
+      text += connected_.contains(id) ? " has not reported its version" : " is not connected";
     } else if (newest->covers(own_.newest)) {
       text += " holds version " + to_string(*accepted);
     } else {

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,7 +35,8 @@ Result<void> check_version(const Hello& hello, ClusterVersion cluster);
 /// release. A member whose connection has version 1 cannot be asked, and runs version 1.
 class Versions {
  public:
-  Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport);
+  Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport,
+           const std::set<NodeId>& connected);
 
   /// Asks the members that have not answered yet. To be called now and then.
   void ask(const Membership& membership, Instant now);
@@ -61,7 +63,8 @@ class Versions {
   const GroupId group_;
   const VersionReply own_;
   Transport& transport_;
-  std::map<NodeId, Peer> peers_;  ///< Those that were asked on their present connection.
+  const std::set<NodeId>& connected_;  ///< As the replica has been told.
+  std::map<NodeId, Peer> peers_;       ///< Those that were asked on their present connection.
 };
 
 }  // namespace raft::replica
