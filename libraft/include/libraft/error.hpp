@@ -35,10 +35,11 @@ enum class Errc : std::uint8_t {
   transferring,      ///< Not applied. Between nodes: leadership is being handed over.
   machine_failed,    ///< The state machine threw or broke its contract. Final for this process.
   version_too_old,   ///< Not applied. The request needs a newer version than the cluster runs.
+  healing,           ///< Not applied. This replica's state is being replaced; ask another node.
 };
 
 /// The size of tables by Errc; [0] is for success.
-inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::version_too_old) + 1;
+inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::healing) + 1;
 
 /// The name of the value, as in the source: "not_leader".
 const char* to_string(Errc);
@@ -61,6 +62,7 @@ constexpr bool may_retry(Errc code) {
     case Errc::dropped:
     case Errc::storage_full:
     case Errc::transferring:
+    case Errc::healing:
       return true;
     default:
       return false;

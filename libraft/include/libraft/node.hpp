@@ -58,7 +58,8 @@ class Converter;
 ///
 /// **Errors** that all operations share: no_leader (the deadline passed without one; Status tells
 /// how many voters are missing), stopped; and once the group has failed, which
-/// NodeOptions::on_failure tells, removed, corrupt, storage_failed or machine_failed.
+/// NodeOptions::on_failure tells, removed, corrupt, storage_failed or machine_failed. A replica
+/// that heals (see Integrity) refuses whatever needs its state with `healing`.
 class Group {
  public:
   Group(const Group&) = delete;
@@ -207,6 +208,47 @@ class Group {
         level, deadline, [this] { return back_up(); }, std::forward<Token>(token));
   }
 
+  /// Has all replicas hash their state at one index, and completes with (error_code,
+  /// StateComparison) when this node knows the result. Needs Integrity::compare, else
+  /// invalid_argument. Takes as long as the state needs at Integrity::compare_bytes_per_second, and
+  /// waits for a leader without a deadline. Errors also: version_too_old, healing (also if this
+  /// comparison finds the node's own state wrong), timed_out (cancelled).
+  template <class Token>
+  auto async_compare(Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code, StateComparison)>(
+        [this](auto handler) { start_compare(std::move(handler)); }, token);
+  }
+
+  /// Completes with (error_code, Term) once this node leads and has applied all entries of earlier
+  /// terms; at once if that is so already. Work for the leader alone begins here, and proposes with
+  /// ProposeOptions::term. Has no deadline. Errors: timed_out (cancelled), stopped, and the group's
+  /// failure.
+  template <class Token>
+  auto async_await_leadership(Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code, Term)>(
+        [this](auto handler) { start_await_leadership(std::move(handler)); }, token);
+  }
+
+  /// Completes with (error_code) once this node no longer leads in `term`, whatever the reason:
+  /// another leader, a lost majority, damage, or, with that error, a failure or a stop. A leader
+  /// that is cut off learns it within two election timeouts, so another one may begin earlier.
+  template <class Token>
+  auto async_await_leadership_end(Term term, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
+        [this](auto handler, Term led) { start_await_leadership_end(led, std::move(handler)); },
+        token, term);
+  }
+
+  /// Completes with (error_code, LoggedMembership) once this node has applied a membership whose
+  /// index is above `after`. Of several quick changes it may give only the last. Has no deadline.
+  /// Errors: as async_await_leadership().
+  template <class Token>
+  auto async_await_membership(Index after, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code, LoggedMembership)>(
+        [this](auto handler, Index known) { start_await_membership(known, std::move(handler)); },
+        token, after);
+  }
+
   /// A copy of the present state on the node's executor; elsewhere it is up to 100 ms old.
   Status status() const;
   GroupId id() const;
@@ -229,6 +271,10 @@ class Group {
   LIBRAFT_ASIO_ABI void start_add(Member member, std::string* why, Handler<> handler);
   LIBRAFT_ASIO_ABI void start_transfer(NodeId target, std::string* why, Handler<> handler);
   LIBRAFT_ASIO_ABI void start_snapshot(Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_compare(Handler<StateComparison> handler);
+  LIBRAFT_ASIO_ABI void start_await_leadership(Handler<Term> handler);
+  LIBRAFT_ASIO_ABI void start_await_leadership_end(Term term, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_await_membership(Index after, Handler<LoggedMembership> handler);
   std::unique_ptr<SnapshotReader> back_up();
 
   Impl& impl_;

@@ -76,6 +76,22 @@ struct Retention {
   std::size_t log_hold_bytes_max = std::size_t{1} << 30;
 };
 
+/// How damage of the state machine is found and repaired. The same on all nodes; works from version
+/// 2 of the library on.
+struct Integrity {
+  /// All replicas hash their state at the same index and compare the digests: see
+  /// StateMachine::capture_for_digest(). One that differs from the majority fails with `corrupt`,
+  /// or heals. If no majority agrees, all go on and report it in Status::comparison.
+  bool compare = false;
+  /// By the log's clock. 0: only on Group::async_compare().
+  Duration compare_every = std::chrono::hours(1);
+  std::size_t compare_bytes_per_second = std::size_t{32} << 20;
+  /// A replica whose state differs, is damaged, or is missing at the start, refuses requests with
+  /// `healing` until it has restored the snapshot of a sound peer. It still votes and stores the
+  /// log. A replica without peers fails as it does without this option.
+  bool heal = false;
+};
+
 struct InitialMember {
   NodeId id{};
   std::string address{};  ///< "host:port" of its Raft port.
@@ -106,6 +122,9 @@ struct Founding {
   std::string backup{};
   /// How long joining may take before `on_failure` reports `timed_out`. 0: for ever.
   Duration join_timeout{0};
+  /// The cluster that this node founds begins with the data that its DurableStateMachine has
+  /// already. The other nodes start empty and receive it as a snapshot.
+  bool from_store = false;
 };
 
 struct GroupOptions {
@@ -133,6 +152,16 @@ struct GroupOptions {
   /// While a member has this set, the cluster is not raised above it, so that every node can go
   /// back to the release before. It does not lower the version of a cluster.
   std::optional<ClusterVersion> hold_version{};
+  Integrity integrity{};
+  /// A leader transfers leadership to a voter with a higher priority once that is healthy and
+  /// caught up. A node with priority 0 campaigns only if no other one is elected.
+  std::uint32_t priority = 1;
+  /// Among voters of equal priority each group prefers one, chosen by the group's id, so that the
+  /// leaders of many groups spread over the nodes. The same on all nodes.
+  bool spread_leaders = false;
+  /// Asks each member every second whether it answers, so that followers too notice one that hangs:
+  /// see MemberVersion::is_silent.
+  bool probe_members = false;
 };
 
 /// PEM files for TLS between nodes. Both sides of a connection must have a certificate signed

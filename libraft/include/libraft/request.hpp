@@ -58,6 +58,12 @@ struct ProposeOptions {
   /// The version of the state machine that the command needs. While the cluster runs an older one,
   /// the command is refused with `version_too_old`; Status::version_waits_for names the members.
   std::uint32_t machine_version = 1;
+  /// Binds the command to this node's leadership in that term, which
+  /// Group::async_await_leadership() gives: it is never forwarded, and ends with `not_leader`
+  /// unless it was logged in that term.
+  Term term{};
+  /// The command frees disk space, so it is accepted while the disk is short.
+  bool frees_space = false;
 };
 
 }  // namespace raft

@@ -76,6 +76,12 @@ class StateMachine {
   /// the node's worker threads, else on the node's executor, which is faster. A restore always runs
   /// on a worker thread.
   virtual bool may_block() const { return true; }
+
+  /// What Integrity::compare hashes: bytes that are equal for equal states, on all nodes and in all
+  /// releases that can share a cluster. Called and read like capture(), and `corrupt` from the
+  /// reader marks the state as damaged. A machine whose snapshots differ for equal states gives a
+  /// canonical dump here, or `snapshot_of(digest)` if it maintains a digest of its own.
+  virtual std::unique_ptr<SnapshotReader> capture_for_digest() { return capture(); }
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing
@@ -127,7 +133,8 @@ class DurableStateMachine : public StateMachine {
   virtual void request_durable(Index upto) = 0;
 
   /// What stops the replica although no other call has failed: data that a read or a capture found
-  /// damaged. Any thread; asked now and then, so it must be quick.
+  /// damaged. With Integrity::heal, `corrupt` makes the replica heal instead. Any thread; asked now
+  /// and then, so it must be quick.
   virtual std::optional<Error> damage() const { return std::nullopt; }
 
   /// Replaces the whole state and all records atomically: after a crash in the middle the old state
@@ -138,6 +145,18 @@ class DurableStateMachine : public StateMachine {
 
   /// A durable machine is always restored together with its records.
   Result<void> restore(SnapshotReader&) final { return Errc::invalid_argument; }
+
+  /// Whether the store has data that no commit() or restore() has written. Asked at a start while
+  /// durable_index() is 0: such a store needs Founding::from_store.
+  virtual bool has_prior_state() const { return false; }
+
+  /// With Integrity::heal: the state is damaged or differs from the majority's, and the next call
+  /// is restore(). Keeps the present files for inspection, in place of those kept earlier, so that
+  /// a restart finds an empty store; durable_index() may then fall to 0. Reads that are still under
+  /// way must fail rather than see an empty state. After the restore, damage() is absent. May
+  /// block. storage_full: the call is repeated; any other error stops the replica. By default
+  /// nothing is kept, and restore() overwrites the state.
+  virtual Result<void> quarantine_state() { return {}; }
 };
 
 }  // namespace raft

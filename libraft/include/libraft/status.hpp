@@ -50,7 +50,29 @@ struct MemberVersion {
   NodeId id{};
   std::optional<ClusterVersion> newest{};    ///< What its program can run.
   std::optional<ClusterVersion> accepted{};  ///< The same, limited by its hold_version.
+  bool is_silent = false;  ///< With probe_members: it has not answered three requests in a row.
 };
+
+/// The result of comparing the replicas' states at one index, as one node sees it.
+struct StateComparison {
+  enum class Verdict : std::uint8_t {
+    equal,       ///< A majority of the voters has one digest, and no member has another.
+    outvoted,    ///< A majority has one digest, and the members in `differing` have another.
+    split,       ///< Digests differ, and none has a majority: no replica is overwritten.
+    incomplete,  ///< Digests do not differ, but fewer than a majority gave one.
+  };
+
+  Index index{};
+  Verdict verdict = Verdict::incomplete;
+  /// Members with another digest than the majority's; if `split`, all that gave one.
+  std::vector<NodeId> differing{};
+  std::vector<NodeId> absent{};  ///< Members that gave none: down, far behind, or damaged.
+  std::uint64_t bytes = 0;       ///< That this node has hashed.
+  Duration age{0};               ///< Since it ended.
+};
+
+/// "equal", "outvoted", "split", "incomplete".
+const char* to_string(StateComparison::Verdict);
 
 struct Counters {
   std::uint64_t elections_started = 0;
@@ -65,6 +87,8 @@ struct Counters {
   Histogram apply_us{};  ///< One run of entries.
   Histogram sync_us{};   ///< One write of the log, synced.
   Histogram batch_entries{};
+  std::uint64_t comparisons = 0;  ///< That have ended.
+  std::uint64_t healings = 0;     ///< That have replaced this replica's state.
 };
 
 struct Status {
@@ -107,6 +131,11 @@ struct Status {
   /// The members that keep the cluster below the newest version of this node, each with the reason:
   /// "node 2 runs version 1 (libraft 1); node 3 is not connected". Empty: there is none.
   std::string version_waits_for{};
+  /// For how long, by the log's clock, the client that is remembered longest has been silent.
+  Duration oldest_session{0};
+  std::optional<StateComparison> comparison{};  ///< The last one that ended in this process.
+  /// While the replica heals: what is wrong with its state, and what it waits for.
+  std::optional<Error> damage{};
 };
 
 /// The identity of a node, from its data directory.

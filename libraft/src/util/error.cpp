@@ -54,6 +54,8 @@ Texts texts(Errc code) {
               "leadership is being transferred; nothing was applied, try again in a moment"};
     case Errc::machine_failed:
       return {"machine_failed", "the state machine failed; this process can no longer take part"};
+    case Errc::healing:
+      return {"healing", "the state of this replica is damaged and is being replaced"};
     case Errc::version_too_old:
       return {"version_too_old",
               "the request needs a newer version than the cluster runs; nothing was applied"};
