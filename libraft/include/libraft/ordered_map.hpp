@@ -119,6 +119,10 @@ class DurableMap : public OrderedMap {
   virtual Index durable_index() const = 0;
   virtual void request_durable(Index upto) = 0;
   virtual std::optional<Error> damage() const = 0;
+
+  /// Begins to compact the files in the background, which frees the space of erased and overwritten
+  /// records. It rewrites the live records beside them, so call it when much is dead. Any thread.
+  virtual void request_compaction() {}
 };
 
 /// Memory in bytes. Most users should leave that alone.

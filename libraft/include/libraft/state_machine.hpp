@@ -82,6 +82,18 @@ class StateMachine {
   /// reader marks the state as damaged. A machine whose snapshots differ for equal states gives a
   /// canonical dump here, or `snapshot_of(digest)` if it maintains a digest of its own.
   virtual std::unique_ptr<SnapshotReader> capture_for_digest() { return capture(); }
+
+  /// What a session keeps of the reply that apply() has just given, and returns to a repetition of
+  /// the command. A machine leaves out what is large or must not outlive its data. It is part of
+  /// the replicated state, so it must be deterministic and follow `entry.version`.
+  virtual Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const {
+    static_cast<void>(entry);
+    return Bytes(reply);
+  }
+
+  /// Called after each successful restore with the last index that the snapshot covers. That is far
+  /// above the index of the state's last command if a new cluster was founded on it.
+  virtual void on_restored(Index last) { static_cast<void>(last); }
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing

@@ -77,6 +77,10 @@ class KvEngine {
 
   /// After storage_full: makes the engine writable again if there is space.
   virtual Result<void> resume() = 0;
+
+  /// Told now and then by the thread that writes. While space is short, the engine frees that of
+  /// erased keys without waiting for further writes.
+  virtual void set_space_short(bool is_short) { static_cast<void>(is_short); }
 };
 
 }  // namespace raft::storage
