@@ -48,6 +48,11 @@ class Sessions {
   void remember(const Command& command, LogTime time, const Bytes& reply);
 
   std::size_t size() const { return clients_.size(); }
+  /// For how long the least recently active client has been silent at `time`; 0 without clients.
+  Duration longest_silence(LogTime time) const {
+    if (by_silence_.empty()) return {};
+    return time.since_founding - by_silence_.begin()->first.since_founding;
+  }
 
   /// The records that changed since the last call, for a durable machine: one for each client in
   /// version 1, one for each reply in version 2.
