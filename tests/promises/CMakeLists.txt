@@ -1,0 +1,34 @@
+# The promises of docs/guarantees.md, checked on real processes.
+find_program(python python3 REQUIRED)
+set(run ${python} -B ${CMAKE_CURRENT_SOURCE_DIR})
+
+raft_register(promises.self COMMAND ${run}/self_test.py)
+
+# A sanitizer's runtime does not go with a preloaded library.
+if(NOT TARGET kvserver OR LIBRAFT_SANITIZE)
+  return()
+endif()
+
+add_custom_target(promises_programs)
+add_dependencies(promises_programs kvserver)
+add_dependencies(raft_tests promises_programs)
+foreach(source ../system/slow_sync_shim.cpp ../system/power_cut_shim.cpp)
+  cmake_path(GET source STEM shim)
+  add_library(promises_${shim} MODULE EXCLUDE_FROM_ALL ${source})
+  target_link_libraries(promises_${shim} PRIVATE ${CMAKE_DL_LIBS})
+  add_dependencies(promises_programs promises_${shim})
+  list(APPEND shims --shim=$<TARGET_FILE:promises_${shim}>)
+endforeach()
+
+# The checker with all that this tree has built. tests/compat builds the release before.
+set(check ${CMAKE_CURRENT_BINARY_DIR}/check)
+set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims}
+  --previous=${CMAKE_CURRENT_BINARY_DIR}/../compat/c412ef1/kvserver)
+list(JOIN words "' '" words)
+file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
+  FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+
+foreach(store memory rocksdb)
+  raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1
+    PROPERTIES FIXTURES_REQUIRED c412ef1 COST 1)
+endforeach()

@@ -1,0 +1,188 @@
+"""The faults that strike while the clients work. Each one ends with all nodes running again."""
+import contextlib
+import shutil
+import signal
+import time
+
+import promises
+from api import describe, on_key, request, unique
+from cluster import PATIENCE
+from compat import expect, wait_voters
+
+ID_TAKEN, DISK_FAILED = 78, 74
+
+
+def choose_victim(api):
+    return api.cluster.leader() if api.random.random() < 0.6 else api.any_node()
+
+
+def dwell(api):
+    time.sleep(api.random.uniform(0.3, 1.2))
+
+
+def go_on_without(api, victim):
+    api.fence(api.cluster.others(victim))
+    promises.AVAILABLE.check(True, "a write was acknowledged")
+    dwell(api)
+
+
+@contextlib.contextmanager
+def unnoticed_by_clients(api, victim):
+    """After the block has ended the victim, the first write on a follower succeeds."""
+    cluster = api.cluster
+    leader, term = cluster.leadership()
+    follower = next(node for node in cluster.others(victim) if node is not leader)
+    yield
+    reply = api.send(on_key("DELETE", "fence", timeout=PATIENCE), follower)
+    if reply is None or reply.status != 204:
+        # On a busy machine the follower may have won an election and lost the next one.
+        api.fence(cluster.others(victim))
+        elections = cluster.leadership(cluster.others(victim))[1] - term
+        promises.AVAILABLE.check(elections > 1, f"{follower} answers {describe(reply)}")
+    go_on_without(api, victim)
+
+
+def check_no_write_succeeds(api):
+    node = api.any_node()
+    reply = api.send(on_key("DELETE", "fence", timeout=0.7), node)
+    promises.MAJORITY.check(reply and reply.status >= 500, f"{node} answers {describe(reply)}")
+    reply = api.send(on_key("GET", "fence", consistency="stale"), node)
+    promises.STALE.check(reply and reply.status == 404, f"{node} answers {describe(reply)}")
+
+
+def kill(api):
+    victim = choose_victim(api)
+    with unnoticed_by_clients(api, victim):
+        victim.stop(kill=True)
+    victim.start()
+    time.sleep(api.random.uniform(0, 0.2))
+    victim.stop(kill=True)
+    victim.start()
+
+
+def restart(api):
+    victim = choose_victim(api)
+    with unnoticed_by_clients(api, victim):
+        code = victim.stop()
+        promises.RESUMES.check(code == 0, f"{victim} exits with {code} on SIGTERM")
+    victim.start()
+
+
+def power_cut(api):
+    """All nodes lose power. Before that, some are killed and start on what was not yet synced."""
+    nodes = api.cluster.nodes
+    killed = api.random.sample(nodes, api.random.randint(0, 3))
+    for node in killed:
+        node.stop(kill=True)
+    for node in killed:
+        node.start()
+    time.sleep(api.random.uniform(0, 1.5))
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    for node in nodes:
+        node.cut_power()
+    for node in nodes:
+        node.start()
+
+
+def freeze(api):
+    victim = choose_victim(api)
+    victim.process.send_signal(signal.SIGSTOP)
+    go_on_without(api, victim)
+    victim.process.send_signal(signal.SIGCONT)
+
+
+def hand_over(api):
+    for _ in range(3):
+        api.cluster.hand_over(api.any_node())
+        time.sleep(api.random.uniform(0, 0.3))
+
+
+def cut_off(api):
+    """A node cannot send, or cannot receive, or neither."""
+    victim, network = choose_victim(api), api.cluster.network
+    sides = api.random.choice(([0], [1], [0, 1]))
+    links = [link for link in api.cluster.links if any(link[s] == victim.number for s in sides)]
+    with network.holding(links):
+        go_on_without(api, victim)
+        if api.random.random() < 0.5:
+            network.break_connections()
+
+
+def split(api):
+    with api.cluster.network.holding(api.cluster.links):
+        check_no_write_succeeds(api)
+        dwell(api)
+
+
+def delay(api):
+    network = api.cluster.network
+    with network.delaying({link: api.random.uniform(0, 0.3) for link in api.cluster.links}):
+        dwell(api)
+        network.break_connections()
+        dwell(api)
+
+
+def bad_disk(api):
+    victim = choose_victim(api)
+    with victim.disk(api.random.choice(("slow", "stall"))):
+        go_on_without(api, victim)
+
+
+def full_disk(api):
+    victim = choose_victim(api)
+    with victim.disk("full"):
+        go_on_without(api, victim)
+
+
+def failed_disk(api):
+    victim = choose_victim(api)
+    victim.must_run = False
+    with victim.disk("fail"):
+        api.cluster.wait(lambda: api.fence() and victim.process.poll(), f"{victim} exits")
+    expect(victim.process.returncode == DISK_FAILED, f"{victim}: {victim.last_words()}")
+    victim.cut_power()
+    go_on_without(api, victim)
+    victim.start()
+
+
+def stalled_majority(api):
+    first, second = api.random.sample(api.cluster.nodes, 2)
+    with first.disk("stall"), second.disk("stall"):
+        reply = api.send(on_key("DELETE", "fence", timeout=0.7))
+        promises.DURABLE.check(reply and reply.status >= 500, f"one sync gives {describe(reply)}")
+
+
+def full_cache(api):
+    """Keys without a time to live take all the room, and the clients' writes are rejected."""
+    prefix = f"ballast/{unique()}/"
+    for number in range(1000):
+        reply = api.send(on_key("PUT", f"{prefix}{number}", "x" * (128 << 10), timeout=PATIENCE))
+        if reply and reply.status == 507:
+            break
+    promises.BOUNDED.check(reply and reply.status == 507, "the cache never fills")
+    dwell(api)
+    api.clear("ballast/")
+
+
+def lost_disk(api):
+    cluster, victim = api.cluster, choose_victim(api)
+    victim.stop(kill=True)
+    shutil.rmtree(victim.data)
+    code = victim.exit_code_of_start(*cluster.join_flags(victim))
+    promises.WIPED.check(code == ID_TAKEN, f"{victim} exits with {code}: {victim.last_words()}")
+    removal = request("DELETE", f"/v1/cluster/members/{victim.number}")
+    cluster.wait(
+        lambda: api.insist(removal, cluster.others(victim)).status in (204, 404),
+        f"{victim} is removed",
+    )
+    go_on_without(api, victim)
+    shutil.rmtree(victim.data)
+    victim.start(*cluster.join_flags(victim))
+    wait_voters(cluster.nodes, PATIENCE)
+
+
+# The faults that the release before withstands too.
+MILD = [kill, restart, freeze, hand_over, cut_off, split, delay]
+OF_DISKS = [power_cut, bad_disk, full_disk, failed_disk, stalled_majority]  # These need the shims.
+ALL = [*MILD, *OF_DISKS, full_cache, lost_disk]

@@ -1,0 +1,75 @@
+"""The rows of docs/guarantees.md, in their order, each named by words that only it contains."""
+from compat import Wrong
+
+ALL = []
+
+
+class Broken(Wrong):
+    """The cluster has broken a promise."""
+
+
+class Inconclusive(Exception):
+    """An unplanned election or a stall of the machine leaves a trial without a verdict."""
+
+
+class Promise:
+    def __init__(self, words, unreachable=None):
+        """`unreachable` says why no client of kvserver can check this promise."""
+        self.words, self.unreachable, self.checks = words, unreachable, 0
+        ALL.append(self)
+
+    def check(self, holds, evidence):
+        self.checks += 1
+        if not holds:
+            raise Broken(f'"{self.words}" is broken: {evidence}')
+
+    def check_equal(self, found, expected, what):
+        holds = found == expected
+        self.check(holds, holds or f"{what}\n  found    {found}\n  expected {expected}")
+
+
+# Writes
+DURABLE = Promise("An acknowledged write is on the disks of a majority")
+NOT_APPLIED = Promise("`applied: no` never takes effect")
+ONCE = Promise("is executed once")
+ATOMIC = Promise("A command or batch is atomic")
+AVAILABLE = Promise("Writes continue while a majority is up")
+DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
+MAJORITY = Promise("Without a majority, no write is acknowledged")
+
+# Reads
+LINEARIZABLE = Promise("sees every write that was acknowledged before it began")
+STALE = Promise("`consistency=stale` shows what this node has applied")
+ONE_STATE = Promise("each see one consistent state")
+
+# Expiry and eviction
+GONE = Promise("All nodes drop the same keys")
+PUNCTUAL = Promise("A key never expires early")
+HANDOVER = Promise("delays no expiry")
+TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
+PROTECTED = Promise("are never evicted")
+USED = Promise("outlast a scan")
+SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
+BOUNDED = Promise("the data exceeds its limit only by")
+ONLY_GROWTH = Promise("only writes that add data are rejected")
+
+# Watches
+EVERY_CHANGE = Promise("A watch delivers every change")
+NO_SILENT_GAP = Promise("A watcher that lags too far is notified")
+READABLE = Promise("A node sends an event once its own reads see the change")
+LONG_POLL = Promise("A long poll answers")
+
+# Members
+ONE_LEADER = Promise("two leaders can never both commit")
+WIPED = Promise("A node that has lost its data cannot return")
+RESUMES = Promise("resumes when it is restarted")
+
+# Upgrades
+VERSION = Promise("rises only when every member can run it")
+TOO_OLD = Promise("A release that is too old")
+
+# The library
+SAME_STATE = Promise("All replicas apply the same commands")
+Promise("A lease read is linearizable", unreachable="kvserver makes no lease reads")
+COMPLETES = Promise("Every operation completes exactly once")
+CONTINUES = Promise("is given the entries after its durable index")

@@ -1,0 +1,103 @@
+#!/usr/bin/env -S python3 -B
+"""Tests of the checker itself: it knows every promise, and its clients notice wrong answers."""
+import pathlib
+import random
+import threading
+import unittest
+from types import SimpleNamespace
+
+import promises
+from model import Item, Refusal, Result, Timeline, execute
+from observers import Watcher, check_among
+from owner import Owner
+from promises import Broken
+
+HERE = pathlib.Path(__file__).resolve().parent
+FIRST, SECOND = {"a": Item("1", 5, 5, 1)}, {"a": Item("2", 5, 7, 2)}
+
+
+def timeline_of(*states):
+    timeline = Timeline("")
+    for state in states:
+        timeline.record(state["a"].change_index, state)
+    return timeline
+
+
+class ListOfPromises(unittest.TestCase):
+    def test_it_has_the_rows_of_the_page(self):
+        lines = (HERE.parents[1] / "docs/guarantees.md").read_text().splitlines()
+        rows = [line.split(" | ")[0][2:] for line in lines if line.startswith("| ")]
+        rows = [row for row in rows if row != "promise"]
+        known = [promise.words for promise in promises.ALL]
+        named = [next((words for words in known if words in row), row) for row in rows]
+        self.maxDiff = None
+        self.assertEqual(named, known, "promises.py needs one line for each row")
+
+    def test_each_is_checked_somewhere(self):
+        sources = "".join(path.read_text() for path in HERE.glob("*.py"))
+        for name, promise in vars(promises).items():
+            if promise in promises.ALL:
+                self.assertRegex(sources, rf"promises\.{name}\b", name)
+
+
+class Model(unittest.TestCase):
+    def test_a_batch_changes_all_its_keys_at_one_index(self):
+        batch = [{"op": "incr", "key": "a", "by": 1}, {"op": "put", "key": "b", "value": "x"}]
+        after, results = execute(FIRST, batch, 7)
+        self.assertEqual(after, {**SECOND, "b": Item("x", 7, 7, 1)})
+        self.assertEqual(results, [Result("found", 7, "2"), Result("created", 7)])
+
+    def test_a_failed_condition_changes_nothing(self):
+        batch = [{"op": "put", "key": "b", "value": "x"}, {"op": "delete", "key": "a", "cas": 4}]
+        self.assertEqual(execute(FIRST, batch, 7), (FIRST, Refusal(1, 5)))
+
+    def test_a_reader_waits_for_the_write_under_way(self):
+        timeline, seen = timeline_of(FIRST), []
+        reader = threading.Thread(target=lambda: seen.extend(timeline.since_index(6)))
+        with timeline.writing():
+            reader.start()
+            timeline.record(7, SECOND)
+        reader.join()
+        self.assertEqual([moment.state for moment in seen], [FIRST, SECOND])
+
+
+class WrongAnswers(unittest.TestCase):
+    def owner(self, found):
+        api = SimpleNamespace(random=random.Random(1), fence=lambda: 9, listing=lambda _: found)
+        return Owner(api, timeline_of(FIRST))
+
+    def test_a_read_of_an_overwritten_state(self):
+        timeline = timeline_of(FIRST, SECOND)
+        check_among(promises.STALE, FIRST, timeline.since_index(6), "")
+        for moments in (timeline.since_index(7), timeline.since(timeline.now)):
+            self.assertRaises(Broken, check_among, promises.STALE, FIRST, moments, "")
+
+    def test_a_lost_write(self):
+        self.assertRaises(Broken, self.owner({}).read_back)
+
+    def test_an_increment_that_is_applied_twice(self):
+        increment = [{"op": "incr", "key": "a", "by": 1}]
+        self.owner(SECOND).settle(increment, None, 0)
+        twice = self.owner({"a": Item("3", 5, 8, 3)})
+        self.assertRaises(Broken, twice.settle, increment, None, 0)
+
+    def test_a_refused_write_that_is_applied(self):
+        refusal = SimpleNamespace(status=503, body=b"", headers={"X-KV-Applied": "no"})
+        increment = [{"op": "incr", "key": "a", "by": 1}]
+        self.assertRaises(Broken, self.owner(SECOND).settle, increment, refusal, 0)
+
+    def test_an_event_that_is_skipped_or_sent_twice(self):
+        def event(item):
+            index = item.change_index
+            return [{"id": index, "index": index, "event": "put", "key": "a", **item._asdict()}]
+
+        watcher = Watcher(None, timeline_of())
+        for state in (FIRST, SECOND):
+            watcher.timeline.record(state["a"].change_index, state)
+        self.assertRaises(Broken, watcher.follow, event(SECOND["a"]), None)
+        self.assertTrue(watcher.follow(event(FIRST["a"]), None))
+        self.assertRaises(Broken, watcher.follow, event(FIRST["a"]), None)
+
+
+if __name__ == "__main__":
+    unittest.main()

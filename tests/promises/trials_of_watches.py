@@ -1,0 +1,109 @@
+"""Trials of watches and long polls."""
+import concurrent.futures
+import contextlib
+import re
+import threading
+import time
+
+import promises
+from api import BROKEN_CONNECTION, describe, entries_of, new_key, on_key, unique
+from cluster import PATIENCE
+from promises import Inconclusive
+from trial import attempt
+
+POLLS, POLL_TIMEOUT = 24, 1
+WATCHES, WRITERS = 300, 3
+
+
+def watchers_on(node):
+    return int(re.search(rb"^kv_watchers (\d+)", node.ask("GET", "/metrics").body, re.M)[1])
+
+
+def long_polls(api):
+    """Polls wait for longer than their `timeout`, and then the key changes."""
+    node, key = api.any_node(), f"polled/{unique()}"
+    index = api.must(on_key("PUT", key, "old", once=new_key())).headers["ETag"].strip('"')
+    poll = on_key("GET", key, index=index, wait=PATIENCE, timeout=POLL_TIMEOUT)
+    api.cluster.wait(lambda: watchers_on(node) == 0, f"earlier watches on {node} end")
+
+    def send():
+        return api.send(poll, node), time.monotonic()
+
+    with concurrent.futures.ThreadPoolExecutor(POLLS) as pool:
+        polls = [pool.submit(send) for _ in range(POLLS)]
+        api.cluster.wait(
+            lambda: any(each.done() for each in polls) or watchers_on(node) == POLLS, "polls wait"
+        )
+        time.sleep(POLL_TIMEOUT + 0.1)
+        have_waited, changed = not any(each.done() for each in polls), time.monotonic()
+        api.must(on_key("PUT", key, "new", once=new_key()))
+    api.clear("polled/")
+    if not have_waited:
+        raise Inconclusive("a poll ended before the change")
+    for reply, ended in (each.result() for each in polls):
+        # The read after the wait has a timeout of its own, and a snapshot ends a poll early.
+        is_excused = reply and reply.status == 504 and ended - changed >= POLL_TIMEOUT
+        is_answered = reply and reply.status == 200 and ended - changed < PATIENCE / 2
+        evidence = f"{ended - changed:.2f} s after the change, a poll gets {describe(reply)}"
+        promises.LONG_POLL.check(is_answered or is_excused, evidence)
+
+
+def watches_of_the_present(api):
+    """Watches without `from` begin while writers keep the node busy."""
+    node, is_over = api.any_node(), threading.Event()
+    acknowledged = 0
+
+    def write():
+        nonlocal acknowledged
+        while not is_over.is_set():
+            reply = api.send(on_key("PUT", "busy", "x"), node)
+            if reply and reply.status < 300:
+                acknowledged = int(reply.headers["X-Raft-Index"])
+
+    with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
+        writers = [pool.submit(write) for _ in range(WRITERS)]
+        try:
+            until = time.monotonic() + 5
+            for _ in range(WATCHES):
+                if time.monotonic() < until:
+                    check_start_of_watch(api, node, acknowledged)
+        finally:
+            is_over.set()
+    for writer in writers:
+        writer.result()
+
+
+def check_start_of_watch(api, node, acknowledged):
+    with api.watch(node, "busy", None, PATIENCE) as watch:
+        if watch.status < 500:
+            refusal = watch.status != 200 and watch.read()
+            promises.EVERY_CHANGE.check(not refusal, f"a watch of the present gets {refusal}")
+            start = int(watch.headers["X-KV-Watch-From"])
+            evidence = f"a watch starts at {start}, after write {acknowledged} was acknowledged"
+            promises.LINEARIZABLE.check(start > acknowledged, evidence)
+
+
+def slow_watcher(api):
+    """A watcher reads nothing while more is written than the history and the sockets hold."""
+    leader, key, writes = api.cluster.leader(), f"flood/{unique()}", 30
+    versions, is_told = [], False
+    with contextlib.suppress(*BROKEN_CONNECTION), api.watch(leader, key, None, PATIENCE) as watch:
+        if watch.status != 200:
+            raise Inconclusive(f"the watch got {watch.status}")
+        try:
+            for _ in range(writes):
+                attempt(api, on_key("PUT", key, "x" * (900 << 10), timeout=60), leader)
+        finally:
+            api.clear("flood/")
+        for (event,) in entries_of(watch):
+            if event["event"] == "put":
+                versions.append(event["version"])
+            elif event["event"] != "progress":
+                is_told = event["event"] == "overflow" or len(versions) == writes
+                promises.NO_SILENT_GAP.check(is_told, f"the deletion follows versions {versions}")
+                break
+    expected = list(range(1, len(versions) + 1))
+    promises.NO_SILENT_GAP.check_equal(versions, expected, "the versions that a slow watcher got")
+
+
+ALL = [long_polls, watches_of_the_present, slow_watcher]
