@@ -164,7 +164,7 @@ TEST_CASE("an unknown error is refused", "[protocol][encoding]") {
 TEST_CASE("an unknown kind is refused", "[protocol][encoding]") {
   Bytes message = encoded(Message{{1}, {2}, {3}, TimeoutNow{}});
   Bytes service = encoded(ServiceMessage{{1}, {2}, TransferRequest{}});
-  for (const int kind : {0, 16, 200}) {
+  for (const int kind : {0, 100, 200}) {
     message[24] = static_cast<char>(kind);
     service[16] = static_cast<char>(kind);
     CHECK_FALSE(decode<Message>(message));

@@ -10,6 +10,8 @@ raft_test(replica_parts_test SOURCES
   forwarding_test.cpp
   founding_test.cpp
   gatekeeper_test.cpp
+  healing_test.cpp
+  leadership_test.cpp
   limits_test.cpp
   log_sizes_test.cpp
   machine_test.cpp

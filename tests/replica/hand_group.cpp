@@ -1,5 +1,6 @@
 #include "replica/hand_group.hpp"
 
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <utility>
 
@@ -59,6 +60,33 @@ std::vector<NodeId> HandGroup::ids() const {
   std::vector<NodeId> ids;
   for (const auto& [id, node] : nodes_) ids.push_back(id);
   return ids;
+}
+
+void HandGroup::connect() {
+  for (auto& [id, node] : nodes_) {
+    node->outbox.version = 2;
+    for (const NodeId peer : ids()) {
+      if (peer != id) node->replica->peer_connected(peer);
+    }
+  }
+  REQUIRE(run_until([&] {
+    return std::ranges::all_of(
+        ids(), [&](NodeId id) { return replica(id).status().version.library == 2; });
+  }));
+}
+
+void HandGroup::restart(NodeId id, const GroupOptions& options,
+                        std::unique_ptr<StateMachine> machine) {
+  HandNode& restarted = node(id);
+  restarted.worker.waiting.clear();
+  restarted.replica.reset();
+  restarted.machine = std::move(machine);
+  open_replica(restarted, options);
+  for (const NodeId peer : ids()) {
+    if (peer == id) continue;
+    replica(id).peer_connected(peer);
+    replica(peer).peer_connected(id);
+  }
 }
 
 bool HandGroup::move(HandNode& node) {

@@ -44,6 +44,11 @@ class HandGroup {
   replica::Replica& replica(NodeId id) { return *node(id).replica; }
   std::vector<NodeId> ids() const;
 
+  /// Connects all nodes with version 2, and waits until the group has that version; REQUIRE.
+  void connect();
+  /// Ends the node's life, and begins another one on this machine.
+  void restart(NodeId id, const GroupOptions& options, std::unique_ptr<StateMachine> machine);
+
   /// Turns, jobs and messages until nothing moves.
   void settle();
   void run_for(Duration duration);

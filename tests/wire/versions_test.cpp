@@ -46,9 +46,9 @@ std::string payload_of(const ServiceBody& body) {
 TEST_CASE("the bytes of service messages in version 2", "[wire][golden]") {
   const RequestId id{{4}, 5};
   const Expiry expiry{{6}, Duration{7}};
-  CHECK(payload_of(ProposeRequest{id, {"c", 9, "set"}, 3, expiry}) ==
+  CHECK(payload_of(ProposeRequest{id, {"c", 9, "set"}, 3, expiry, true}) ==
         "01040000000000000005000000000000000100000063090000000000000003000000736574030000"
-        "0006000000000000000700000000000000");
+        "000600000000000000070000000000000001");
   CHECK(payload_of(ChangeRequest{id, {}, expiry}) ==
         "03040000000000000005000000000000000000000000000000000000000000000000000000000000"
         "00000006000000000000000700000000000000");
@@ -62,8 +62,14 @@ TEST_CASE("the bytes of service messages in version 2", "[wire][golden]") {
         "0604000000000000000500000000000000010000000000000000000000000000000a000000000000"
         "0001000000610100000000000200000003000000");
   CHECK(payload_of(VersionRequest{}) == "0e");
-  CHECK(payload_of(VersionReply{{0, 10}, {2, 4}, {2, 3}}) ==
-        "0f00000000000000000a0000000000000002000000040000000200000003000000");
+  CHECK(payload_of(VersionReply{{0, 10}, {2, 4}, {2, 3}, 7}) ==
+        "0f00000000000000000a000000000000000200000004000000020000000300000007000000");
+  CHECK(payload_of(CompareRequest{{9}}) == "100900000000000000");
+  CHECK(payload_of(DigestRequest{{9}}) == "110900000000000000");
+  CHECK(payload_of(DigestReply{{9}, {0, 10}, 11}) ==
+        "12090000000000000000000000000000000a00000000000000010b00000000000000");
+  CHECK(payload_of(HealRequest{{9}}) == "130900000000000000");
+  CHECK(payload_of(HealReply{"no", {}}) == "14020000006e6f00");
 }
 
 TEST_CASE("the bytes of an append that raises the version", "[wire][golden]") {

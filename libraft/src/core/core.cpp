@@ -206,7 +206,7 @@ void Core::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant
   now_ = std::max(now_, now);
   dirty_ = true;
   if (!fetch.peer) {
-    if (fetch.first != handed_out_.next()) return;  // A snapshot has taken their place.
+    if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot takes their place.
     RAFT_ASSERT(!entries.empty(), "L3: a committed entry is nowhere: " + to_string(fetch.first));
     fetching_to_apply_ = false;
     for (EntryPtr& entry : entries) {

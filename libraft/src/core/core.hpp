@@ -34,6 +34,8 @@ struct Options {
   bool check_quorum = true;
   bool lease_reads = false;
   bool thrifty = false;
+  /// Campaigns only after so long without a leader, unless its log is needed.
+  Duration campaign_delay{0};
 };
 
 /// What the disk and the state machine gave back at the start.
@@ -110,6 +112,10 @@ class Core {
   void peer_has_clients(NodeId peer, Instant now);
   /// On a leader that is not handing over: appends an empty entry, which records the log's time.
   void record_time(Instant now);
+  /// The same for a Compare entry.
+  void begin_comparison(Instant now);
+  /// When the core chooses a successor, it takes these voters last.
+  void avoid_as_successors(std::vector<NodeId> voters) { avoided_ = std::move(voters); }
   /// Leader only. 0: the most up-to-date voter. This node: a pending transfer ends.
   Result<NodeId> transfer_leadership(NodeId target, Instant now);
 
@@ -119,6 +125,12 @@ class Core {
   void persisted(std::uint64_t number, Instant now);
   /// The machine has everything up to here, also after a restore.
   void applied(Index upto);
+  /// The machine's state is unusable. Nothing is handed out, and another node is to lead, until a
+  /// snapshot is installed or replace_machine() is called.
+  void lose_machine();
+  /// A lost machine is being restored to `upto`, which is committed and on this disk, and not below
+  /// handed_out(). applied() follows.
+  void replace_machine(Index upto);
   /// Everything up to `base` has been erased from the log on disk; never above applied.
   void compacted(const SnapshotMeta& base);
   /// For entries to be applied at least one comes: they are committed, and on this disk.
@@ -165,6 +177,9 @@ class Core {
   Index commit() const { return hard_.commit; }
   Index applied_index() const { return applied_; }
   Index handed_out() const { return handed_out_; }
+  bool is_restoring() const { return restoring_.has_value(); }
+  /// The machine is lost, and no restore is under way.
+  bool lacks_machine() const { return restoring_ == no_restore_yet; }
   const Log& log() const { return log_; }
   /// In force: the newest in the log, committed or not.
   const LoggedMembership& membership() const { return log_.membership(); }
@@ -190,6 +205,8 @@ class Core {
   std::uint64_t lease_reads() const { return lease_reads_; }
 
  private:
+  static constexpr Index no_restore_yet{~std::uint64_t{0}};
+
   // core.cpp
   void shrink_log();
   void claim(NodeId to, MessageBody body);
@@ -290,6 +307,7 @@ class Core {
   void on(const Message& message, const SnapshotOffer& offer);
   void on(const Message& message, const SnapshotDeclined& declined);
   void install(const SnapshotMeta& meta);
+  void await_restore(Index upto);
 
   // core_trust.cpp
   bool has_leader_now() const;
@@ -356,6 +374,7 @@ class Core {
   bool has_refused_stale_log_ = false;  ///< Of a candidate, since a leader was heard.
 
   std::optional<SnapshotWanted> receiving_;
+  std::vector<NodeId> avoided_;
 
   bool dirty_ = false;
   Ready ready_;

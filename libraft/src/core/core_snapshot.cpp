@@ -175,13 +175,29 @@ void Core::install(const SnapshotMeta& meta) {
   log_.reset(meta);
   hard_.commit = meta.last.index;
   handed_out_ = meta.last.index;
+  await_restore(meta.last.index);
+  membership_in_force_changed();
+  membership_committed(meta.membership);
+}
+
+void Core::await_restore(Index upto) {
   unapplied_.clear();
   unapplied_bytes_ = 0;
   fetching_to_apply_ = false;
   ready_.apply.clear();
-  restoring_ = meta.last.index;
-  membership_in_force_changed();
-  membership_committed(meta.membership);
+  restoring_ = upto;
+}
+
+// --- a machine that is replaced while the log stays ---
+
+void Core::lose_machine() {
+  if (!restoring_) await_restore(no_restore_yet);
+}
+
+void Core::replace_machine(Index upto) {
+  RAFT_ASSERT(lacks_machine() && upto >= handed_out_);
+  handed_out_ = upto;
+  await_restore(upto);
 }
 
 }  // namespace raft::core

@@ -1,5 +1,6 @@
 // Leadership transfer (thesis 3.10), asked for by an operator or by a leader with a bad disk.
 #include <algorithm>
+#include <tuple>
 
 #include "core/core.hpp"
 #include "core/quorum.hpp"
@@ -17,6 +18,11 @@ constexpr Duration full_before_handover = std::chrono::seconds(2);
 void Core::record_time(Instant now) {
   now_ = std::max(now_, now);
   if (is_leader() && !leading()->transfer) append_as_leader(Noop{});
+}
+
+void Core::begin_comparison(Instant now) {
+  now_ = std::max(now_, now);
+  if (is_leader() && !leading()->transfer) append_as_leader(Compare{});
 }
 
 Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
@@ -49,16 +55,17 @@ bool Core::is_disk_good(const Progress& peer) const {
 /// The voter that answers and has the longest log; 0 if there is none.
 NodeId Core::best_successor(bool needs_good_disk) const {
   NodeId best;
-  Index best_match;
+  std::tuple<bool, bool, Index> best_rank;
   for (const auto& [id, peer] : leader_state()->peers) {
     const Member* member = membership().membership->find(id);
     if (member == nullptr || member->role != Role::voter) continue;
     if (now_ - peer.last_heard >= options_.timing.election_timeout) continue;
     if (needs_good_disk && !is_disk_good(peer)) continue;
-    const NodeId unwilling = leader_state()->unwilling;
-    if (!best || best == unwilling || (id != unwilling && peer.match > best_match)) {
+    const std::tuple rank(id != leader_state()->unwilling, std::ranges::count(avoided_, id) == 0,
+                          peer.match);
+    if (!best || rank > best_rank) {
       best = id;
-      best_match = peer.match;
+      best_rank = rank;
     }
   }
   return best;

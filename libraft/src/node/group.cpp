@@ -150,14 +150,13 @@ void Group::start_propose(Bytes command, ProposeOptions options, Handler<Applied
                  [this, until, command = std::move(command), options = std::move(options)](
                      node::Call<Applied>&& call, const Impl::Ticket&) mutable {
                    Session& session = options.session;
-                   return impl_.replica()->propose(
-                       Command{std::move(session.client), session.sequence, std::move(command)},
-                       until,
-                       [call = std::move(call)](Result<Applied>&& result) mutable {
+                   return impl_.replica()->submit(
+                       {Command{std::move(session.client), session.sequence, std::move(command)},
+                        nullptr, options.machine_version, options.term, options.frees_space},
+                       until, [call = std::move(call)](Result<Applied>&& result) mutable {
                          if (result) return call.complete({}, *std::move(result));
                          call.complete(make_error_code(result.code()), Applied{});
-                       },
-                       options.machine_version);
+                       });
                  });
 }
 
@@ -214,6 +213,53 @@ void Group::start_snapshot(Handler<> handler) {
   impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
                  [this](node::Call<> call, const Impl::Ticket&) {
                    return impl_.replica()->take_snapshot(done_with(std::move(call)));
+                 });
+}
+
+void Group::start_compare(Handler<StateComparison> handler) {
+  using Call = node::Call<StateComparison>;
+  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
+                 [this](Call call, const Impl::Ticket&) {
+                   return impl_.replica()->compare(
+                       [this, call = std::move(call)](const Result<void>& result) mutable {
+                         impl_.publish_status();
+                         const auto last = result ? impl_.status().comparison : std::nullopt;
+                         call.complete(node::code_of(result), last.value_or(StateComparison{}));
+                       });
+                 });
+}
+
+void Group::start_await_leadership(Handler<Term> handler) {
+  impl_.initiate(node::Call<Term>(std::move(handler), impl_.strand()), replica::never,
+                 [this](node::Call<Term> call, const Impl::Ticket&) {
+                   return impl_.replica()->await_leadership(
+                       [this, call = std::move(call)](const Result<Applied>& result) mutable {
+                         impl_.publish_status();
+                         if (result) return call.complete({}, result->id.term);
+                         call.complete(make_error_code(result.code()), Term{});
+                       });
+                 });
+}
+
+void Group::start_await_leadership_end(Term term, Handler<> handler) {
+  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
+                 [this, term](node::Call<> call, const Impl::Ticket&) {
+                   return impl_.replica()->await_leadership_end(
+                       term, impl_.done_changing(std::move(call), nullptr));
+                 });
+}
+
+void Group::start_await_membership(Index after, Handler<LoggedMembership> handler) {
+  using Call = node::Call<LoggedMembership>;
+  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
+                 [this, after](Call call, const Impl::Ticket&) {
+                   replica::Replica& replica = *impl_.replica();
+                   return replica.await_membership(after, [this, &replica, call = std::move(call)](
+                                                              const Result<void>& result) mutable {
+                     impl_.publish_status();
+                     call.complete(node::code_of(result),
+                                   result ? replica.applied_membership() : LoggedMembership{});
+                   });
                  });
 }
 

@@ -36,7 +36,9 @@ auto fields(Is<EntryId> auto& of) { return std::tie(of.term, of.index); }
 auto fields(Is<LogTime> auto& of) { return std::tie(of.since_founding); }
 auto fields(Is<ClusterVersion> auto& of) { return std::tie(of.library, of.machine); }
 
-auto fields(Is<Noop, TimeoutNow, SnapshotTurn, VersionRequest> auto&) { return std::tie(); }
+auto fields(Is<Noop, Compare, TimeoutNow, SnapshotTurn, VersionRequest> auto&) {
+  return std::tie();
+}
 auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.bytes); }
 auto fields(Is<Entry> auto& of) { return std::tie(of.term, of.index, of.time, of.body); }
 auto fields(Is<HardState> auto& of) { return std::tie(of.term, of.vote, of.commit, of.lease_seen); }
@@ -93,7 +95,14 @@ auto fields(Is<ReadReply> auto& of) { return std::tie(of.id, of.error, of.index)
 auto fields(Is<FoundingRequest> auto& of) { return std::tie(of.id, of.instance, of.members); }
 auto fields(Is<Place> auto& of) { return std::tie(of.node, of.instance, of.boot, of.address); }
 auto fields(Is<PlacesKnown> auto& of) { return std::tie(of.places); }
-auto fields(Is<VersionReply> auto& of) { return std::tie(of.instance, of.newest, of.accepted); }
+auto fields(Is<VersionReply> auto& of) {
+  return std::tie(of.instance, of.newest, of.accepted, of.priority);
+}
+auto fields(Is<CompareRequest> auto& of) { return std::tie(of.after); }
+auto fields(Is<DigestRequest> auto& of) { return std::tie(of.index); }
+auto fields(Is<DigestReply> auto& of) { return std::tie(of.index, of.instance, of.digest); }
+auto fields(Is<HealRequest> auto& of) { return std::tie(of.minimum); }
+auto fields(Is<HealReply> auto& of) { return std::tie(of.refusal, of.snapshot); }
 
 auto fields(Is<Hello> auto& of) {  // Behind them `dial`, unless it is 0.
   return std::tie(of.version_min, of.version_max, of.purpose, of.cluster, of.node, of.target,
@@ -109,7 +118,9 @@ auto fields(Is<Refused> auto& of) {
 
 auto fields_of_2(Is<Membership> auto& of) { return std::tie(of.version); }
 auto fields_of_2(Is<Message> auto& of) { return std::tie(of.clock); }
-auto fields_of_2(Is<ProposeRequest> auto& of) { return std::tie(of.machine_version, of.expiry); }
+auto fields_of_2(Is<ProposeRequest> auto& of) {
+  return std::tie(of.machine_version, of.expiry, of.frees_space);
+}
 auto fields_of_2(Is<ChangeRequest, TransferRequest> auto& of) { return std::tie(of.expiry); }
 auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted); }
 auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }

@@ -7,6 +7,7 @@ namespace {
 constexpr std::size_t header_bytes = 64;
 
 std::size_t size_of(const Noop&) { return 0; }
+std::size_t size_of(const Compare&) { return 0; }
 
 std::size_t size_of(const Command& command) { return command.client.size() + command.bytes.size(); }
 

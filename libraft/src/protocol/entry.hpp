@@ -24,7 +24,12 @@ struct Command {
   bool operator==(const Command&) const = default;
 };
 
-using EntryBody = std::variant<Noop, Command, MembershipPtr>;
+/// Every replica hashes its state as of this entry. Since version 2.
+struct Compare {
+  bool operator==(const Compare&) const = default;
+};
+
+using EntryBody = std::variant<Noop, Command, MembershipPtr, Compare>;
 
 struct Entry {
   Term term;

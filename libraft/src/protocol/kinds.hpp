@@ -23,6 +23,7 @@ inline constexpr Kind kind_of{};
 template <> inline constexpr Kind kind_of<Noop>{1};
 template <> inline constexpr Kind kind_of<Command>{2};
 template <> inline constexpr Kind kind_of<MembershipPtr>{3};
+template <> inline constexpr Kind kind_of<Compare>{4, 2};
 
 template <> inline constexpr Kind kind_of<PreVoteRequest>{1};
 template <> inline constexpr Kind kind_of<PreVoteReply>{2};
@@ -53,6 +54,11 @@ template <> inline constexpr Kind kind_of<PlacesKnown>{12};
 template <> inline constexpr Kind kind_of<SnapshotTurn>{13};
 template <> inline constexpr Kind kind_of<VersionRequest>{14, 2};
 template <> inline constexpr Kind kind_of<VersionReply>{15, 2};
+template <> inline constexpr Kind kind_of<CompareRequest>{16, 2};
+template <> inline constexpr Kind kind_of<DigestRequest>{17, 2};
+template <> inline constexpr Kind kind_of<DigestReply>{18, 2};
+template <> inline constexpr Kind kind_of<HealRequest>{19, 2};
+template <> inline constexpr Kind kind_of<HealReply>{20, 2};
 // clang-format on
 
 }  // namespace raft

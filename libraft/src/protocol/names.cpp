@@ -39,6 +39,11 @@ const char* name(const PlacesKnown&) { return "places known"; }
 const char* name(const SnapshotTurn&) { return "snapshot turn"; }
 const char* name(const VersionRequest&) { return "version request"; }
 const char* name(const VersionReply&) { return "version reply"; }
+const char* name(const CompareRequest&) { return "compare request"; }
+const char* name(const DigestRequest&) { return "digest request"; }
+const char* name(const DigestReply&) { return "digest reply"; }
+const char* name(const HealRequest&) { return "heal request"; }
+const char* name(const HealReply&) { return "heal reply"; }
 
 }  // namespace
 
@@ -60,6 +65,20 @@ const char* to_string(RoleNow role) {
       return "candidate";
     case RoleNow::leader:
       return "leader";
+  }
+  return "unknown";
+}
+
+const char* to_string(StateComparison::Verdict verdict) {
+  switch (verdict) {
+    case StateComparison::Verdict::equal:
+      return "equal";
+    case StateComparison::Verdict::outvoted:
+      return "outvoted";
+    case StateComparison::Verdict::split:
+      return "split";
+    case StateComparison::Verdict::incomplete:
+      return "incomplete";
   }
   return "unknown";
 }

@@ -39,6 +39,7 @@ struct ProposeRequest {
   Command command;
   std::uint32_t machine_version = 1;  ///< That the command needs. Since version 2.
   Expiry expiry{};
+  bool frees_space = false;  ///< Since version 2.
 
   bool operator==(const ProposeRequest&) const = default;
 };
@@ -183,14 +184,55 @@ struct VersionReply {
   InstanceId instance;      ///< Of the sender.
   ClusterVersion newest;    ///< That its program can run.
   ClusterVersion accepted;  ///< The newest to which the cluster may be raised.
+  std::uint32_t priority = 1;
 
   bool operator==(const VersionReply&) const = default;
+};
+
+/// Asks the leader for a Compare entry above `after`. Has no answer. Since version 2.
+struct CompareRequest {
+  Index after;
+
+  bool operator==(const CompareRequest&) const = default;
+};
+
+/// Asks a member for the digest of its state at a Compare entry. Since version 2.
+struct DigestRequest {
+  Index index;
+
+  bool operator==(const DigestRequest&) const = default;
+};
+
+/// Sent once the digest is computed, or known never to be. Since version 2.
+struct DigestReply {
+  Index index;
+  InstanceId instance;  ///< Of the sender.
+  std::optional<std::uint64_t> digest;
+
+  bool operator==(const DigestReply&) const = default;
+};
+
+/// A damaged replica asks a member for a snapshot that reaches `minimum`. Since version 2.
+struct HealRequest {
+  Index minimum;
+
+  bool operator==(const HealRequest&) const = default;
+};
+
+/// With neither a refusal nor a snapshot, one is being prepared. Its bytes are fetched with a
+/// TransferId of term 0. Since version 2.
+struct HealReply {
+  std::string refusal;
+  std::optional<SnapshotInfo> snapshot;
+
+  bool operator==(const HealReply&) const = default;
 };
 
 using ServiceBody =
     std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest, ServiceReply,
                  JoinRequest, ChunkRequest, Chunk, ReadRequest, ReadReply, FoundingRequest,
-                 PlacesKnown, SnapshotTurn, VersionRequest, VersionReply>;
+                 PlacesKnown, SnapshotTurn, VersionRequest, VersionReply, CompareRequest,
+                 DigestRequest, DigestReply, HealRequest, HealReply>;
 
 struct ServiceMessage {
   NodeId from;

@@ -21,7 +21,9 @@ void Replica::apply_next() {
   constexpr std::size_t untold_bytes_max = std::size_t{16} << 20;
   while (!is_applying_ && !to_apply_.empty() && untold_bytes_ <= untold_bytes_max) {
     const auto begin = to_apply_.begin();
-    const auto end = begin + std::min(entries_at_once, to_apply_.end() - begin);
+    const auto last = begin + std::min(entries_at_once, to_apply_.end() - begin) - 1;
+    const auto is_compared = [&](const EntryPtr& entry) { return comparisons_.begins_at(*entry); };
+    const auto end = std::find_if(begin, last, is_compared) + 1;
     std::vector<EntryPtr> run(std::make_move_iterator(begin), std::make_move_iterator(end));
     to_apply_.erase(begin, end);
     apply_run(std::move(run));
@@ -32,19 +34,28 @@ void Replica::apply_run(std::vector<EntryPtr> entries) {
   struct Run {
     std::vector<EntryPtr> entries;
     Result<std::vector<Outcome>> outcomes{std::vector<Outcome>{}};
+    std::optional<Result<Capture>> compared;  ///< The state after the last entry, if that asks.
     Instant begun;
   };
   auto run = std::make_shared<Run>();
   run->entries = std::move(entries);
   run->begun = now();
   is_applying_ = true;
-  machine_queue_.run([this, run] { run->outcomes = machine_->apply(run->entries); },
-                     [this, run] {
-                       is_applying_ = false;
-                       counters_.apply_us.record(microseconds(now() - run->begun));
-                       applied(std::move(run->entries), std::move(run->outcomes));
-                       wake();
-                     });
+  if (comparisons_.begins_at(*run->entries.back())) run->compared = Errc::stopped;
+  machine_queue_.run(
+      [this, run] {
+        run->outcomes = machine_->apply(run->entries);
+        if (run->compared && run->outcomes) run->compared = machine_->capture_for_digest();
+      },
+      [this, run] {
+        is_applying_ = false;
+        counters_.apply_us.record(microseconds(now() - run->begun));
+        applied(std::move(run->entries), std::move(run->outcomes));
+        if (run->compared && *run->compared && !failure_ && !core_.is_restoring()) {
+          comparisons_.begin(*std::move(*run->compared));
+        }
+        wake();
+      });
 }
 
 void Replica::commit_again() {
@@ -55,7 +66,7 @@ void Replica::commit_again() {
 
 /// Entries executed earlier without being committed come first: their callers have no answer yet.
 void Replica::applied(std::vector<EntryPtr> entries, Result<std::vector<Outcome>> outcomes) {
-  if (failure_) return;
+  if (failure_ || healer_) return;
   if (!unwritten_.empty()) {
     unwritten_.insert(unwritten_.end(), entries.begin(), entries.end());
     entries = std::exchange(unwritten_, {});
@@ -71,7 +82,7 @@ void Replica::applied(std::vector<EntryPtr> entries, Result<std::vector<Outcome>
     if (!try_again_)
       machine_is_full(outcomes.error(), std::chrono::milliseconds(200), [this] { commit_again(); });
   } else {
-    fail(outcomes.error());
+    state_is_bad(outcomes.error());
   }
 }
 

@@ -47,6 +47,8 @@ struct Proposal {
   Command command;                    ///< Empty while `entry` has it.
   EntryPtr entry{};                   ///< Its entry in this node's log.
   std::uint32_t machine_version = 1;  ///< That the command needs.
+  Term term{};  ///< Unless 0, only this node may log it, and only as the leader of that term.
+  bool frees_space = false;
 };
 
 struct Read {
@@ -70,7 +72,10 @@ struct Transfer {
 
 struct TakeSnapshot {};
 
-using Request = std::variant<Proposal, Read, Change, Transfer, TakeSnapshot>;
+/// Does nothing but wait for its event.
+struct Wait {};
+
+using Request = std::variant<Proposal, Read, Change, Transfer, TakeSnapshot, Wait>;
 
 /// Whether the request may change replicated state.
 bool is_write(const Request& request);
@@ -94,6 +99,10 @@ enum class Awaited : std::uint8_t {
   function,      ///< The function of a read to have run.
   snapshot,      ///< A snapshot that reaches this index.
   durability,    ///< The machine to have this index on disk.
+  comparison,    ///< The end of a comparison at this index or above.
+  membership,    ///< A membership to be applied at this index or above.
+  leadership,    ///< This node to lead, with all entries of earlier terms applied.
+  abdication,    ///< This node to no longer lead in this term.
 };
 
 struct Event {

@@ -23,6 +23,9 @@ void Replica::receive(ServiceMessage message, Reply reply) {
                                std::holds_alternative<VersionRequest>(message.body) ||
                                std::holds_alternative<VersionReply>(message.body);
   if (!may_be_stranger && !core_.knows(from) && from != core_.leader()) {
+    // Replicas that are compared may be far apart in the log, and so know different members.
+    if (std::holds_alternative<DigestRequest>(message.body)) return;
+    if (std::holds_alternative<DigestReply>(message.body)) return;
     return disconnect_stranger(
         from, std::string("it is not a member, but sent a ") + name_of(message.body));
   }
@@ -54,6 +57,17 @@ void Replica::receive(ServiceMessage message, Reply reply) {
     versions_.answer(from);
   } else if (const auto* versions = std::get_if<VersionReply>(&message.body)) {
     versions_.answered(from, *versions);
+  } else if (const auto* compare = std::get_if<CompareRequest>(&message.body)) {
+    comparisons_.received(*compare);
+  } else if (const auto* asked = std::get_if<DigestRequest>(&message.body)) {
+    comparisons_.received(from, *asked);
+  } else if (const auto* digest = std::get_if<DigestReply>(&message.body)) {
+    comparisons_.received(from, *digest);
+  } else if (const auto* damaged = std::get_if<HealRequest>(&message.body)) {
+    ports_.transport.send(group(),
+                          ServiceMessage{self_.id, from, help_to_heal(from, damaged->minimum)});
+  } else if (const auto* help = std::get_if<HealReply>(&message.body); help != nullptr && healer_) {
+    healer_->received(from, *help, now());
   }
   wake();
 }
@@ -62,7 +76,7 @@ void Replica::receive(ServiceMessage message, Reply reply) {
 
 /// Whether this node accepts forwarded requests. If not, it answers not_leader, whatever its
 /// trouble is: callers of another node would take any other error for that node's own.
-bool Replica::leads() const { return core_.is_leader() && !failure_ && !stopping_; }
+bool Replica::leads() const { return core_.is_leader() && !failure_ && !stopping_ && !healer_; }
 
 /// The answer to a forwarded request that is refused. A failed replica sends it, too: its process
 /// may run on for long, and without an answer the caller would wait until the deadline.
@@ -93,8 +107,11 @@ void Replica::on(NodeId from, ProposeRequest request) {
     }
     ports_.transport.send(group(), ServiceMessage{self_.id, from, std::move(reply)});
   };
-  start_forwarded(from, Proposal{std::move(request.command), nullptr, request.machine_version},
-                  std::move(done), request.expiry);
+  start_forwarded(
+      from,
+      Proposal{
+          std::move(request.command), nullptr, request.machine_version, {}, request.frees_space},
+      std::move(done), request.expiry);
 }
 
 void Replica::on(NodeId from, const ReadRequest& request) {

@@ -58,10 +58,11 @@ auto guarded_machine(Call call) -> decltype(call()) {
 
 }  // namespace
 
-Machine::Machine(StateMachine& machine)
+Machine::Machine(StateMachine& machine, bool heals)
     : machine_(machine),
       durable_(dynamic_cast<DurableStateMachine*>(&machine)),
-      sessions_(durable_ != nullptr) {
+      sessions_(durable_ != nullptr),
+      heals_(heals) {
   applied_.membership.membership = no_membership();
 }
 
@@ -71,6 +72,7 @@ auto Machine::unless_failed(Call call) -> decltype(call()) {
   if (failure_) return *failure_;
   auto result = guarded_machine(std::move(call));
   if (!result && result.code() != Errc::storage_full) failure_ = result.error();
+  oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
   return result;
 }
 
@@ -149,7 +151,8 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
       break;
   }
   Bytes reply = apply_one(entry, command);
-  sessions_.remember(command, entry.time, reply);
+  const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
+  sessions_.remember(command, entry.time, machine_.reply_to_remember(applied, reply));
   return reply;
 }
 
@@ -192,12 +195,16 @@ Result<Bytes> Capture::read(std::size_t max) {
   return guarded_machine([&] { return reader->read(max); });
 }
 
-Result<Capture> Machine::capture() {
+Result<Capture> Machine::capture() { return capture(&StateMachine::capture); }
+
+Result<Capture> Machine::capture_for_digest() { return capture(&StateMachine::capture_for_digest); }
+
+Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)()) {
   if (!outcomes_.empty()) {
     return Error{Errc::storage_full, "the state machine has no space for what was applied last"};
   }
   auto reader = unless_failed([&]() -> Result<std::unique_ptr<SnapshotReader>> {
-    auto frozen = machine_.capture();
+    auto frozen = (machine_.*freeze)();
     if (!frozen) return Error{Errc::machine_failed, "the state machine captured nothing"};
     return frozen;
   });
@@ -214,6 +221,26 @@ Result<Capture> Machine::capture() {
   return capture;
 }
 
+void Machine::condemn(const Error& why) {
+  if (!failure_) failure_ = why;
+}
+
+Result<void> Machine::quarantine() {
+  if (!durable_ || is_quarantined_) return {};
+  Result<void> kept = guarded_machine([&] { return durable_->quarantine_state(); });
+  is_quarantined_ = kept.has_value();
+  return kept;
+}
+
+/// The machine may have found its damage after the restore was queued.
+Result<void> Machine::make_way_for_restore() {
+  const std::optional<Error> trouble = failure_ ? failure_ : damage();
+  if (!heals_ || !trouble || !is_damage(*trouble)) return {};
+  Result<void> kept = quarantine();
+  if (kept) failure_.reset();
+  return kept;
+}
+
 Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, SnapshotReader& reader) {
   std::vector<MetaRecord> records;
   util::Reader in(head);
@@ -226,7 +253,8 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   for (const MetaRecord& record : records) {
     if (!sessions.load(record)) return Error{Errc::corrupt, "snapshot record " + record.key};
   }
-  const Result<void> restored = unless_failed([&]() -> Result<void> {
+  if (Result<void> ready = make_way_for_restore(); !ready) return ready;
+  const auto restore = [&]() -> Result<void> {
     if (!durable_) return machine_.restore(reader);
     records.clear();
     sessions.change_all();
@@ -234,6 +262,11 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
     records.push_back(applied_record(meta));
     records.push_back(membership_record(meta));
     return durable_->restore(reader, meta.last.index, records);
+  };
+  const Result<void> restored = unless_failed([&] {
+    Result<void> result = restore();
+    if (result) machine_.on_restored(meta.last.index);
+    return result;
   });
   if (!restored) {
     const Error& error = restored.error();
@@ -243,6 +276,8 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   // Only after success: if the disk is full, the machine keeps its old state.
   sessions_ = std::move(sessions);
   applied_ = meta;
+  is_quarantined_ = false;
+  oldest_session_ = sessions_.longest_silence(applied_.time);
   follow_version();
   membership_changed_ = false;
   records_.clear();

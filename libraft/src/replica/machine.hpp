@@ -2,6 +2,7 @@
 // membership and sessions.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <span>
@@ -31,12 +32,18 @@ struct Capture {
   Result<Bytes> read(std::size_t max);
 };
 
+/// Whether the error says that the state is bad, and not the disk or the program.
+inline bool is_damage(const Error& error) {
+  return error.code == Errc::corrupt || error.code == Errc::data_missing;
+}
+
 /// Calls come one after the other, not always on the same thread. After a final error all later
 /// calls return it and do not reach the user's machine: calls may be queued behind the one that
 /// fails.
 class Machine {
  public:
-  explicit Machine(StateMachine& machine);
+  /// `heals`: a restore is the remedy for `corrupt`, so that this error is not final.
+  explicit Machine(StateMachine& machine, bool heals = false);
 
   bool may_block() const { return machine_.may_block(); }
   bool is_durable() const { return durable_ != nullptr; }
@@ -45,6 +52,9 @@ class Machine {
   void request_durable(Index upto);
   /// What reads have found. Any thread.
   std::optional<Error> damage() const;
+
+  /// See Status::oldest_session. Any thread.
+  Duration oldest_session() const { return oldest_session_.load(std::memory_order_relaxed); }
 
   /// The last applied entry, with its time and the membership.
   const SnapshotMeta& applied() const { return applied_; }
@@ -60,12 +70,20 @@ class Machine {
   Result<std::vector<Outcome>> commit();
   /// storage_full: executed entries must be committed first.
   Result<Capture> capture();
+  Result<Capture> capture_for_digest();
+  /// The state is wrong, for a reason that the machine does not know. Only a restore reaches it
+  /// now.
+  void condemn(const Error& why);
+  /// Has a durable machine keep its files for inspection, once until the next restore.
+  Result<void> quarantine();
   /// All or nothing. Errors: corrupt, and the machine's own.
   Result<void> restore(const SnapshotMeta& meta, BytesView records, SnapshotReader& reader);
 
  private:
   template <class Call>
   auto unless_failed(Call call) -> decltype(call());
+  Result<Capture> capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)());
+  Result<void> make_way_for_restore();
   ClusterVersion version() const { return applied_.membership.membership->version; }
   void follow_version();
   void expect(std::span<const EntryPtr> entries);
@@ -79,6 +97,9 @@ class Machine {
   Sessions sessions_;
   SnapshotMeta applied_;
   std::optional<Error> failure_;
+  std::atomic<Duration> oldest_session_{};
+  const bool heals_;
+  bool is_quarantined_ = false;
 
   // Since the last commit. Of two records of one key the later counts.
   bool membership_changed_ = false;

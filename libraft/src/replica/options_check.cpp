@@ -73,6 +73,12 @@ Result<void> check(const GroupOptions& options) {
   if (options.hold_version && !options.hold_version->covers({})) {
     return invalid("both parts of hold_version begin at 1");
   }
+  if (options.integrity.compare_every < Duration{0}) {
+    return invalid("integrity.compare_every is negative");
+  }
+  if (options.integrity.compare_bytes_per_second == 0) {
+    return invalid("integrity.compare_bytes_per_second is 0");
+  }
   if (const auto checked = check_timing(options.timing); !checked) return checked;
   if (const auto checked = check_limits(options.limits); !checked) return checked;
   if (const auto checked = check_member("", {}, options.attributes); !checked) return checked;

@@ -24,6 +24,7 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
   core.check_quorum = options.check_quorum;
   core.lease_reads = options.lease_reads;
   core.thrifty = options.thrifty;
+  if (options.priority == 0) core.campaign_delay = 5 * options.timing.election_timeout;
   return core;
 }
 
@@ -69,17 +70,24 @@ Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
 
 /// Brings the machine to a state from which the log can be applied.
 Result<std::optional<SnapshotInfo>> prepare(const RecoveredLog& log, Machine& machine,
-                                            const Ports& ports) {
-  storage::SnapshotFiles& files = ports.files;
+                                            storage::SnapshotFiles& files) {
   if (const Result<void> loaded = machine.load(); !loaded) return loaded.error();
-  if (!machine.is_durable()) return restore_from_file(log, machine, files);
+  // For a durable machine, after a crash between the log's new base and its restore.
+  if (!machine.is_durable() || machine.applied().last.index < log.base.last.index) {
+    return restore_from_file(log, machine, files);
+  }
+  return std::optional<SnapshotInfo>{};
+}
+
+/// Checks a durable machine that has needed no snapshot against the log, and removes the files.
+Result<std::optional<SnapshotInfo>> accept_store(const RecoveredLog& log, const Machine& machine,
+                                                 const Ports& ports) {
+  storage::SnapshotFiles& files = ports.files;
   const Index applied = machine.applied().last.index;
   if (applied > log.last) {
     return Error{Errc::corrupt, "the state machine has applied " + to_string(applied) +
                                     ", but the log ends at " + to_string(log.last)};
   }
-  // A crash between the log's new base and the machine's restore: do it again.
-  if (applied < log.base.last.index) return restore_from_file(log, machine, files);
   if (const auto own = check_store(machine.applied(), log, ports.storage); !own) return own.error();
   // Files that an earlier process wrote for others, or received and did not need, have no use.
   if (const auto removed = files.remove_below(applied.next()); !removed) return removed.error();
@@ -94,9 +102,23 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
   if (const Result<void> checked = check(options); !checked) return checked.error();
   const Result<void> fits = check_version(self.id, newest_version(options), recovered.version());
   if (!fits) return fits.error();
-  auto own = std::make_unique<Machine>(machine);
+  auto own = std::make_unique<Machine>(machine, options.integrity.heal);
   if (own->is_durable()) ports.files.set_state_on_disk();
-  auto newest = prepare(recovered, *own, ports);
+  auto newest = prepare(recovered, *own, ports.files);
+  const LoggedMembership& in_force =
+      recovered.memberships.empty() ? recovered.base.membership : recovered.memberships.back();
+  if (!newest && in_force.membership && may_heal(options, *in_force.membership, newest.error())) {
+    if (const auto kept = ports.files.quarantine(recovered.last); !kept) return kept.error();
+    const SnapshotMeta base = recovered.base;
+    std::unique_ptr<Replica> replica(new Replica(
+        self, options, {std::move(recovered), base.last.index}, std::move(own), {}, ports));
+    replica->applied_membership_ = base.membership;
+    const Error missing{Errc::data_missing,
+                        "the state up to index " + to_string(base.last.index) + " is missing"};
+    replica->lose_state(newest.code() == Errc::data_missing ? missing : newest.error());
+    return replica;
+  }
+  if (newest && !*newest && own->is_durable()) newest = accept_store(recovered, *own, ports);
   if (!newest) return newest.error();
   const Index applied = own->applied().last.index;
   return std::unique_ptr<Replica>(
@@ -121,10 +143,12 @@ Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered 
                   snapshot_ended(wanted, result);
                 }),
       versions_(self.id, self.instance, options, ports.transport, connected_),
+      comparisons_(
+          {options_, core_, ports.transport, ports.worker, ports.driver, connected_, ports_.log}),
       last_question_(core::Random(self.seed).next()),
       looked_at_clock_(ports.driver.now()),
       applied_membership_(machine_->applied().membership),
-      reached_(machine_->applied().last.index),
+      reached_(core_.applied_index()),
       newest_snapshot_(std::move(newest)),
       durable_requested_(machine_->durable_index()) {
   if (newest_snapshot_) static_cast<void>(sender_.have(*newest_snapshot_));
@@ -206,7 +230,8 @@ void Replica::refused(NodeId peer, const Refused& why) {
 
 void Replica::tick() {
   if (failure_) return;
-  if (const auto damage = machine_->damage()) return fail(*damage);
+  if (const auto damage = machine_->damage(); damage && !healer_) state_is_bad(*damage);
+  if (failure_) return;
   const Instant now = this->now();
   core_.disk_is_full(shortage().has_value(), now);
   core_.tick(now);
@@ -215,11 +240,15 @@ void Replica::tick() {
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
   sender_.tick();
   receiver_.tick();
+  tick_integrity(now);
+  if (failure_) return;
   if (now - last_maintenance_ >= std::chrono::milliseconds(100)) {
     last_maintenance_ = now;
-    maintain_log();
+    if (!healer_) maintain_log();
     tell_address();
     maintain_version();
+    ask_for_comparison();
+    follow_preference();
   }
   if (core_.has_ready() || callers_.waiting_for({Awaited::leader})) wake();
 }
@@ -233,6 +262,24 @@ void Replica::maintain_version() {
   RAFT_LOG(ports_.log, warning,
            "raising the cluster version from " + to_string(membership->version) + " to " +
                to_string(agreed) + ": earlier releases cannot run this cluster any more");
+}
+
+void Replica::follow_preference() {
+  if (core_.is_leader()) core_.avoid_as_successors(preference_.reluctant());
+  const auto ended = [this](const Result<void>& result) {
+    preference_.step_ended(result.has_value());
+  };
+  switch (preference_.next_step(!stopping_ && !healer_ && !shortage(), now())) {
+    case Preference::Step::probe:
+      read(ReadLevel::linearizable, now() + options_.timing.election_timeout, {}, ended);
+      break;
+    case Preference::Step::take_over:
+      RAFT_LOG(ports_.log, info, "asking for leadership, as this node is preferred");
+      transfer_leadership(self_.id, ended);
+      break;
+    case Preference::Step::none:
+      break;
+  }
 }
 
 // --- the turn ---
@@ -249,6 +296,7 @@ void Replica::pump() {
     RAFT_ASSERT(!violation, *violation);
     carry_out(ready);
   }
+  tell_waiting();
   is_pumping_ = false;
 }
 
@@ -291,7 +339,11 @@ void Replica::carry_out(core::Ready& ready) {
   if (!ready.apply.empty()) apply(std::move(ready.apply));
   for (const core::ReadGrant& grant : ready.reads) granted(grant);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
-    if (!sender_.send(wanted)) start_snapshot();
+    if (healer_) {
+      core_.snapshot_failed(wanted.to, now());
+    } else if (!sender_.send(wanted)) {
+      start_snapshot();
+    }
   }
   if (ready.snapshot_wanted) receiver_.start(*ready.snapshot_wanted);
 }
@@ -454,6 +506,7 @@ void Replica::contradicted(NodeId by, const std::string& how) {
 void Replica::fail(Error error) {
   if (failure_) return;
   failure_ = error;
+  comparisons_.abandon();
   to_apply_.clear();
   RAFT_LOG(ports_.log, error, "the group has failed: " + error.detail);
   give_up_all(error);
@@ -542,6 +595,10 @@ Status Replica::status() const {
   status.receiving_bytes_total = receiver_.bytes_total();
   status.counters = counters_;
   status.counters.snapshots_sent = sender_.delivered();
+  status.oldest_session = machine_->oldest_session();
+  status.comparison = comparisons_.last(now);
+  if (healer_) status.damage = healer_->damage();
+  status.counters.comparisons = comparisons_.count();
   status.counters.lease_reads = core_.lease_reads();
   if (const core::Leader* leader = failure_ ? nullptr : core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {

@@ -21,10 +21,13 @@
 #include "protocol/hello.hpp"
 #include "protocol/service.hpp"
 #include "replica/callers.hpp"
+#include "replica/comparisons.hpp"
+#include "replica/healer.hpp"
 #include "replica/leader_clock.hpp"
 #include "replica/log_sizes.hpp"
 #include "replica/machine.hpp"
 #include "replica/ports.hpp"
+#include "replica/preference.hpp"
 #include "replica/serial_queue.hpp"
 #include "replica/snapshot_receiver.hpp"
 #include "replica/snapshot_sender.hpp"
@@ -70,11 +73,17 @@ class Replica {
   // deadline, which is `default_deadline` from now where none is given. ---
   Ticket propose(Command command, Instant deadline, Proposal::Done done,
                  std::uint32_t machine_version = 1);
+  Ticket submit(Proposal&& proposal, Instant deadline, Proposal::Done done);
   /// `function`, if any, runs where the machine runs, between two applies.
   Ticket read(ReadLevel level, Instant deadline, Read::Function function, Done done);
   Ticket change_membership(MembershipChange change, Done done);
   Ticket transfer_leadership(NodeId target, Done done);
   Ticket take_snapshot(Done done);
+  /// These have no deadline. The term of the leadership is in the result's id.
+  Ticket compare(Done done);
+  Ticket await_leadership(Proposal::Done done);
+  Ticket await_leadership_end(Term term, Done done);
+  Ticket await_membership(Index after, Done done);
   /// All of the state as the bytes of a snapshot file. Only within the function of a read().
   std::unique_ptr<SnapshotReader> back_up();
   /// Completes the request with an error; a proposed command may still be applied.
@@ -99,8 +108,8 @@ class Replica {
   /// in later turns, so that a node stays alive while callers work on large replies.
   void run_completions(std::size_t bytes_max = std::numeric_limits<std::size_t>::max());
 
-  /// Refuses new requests with `stopped`; pending ones continue.
-  void wind_down() { stopping_ = true; }
+  /// Refuses new requests with `stopped`; pending ones continue, unless they only wait.
+  void wind_down();
   /// Completes all pending requests: `stopped` if certainly not applied, else unknown_outcome.
   void stop();
 
@@ -111,6 +120,8 @@ class Replica {
   /// The leader that Driver::leader_changed() was told last.
   NodeId told_leader() const { return leader_; }
   const std::optional<Error>& failure() const { return failure_; }
+  bool is_healing() const { return healer_.has_value(); }
+  const LoggedMembership& applied_membership() const { return applied_membership_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;
   /// No request is pending, and everything is on disk.
@@ -135,6 +146,7 @@ class Replica {
   void fail_if_removed();
   void fail_if_too_old();
   void maintain_version();
+  void follow_preference();
   void contradicted(NodeId by, const std::string& how);
   void disconnect_stranger(NodeId peer, const std::string& why);
   void wake();
@@ -164,6 +176,7 @@ class Replica {
   void begin(Ticket ticket, Change& change);
   void begin(Ticket ticket, Transfer& transfer);
   void begin(Ticket, TakeSnapshot&) {}  // Needs no leader.
+  void begin(Ticket, Wait&) {}
   void entry_applied(Ticket ticket, Outcome& outcome);
   void tell_if_simple_again();
   void granted(const core::ReadGrant& grant);
@@ -202,8 +215,24 @@ class Replica {
 
   void tell_address();
 
+  // waiting.cpp
+  Ticket await(Event event, AnyDone done);
+  Term term_of_leadership() const;
+  void tell_waiting();
+  void ask_for_comparison();
+
+  // healing.cpp
+  void tick_integrity(Instant now);
+  void condemn(const Comparisons::Finding& finding);
+  void state_is_bad(const Error& why);
+  void lose_state(const Error& why);
+  void release_callers_of_machine();
+  void healed();
+  HealReply help_to_heal(NodeId peer, Index minimum);
+
   // snapshots.cpp
   void restore(const SnapshotMeta& meta);
+  void replace_state(const SnapshotInfo& file);
   void restore_from(const SnapshotInfo& file);
   void restored(const SnapshotInfo& file);
   void snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result);
@@ -243,6 +272,9 @@ class Replica {
   SnapshotSender sender_;
   SnapshotReceiver receiver_;
   Versions versions_;
+  Preference preference_{options_, core_, versions_};
+  Comparisons comparisons_;
+  std::optional<Healer> healer_;  ///< While the state is damaged.
 
   Callers callers_;
   /// Number of the last request to another node. Begins at random: with a new directory boots are

@@ -25,10 +25,17 @@ Error refusal_after(const Error& failure) {
   }
 }
 
+/// The term to whose leader the request is bound; 0: none.
+Term bound_term(const Caller& caller) {
+  const auto* proposal = std::get_if<Proposal>(&caller.request);
+  return proposal != nullptr ? proposal->term : Term{};
+}
+
 /// Whether the request may be sent twice without harm.
 bool is_repeatable(const Caller& caller) {
   const auto* proposal = std::get_if<Proposal>(&caller.request);
   if (proposal == nullptr) return !std::holds_alternative<Change>(caller.request);
+  if (bound_term(caller) != Term{}) return false;
   const Command& command = proposal->entry ? *proposal->entry->command() : proposal->command;
   return !command.client.empty();
 }
@@ -52,7 +59,11 @@ bool is_handed_over(const Caller& caller, NodeId leader) {
 
 Ticket Replica::propose(Command command, Instant deadline, Proposal::Done done,
                         std::uint32_t machine_version) {
-  return start({Proposal{std::move(command), nullptr, machine_version}, std::move(done), deadline});
+  return submit(Proposal{std::move(command), nullptr, machine_version}, deadline, std::move(done));
+}
+
+Ticket Replica::submit(Proposal&& proposal, Instant deadline, Proposal::Done done) {
+  return start({std::move(proposal), std::move(done), deadline});
 }
 
 Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
@@ -101,6 +112,11 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
   // A node that stops transfers its leadership.
   if (std::holds_alternative<Transfer>(request)) return std::nullopt;
   if (stopping_) return Error{Errc::stopped, "the group is shutting down"};
+  if (std::holds_alternative<Wait>(request)) return std::nullopt;
+  if (healer_) return Error{Errc::healing, healer_->damage().detail};
+  if (const Term term = bound_term(caller); term != Term{} && (!leads() || term != core_.term())) {
+    return Error{Errc::not_leader, "this node does not lead in term " + to_string(term)};
+  }
   if (std::holds_alternative<TakeSnapshot>(request)) return std::nullopt;
   if (std::holds_alternative<Read>(request)) {
     const bool is_stale = caller.event.what == Awaited::function;
@@ -108,15 +124,14 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
     return Error{Errc::busy, "too many reads are waiting"};
   }
   // A node without disk space still forwards requests, and leads while a majority has space.
-  if (!core_.has_space()) {
+  const auto* proposal = std::get_if<Proposal>(&request);
+  if (!core_.has_space() && (proposal == nullptr || !proposal->frees_space)) {
     return shortage().value_or(Error{Errc::storage_full, "too few members have space"});
   }
   if (callers_.writes() >= options_.limits.pending_proposals_max) {
     return Error{Errc::busy, "too many writes are waiting"};
   }
-  if (const auto* proposal = std::get_if<Proposal>(&request)) {
-    return reason_to_refuse(proposal->command);
-  }
+  if (proposal != nullptr) return reason_to_refuse(proposal->command);
   const Result<void> checked = core::check_size(std::get<Change>(request).what);
   return checked ? std::nullopt : std::optional(checked.error());
 }
@@ -232,6 +247,7 @@ void Replica::granted(Ticket ticket, Index index) {
 }
 
 void Replica::serve(Ticket ticket) {
+  if (healer_) return answer(ticket, Errc::healing);
   Read& read = std::get<Read>(callers_.at(ticket).request);
   if (!read.function) return answer(ticket, Applied{});
   auto run = std::make_shared<Read>(std::exchange(read, {}));
@@ -258,7 +274,7 @@ void Replica::ask_leader() {
   if (!callers_.waiting_for({Awaited::leader})) return;
   const NodeId leader = core_.leader_at_hand();
   if (!leader || now() < ask_again_at_) return;
-  if (core_.is_leader() && core_.leader_state()->transfer) return;
+  if (core_.is_leader() && (core_.leader_state()->transfer || healer_)) return;
   std::vector<Ticket> readers;
   ReadRequest question{{}, true};
   for (const Ticket ticket : callers_.all(Awaited::leader)) {
@@ -290,7 +306,8 @@ void Replica::pass_on(Ticket ticket, NodeId leader) {
       return answer(ticket, Errc::version_too_old);
     }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);
-    question = {id, std::exchange(proposal->command, {}), proposal->machine_version, expiry};
+    question = {id, std::exchange(proposal->command, {}), proposal->machine_version, expiry,
+                proposal->frees_space};
     ports_.transport.send(group(), message);
     proposal->command = std::move(question.command);  // Another leader may have to be asked.
   } else if (const auto* change = std::get_if<Change>(&request)) {
@@ -314,6 +331,7 @@ void Replica::wait_for_answer(Ticket ticket, NodeId leader) {
 void Replica::refused(Ticket ticket, Error error) {
   const Caller& caller = callers_.at(ticket);
   if (caller.from || !says_ask_again(error.code)) return answer(ticket, std::move(error));
+  if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
   if (caller.event.what == Awaited::answer) {
     ask_again_at_ = now() + options_.timing.heartbeat;
   }

@@ -30,6 +30,7 @@ class SnapshotReceiver {
   /// Requests missing chunks again, and ends the transfer if the sender stays silent.
   void tick();
 
+  bool is_idle() const { return current_ == nullptr; }
   /// Bytes written and in total; zero while nothing is received.
   std::uint64_t bytes_received() const;
   std::uint64_t bytes_total() const;

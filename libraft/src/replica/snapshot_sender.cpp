@@ -36,13 +36,24 @@ void SnapshotSender::offer(NodeId to) {
   core_.offer_snapshot(to, file, driver_.now());
 }
 
+std::optional<SnapshotInfo> SnapshotSender::lend(NodeId to, Index minimum) {
+  Transfer& loan = loans_[to];
+  loan.last_request = driver_.now();
+  if (loan.last < minimum || !held_.contains(loan.last)) {
+    if (held_.empty() || held_.rbegin()->first < minimum) return std::nullopt;
+    loan.last = held_.rbegin()->first;
+  }
+  return held_.at(loan.last);
+}
+
 bool SnapshotSender::have(const SnapshotInfo& file) {
   held_[file.meta.last.index] = file;
   std::erase_if(held_, [&](const auto& held) {
     const Index index = held.first;
     const auto is_read = [&](const auto& transfer) { return transfer.second.last == index; };
     return index != file.meta.last.index &&
-           std::none_of(transfers_.begin(), transfers_.end(), is_read);
+           std::none_of(transfers_.begin(), transfers_.end(), is_read) &&
+           std::none_of(loans_.begin(), loans_.end(), is_read);
   });
   std::erase_if(waiting_, [&](const auto& item) {
     const auto& [to, minimum] = item;
@@ -66,9 +77,10 @@ void SnapshotSender::received(NodeId from, const ChunkRequest& request) {
         group_, ServiceMessage{core_.id(), from, Chunk{transfer, offset, std::move(bytes)}});
     driver_.wake(group_);
   };
-  const auto transfer = transfers_.find(from);
+  auto& known = request.transfer.term == Term{} ? loans_ : transfers_;
+  const auto transfer = known.find(from);
   const auto held = held_.find(request.transfer.last);
-  if (transfer == transfers_.end() || transfer->second.last != request.transfer.last ||
+  if (transfer == known.end() || transfer->second.last != request.transfer.last ||
       held == held_.end()) {
     return answer({});
   }
@@ -111,6 +123,9 @@ void SnapshotSender::tick() {
     at = transfers_.erase(at);
   }
   std::erase_if(waiting_, [&](const auto& item) { return !is_wanted(item.first); });
+  std::erase_if(loans_, [&](const auto& item) {
+    return driver_.now() - item.second.last_request > idle_max_;
+  });
 }
 
 void SnapshotSender::count_if_delivered(NodeId to, const Transfer& transfer) {

@@ -1,4 +1,4 @@
-// The leader's side of snapshot transfers: peers ask for the bytes of a finished file.
+// The sender's side of snapshot transfers: peers ask for the bytes of a finished file.
 #pragma once
 
 #include <cstdint>
@@ -34,6 +34,10 @@ class SnapshotSender {
   /// The snapshot could not be made: peers that wait for one are offered another later.
   void have_none();
 
+  /// Holds a file from `minimum` on for a peer that heals, whoever leads. Absent: there is none,
+  /// and the caller must make one.
+  std::optional<SnapshotInfo> lend(NodeId to, Index minimum);
+
   void received(NodeId from, const ChunkRequest& request);
   /// Ends transfers whose peer has been silent for too long, or needs no snapshot any more.
   void tick();
@@ -43,7 +47,7 @@ class SnapshotSender {
 
   /// The oldest file still needed; absent: none.
   std::optional<Index> oldest_needed() const;
-  bool is_idle() const { return transfers_.empty() && waiting_.empty(); }
+  bool is_idle() const { return transfers_.empty() && waiting_.empty() && loans_.empty(); }
   /// Transfers after which the peer held what was offered.
   std::uint64_t delivered() const { return delivered_; }
   const std::map<NodeId, Transfer>& transfers() const { return transfers_; }
@@ -63,6 +67,7 @@ class SnapshotSender {
   std::map<Index, SnapshotInfo> held_;  ///< The newest file and all that transfers read.
   std::map<NodeId, Index> waiting_;     ///< For a file from this index on.
   std::map<NodeId, Transfer> transfers_;
+  std::map<NodeId, Transfer> loans_;  ///< To peers that heal; `last` is 0 until there is a file.
   std::uint64_t delivered_ = 0;
 };
 

@@ -69,7 +69,7 @@ Ticket Replica::take_snapshot(Done done) {
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones.
 void Replica::start_snapshot() {
-  if (taking_snapshot_ || failure_) return;
+  if (taking_snapshot_ || failure_ || healer_) return;
   taking_snapshot_ = true;
   auto capture = std::make_shared<Result<Capture>>(Errc::stopped);
   machine_queue_.run([this, capture] { *capture = machine_->capture(); },
@@ -81,12 +81,13 @@ void Replica::start_snapshot() {
 
 void Replica::no_capture(const Error& error) {
   if (failure_) return;
-  if (error.code != Errc::storage_full) return fail(error);
-  no_snapshot(error);  // The next attempt may find space.
+  if (error.code != Errc::storage_full) state_is_bad(error);
+  if (!failure_) no_snapshot(error);  // The next attempt may find space.
 }
 
 void Replica::write_snapshot(std::shared_ptr<Capture> capture) {
   if (failure_) return;
+  if (healer_) return end_taking({}, Index{});
   const EntryId last = capture->meta.last;
   if (last.index.value == 0) {
     sender_.have_none();
@@ -109,8 +110,9 @@ void Replica::write_on(std::shared_ptr<OwnSnapshot> own) {
         own->capture.reset();
       },
       [this, own, written] {
-        // A failed replica offers no snapshots. To remove the file may take long.
-        if (failure_) return files_queue_.run([own] { *own = {}; }, [] {});
+        // A failed or damaged replica offers no snapshots. To remove the file may take long.
+        if (healer_) end_taking({}, Index{});
+        if (failure_ || healer_) return files_queue_.run([own] { *own = {}; }, [] {});
         if (!*written) return no_snapshot(written->error());
         if (!**written) return write_on(own);
         snapshot_written(***written);
@@ -169,6 +171,10 @@ std::unique_ptr<SnapshotReader> Replica::back_up() {
 
 void Replica::snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result) {
   if (failure_) return;
+  if (wanted.term == Term{}) {
+    if (healer_) healer_->transfer_ended(wanted.snapshot, result, now());
+    return;
+  }
   if (result) {
     received_[wanted.snapshot.meta.last.index] = wanted.snapshot;
   } else {
@@ -181,12 +187,17 @@ void Replica::snapshot_ended(const core::SnapshotWanted& wanted, const Result<vo
 
 // The log on disk already begins behind the snapshot: after a crash, recovery repeats this restore.
 void Replica::restore(const SnapshotMeta& meta) {
-  while (const auto ticket = callers_.waiting_up_to({Awaited::entry, meta.last.index.value})) {
-    lost(*ticket, "a snapshot took the place of the entry");
-  }
   // A newer snapshot may have been received since; it is installed next.
   const SnapshotInfo file = received_.at(meta.last.index);
   received_.erase(received_.begin(), received_.upper_bound(meta.last.index));
+  replace_state(file);
+}
+
+void Replica::replace_state(const SnapshotInfo& file) {
+  while (const auto ticket = callers_.waiting_up_to({Awaited::entry, file.meta.last.index.value})) {
+    lost(*ticket, "a snapshot took the place of the entry");
+  }
+  comparisons_.abandon();
   try_again_ = {};  // The snapshot covers the entries that wait.
   to_apply_.clear();
   restore_from(file);
@@ -221,6 +232,7 @@ void Replica::restored(const SnapshotInfo& file) {
   machine_shortage_.reset();
   restore_pause_ = {};
   unwritten_.clear();
+  healed();
   file_is_there(file);
   applied_membership_ = meta.membership;
   tell_if_simple_again();

@@ -50,7 +50,7 @@ Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
                    Transport& transport, const std::set<NodeId>& connected)
     : id_(id),
       group_(options.group),
-      own_{instance, newest_version(options), accepted_version(options)},
+      own_{instance, newest_version(options), accepted_version(options), options.priority},
       transport_(transport),
       connected_(connected) {}
 
@@ -102,10 +102,17 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   return versions;
 }
 
+std::optional<std::uint32_t> Versions::priority_of(NodeId peer) const {
+  if (transport_.version_with(peer) == 1) return VersionReply{}.priority;
+  const auto asked = peers_.find(peer);
+  if (asked == peers_.end() || !asked->second.reply) return std::nullopt;
+  return asked->second.reply->priority;
+}
+
 std::string Versions::waits_for(const Membership& membership) const {
   std::string text;
   if (membership.version.covers(own_.newest)) return text;
-  for (const auto& [id, newest, accepted] : of_members(membership)) {
+  for (const auto& [id, newest, accepted, is_silent] : of_members(membership)) {
     if (accepted && accepted->covers(own_.newest)) continue;
     text += (text.empty() ? "node " : "; node ") + to_string(id);
     if (!newest || !accepted) {

@@ -48,6 +48,8 @@ class Versions {
   /// The newest version that all members accept, learners too; never below the one in force.
   ClusterVersion agreed(const Membership& membership) const;
   std::vector<MemberVersion> of_members(const Membership& membership) const;
+  /// GroupOptions::priority of a peer. Absent: it is not connected, or has not told it yet.
+  std::optional<std::uint32_t> priority_of(NodeId peer) const;
   /// See Status::version_waits_for.
   std::string waits_for(const Membership& membership) const;
 

@@ -224,6 +224,27 @@ Result<void> SnapshotFiles::remove_below(Index keep) {
   return {};
 }
 
+Result<void> SnapshotFiles::quarantine(Index upto) {
+  const std::string ending = ".damaged";
+  Result<std::vector<Found>> found = find_snapshots(files_, group_);
+  if (!found) return found.error();
+  std::erase_if(*found, [&](const Found& file) {
+    return file.parsed.kind != SnapshotName::Kind::complete || file.parsed.last.index > upto;
+  });
+  if (found->empty()) return {};
+  const Result<std::vector<std::string>> names = files_.list();
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    if (!name.ends_with(ending)) continue;
+    if (!parse_snapshot_name(name.substr(0, name.size() - ending.size()), group_)) continue;
+    if (const Result<void> removed = files_.remove(name); !removed) return removed;
+  }
+  for (const Found& file : *found) {
+    if (const auto renamed = files_.rename(file.name, file.name + ending); !renamed) return renamed;
+  }
+  return files_.sync_folder();
+}
+
 SnapshotFiles::Writer::Writer(FileSystem& files, std::unique_ptr<FileSystem::Writer> file,
                               Target target, std::uint64_t bytes)
     : files_(files), file_(std::move(file)), target_(std::move(target)), bytes_(bytes) {}

@@ -75,6 +75,10 @@ class SnapshotFiles {
   /// Removes every finished or partly received snapshot below `keep`.
   Result<void> remove_below(Index keep);
 
+  /// Keeps the finished snapshots up to `upto` for inspection only, as NAME.damaged, in place of
+  /// those that were kept before.
+  Result<void> quarantine(Index upto);
+
  private:
   Result<void> remove_receives_except(const std::string& kept);
   bool is_finished(const std::string& name, const SnapshotInfo& info) const;

@@ -1,0 +1,310 @@
+// Replicas are compared, and one whose state is wrong gets another one.
+#include <catch2/catch.hpp>
+#include <map>
+#include <string>
+
+#include "replica/hand_group.hpp"
+#include "replica/text_machine.hpp"
+
+namespace raft::test::healing {
+
+using namespace std::chrono_literals;
+using Catch::Matchers::Contains;
+using Verdict = StateComparison::Verdict;
+
+GroupOptions checked() {
+  GroupOptions options;
+  options.integrity.compare = options.integrity.heal = true;
+  options.integrity.compare_every = {};
+  options.retention.snapshot_log_entries = 4;
+  options.retention.trailing_entries = 0;
+  return options;
+}
+
+struct Texts {
+  explicit Texts(bool durable, const GroupOptions& with = checked(), std::uint64_t count = 3)
+      : is_durable(durable),
+        options(with),
+        group(count, options, [this](NodeId id) { return machine(id); }) {
+    group.connect();
+    for (int times = 0; times < 12; ++times) write("ab");
+    group.run_for(1s);
+    leader = group.leader();
+    follower = group.follower();
+    for (const NodeId id : group.ids()) {
+      if (id != leader && id != follower) third = id;
+    }
+  }
+
+  std::unique_ptr<StateMachine> machine(NodeId id) {
+    if (is_durable) return std::make_unique<DurableText>(text[id]);
+    return std::make_unique<VolatileText>(text[id]);
+  }
+  void restart(NodeId id) { group.restart(id, options, machine(id)); }
+
+  Result<void> await(const HandGroup::Told& told) {
+    REQUIRE(group.run_until([&] { return told->has_value(); }, 100s));
+    return told->value_or(Errc::stopped);
+  }
+  Result<void> write_through(NodeId id, const std::string& command) {
+    const auto told = HandGroup::nobody();
+    group.replica(id).propose({"client" + std::to_string(++writes), 1, command}, replica::never,
+                              [told](const Result<Applied>& result) {
+                                *told = result ? Result<void>() : result.error();
+                              });
+    Result<void> result = await(told);
+    if (result) expected += command;
+    return result;
+  }
+  void write(const std::string& command) { REQUIRE(write_through(group.leader(), command)); }
+  Result<void> read(NodeId id, ReadLevel level) {
+    const auto told = HandGroup::nobody();
+    group.replica(id).read(level, replica::never, {}, HandGroup::tell(told));
+    return await(told);
+  }
+  StateComparison compare(NodeId id) {
+    const auto told = HandGroup::nobody();
+    group.replica(id).compare(HandGroup::tell(told));
+    REQUIRE(await(told));
+    return status(id).comparison.value_or(StateComparison{});
+  }
+  Status status(NodeId id) { return group.replica(id).status(); }
+  void await_damage(NodeId id) {
+    REQUIRE(group.run_until([&] { return status(id).damage.has_value(); }));
+  }
+  void await_healing(NodeId id) {
+    REQUIRE(group.run_until([&] { return status(id).counters.healings == 1; }, 100s));
+    write("after");
+    group.run_for(200ms);
+    for (const NodeId each : group.ids()) {
+      CHECK(text[each].content == expected);
+      CHECK(status(each).counters.healings == (each == id ? 1 : 0));
+      CHECK_FALSE(status(each).damage);
+    }
+    CHECK(read(id, ReadLevel::linearizable));
+    CHECK(compare(id).verdict == Verdict::equal);
+  }
+  std::vector<std::string> files(NodeId id, const std::string& ending) {
+    std::vector<std::string> names = group.node(id).disk.files().list().value();
+    std::erase_if(names, [&](const std::string& name) { return !name.ends_with(ending); });
+    return names;
+  }
+
+  const bool is_durable;
+  const GroupOptions options;
+  std::map<NodeId, Text> text;
+  HandGroup group;
+  std::string expected;
+  int writes = 0;
+  NodeId leader, follower, third;
+};
+
+TEST_CASE("equal replicas are found equal, through any node", "[healing]") {
+  Texts t(GENERATE(false, true));
+  for (const NodeId id : t.group.ids()) {
+    const Index before = t.status(id).commit;
+    const StateComparison result = t.compare(id);
+    CHECK(result.verdict == Verdict::equal);
+    CHECK(result.index > before);
+    CHECK(result.absent.empty());
+    CHECK(result.bytes > t.expected.size());
+  }
+  t.group.run_for(5s);
+  for (const NodeId id : t.group.ids()) CHECK(t.status(id).counters.comparisons == 3);
+}
+
+TEST_CASE("comparisons follow the log's clock through a change of the leader", "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.compare_every = 10s;
+  Texts t(false, options);
+  t.group.run_for(5s);
+  CHECK_FALSE(t.status(t.leader).comparison);
+  t.group.replica(t.leader).transfer_leadership(t.follower, [](const Result<void>&) {});
+  t.group.run_for(6s);
+  for (const NodeId id : t.group.ids()) CHECK(t.status(id).counters.comparisons == 1);
+  t.group.run_for(20s);
+  CHECK(t.status(t.third).counters.comparisons == 3);
+}
+
+TEST_CASE("a comparison keeps to its rate, and writes go on beside it", "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.compare_bytes_per_second = 100'000;
+  Texts t(GENERATE(false, true), options);
+  t.write(std::string(500'000, 'x'));
+  t.group.replica(t.follower).compare([](const Result<void>&) {});
+  t.group.run_for(2s);
+  t.write("beside");
+  t.group.run_for(2s);
+  CHECK_FALSE(t.status(t.follower).comparison);
+  t.group.run_for(2s);
+  CHECK(t.status(t.follower).comparison.value_or(StateComparison{}).verdict == Verdict::equal);
+}
+
+TEST_CASE("a replica that differs from the majority heals", "[healing]") {
+  Texts t(GENERATE(false, true));
+  const NodeId wrong = GENERATE(true, false) ? t.leader : t.follower;
+  t.text[wrong].content[3] = '?';
+  const std::string bad = t.text[wrong].content;
+  const StateComparison result = t.compare(t.third);
+  CHECK(result.verdict == Verdict::outvoted);
+  CHECK(result.differing == std::vector{wrong});
+  t.await_damage(wrong);
+  CHECK(t.read(wrong, ReadLevel::stale).code() == Errc::healing);
+  CHECK(t.read(wrong, ReadLevel::linearizable).code() == Errc::healing);
+  CHECK(t.write_through(wrong, "no").code() == Errc::healing);
+  CHECK(t.write_through(t.third, "meanwhile"));
+  t.await_healing(wrong);
+  if (t.is_durable) {
+    CHECK(t.text[wrong].quarantined == std::vector{bad});
+  } else {
+    CHECK(t.files(wrong, ".damaged").size() == 1);
+  }
+  t.restart(wrong);
+  t.group.run_for(1s);
+  CHECK(t.text[wrong].content == t.expected);
+}
+
+TEST_CASE("a replica that differs does not serve its state after a restart", "[healing]") {
+  Texts t(GENERATE(false, true));
+  t.text[t.follower].content[3] = '?';
+  for (int times = 0; times < 12; ++times) t.write("so that a snapshot has the wrong state");
+  t.group.run_for(1s);
+  t.group.replica(t.leader).compare([](const Result<void>&) {});
+  t.await_damage(t.follower);
+  t.restart(t.follower);
+  CHECK(t.read(t.follower, ReadLevel::stale).code() == Errc::healing);
+  t.await_healing(t.follower);
+  CHECK(t.text[t.follower].quarantined.size() == (t.is_durable ? 1 : 0));
+}
+
+TEST_CASE("damage heals, whichever call finds it", "[healing]") {
+  Texts t(true);
+  const NodeId damaged = GENERATE(true, false) ? t.leader : t.follower;
+  SECTION("a read") { t.text[damaged].damage = Error{Errc::corrupt, "a rotten block"}; }
+  SECTION("a commit") {
+    t.text[damaged].is_rotten = true;
+    CHECK(t.write_through(t.third, "once"));
+  }
+  REQUIRE(t.group.run_until(
+      [&] { return t.status(damaged).damage || t.status(damaged).counters.healings > 0; }));
+  t.await_healing(damaged);
+  CHECK(t.text[damaged].quarantined.size() == 1);
+}
+
+TEST_CASE("a digest that cannot be read heals", "[healing]") {
+  Texts t(false);
+  t.text[t.follower].is_rotten = true;
+  CHECK(t.compare(t.leader).absent == std::vector{t.follower});
+  t.await_healing(t.follower);
+}
+
+TEST_CASE("a start without a usable snapshot heals", "[healing]") {
+  Texts t(false);
+  storage::FileSystem& folder = t.group.node(t.follower).disk.files();
+  const std::string name = t.files(t.follower, ".snap").at(0);
+  const bool is_rotten = GENERATE(false, true);
+  REQUIRE(folder.remove(name));
+  if (is_rotten) REQUIRE(folder.create(name).value()->append("not a snapshot"));
+  t.restart(t.follower);
+  CHECK(t.status(t.follower).damage);
+  t.await_healing(t.follower);
+  CHECK(t.files(t.follower, ".damaged").size() == (is_rotten ? 1 : 0));
+}
+
+TEST_CASE("without a majority nothing is overwritten, and all nodes say so", "[healing]") {
+  Texts t(true);
+  t.text[t.follower].content[3] = '?';
+  SECTION("three states") {
+    t.text[t.third].content[3] = '!';
+    t.compare(t.leader);
+    t.group.run_for(10s);
+    for (const NodeId id : t.group.ids()) {
+      CHECK(t.status(id).comparison.value_or(StateComparison{}).verdict == Verdict::split);
+      CHECK(t.read(id, ReadLevel::linearizable));
+    }
+  }
+  SECTION("two states and a damaged one, which must not tip the scale") {
+    t.text[t.third].damage = Error{Errc::corrupt, "a rotten block"};
+    t.group.run_for(10s);
+    CHECK(t.status(t.leader).comparison.value_or(StateComparison{}).verdict == Verdict::split);
+    CHECK_THAT(t.status(t.third).damage.value_or(Error{}).detail, Contains("no majority agrees"));
+  }
+  for (const NodeId id : t.group.ids()) {
+    CHECK(t.text[id].quarantined.empty());
+    CHECK(t.status(id).counters.healings == 0);
+  }
+}
+
+TEST_CASE("a member that does not answer does not hold up a comparison for ever", "[healing]") {
+  Texts t(false);
+  t.group.isolate(t.third);
+  const StateComparison result = t.compare(t.follower);
+  CHECK(result.verdict == Verdict::equal);
+  CHECK(result.absent == std::vector{t.third});
+}
+
+TEST_CASE("a machine is not restored ahead of its log", "[healing]") {
+  Texts t(true);
+  t.group.node(t.follower).storage.is_stalled = true;
+  t.text[t.follower].damage = Error{Errc::corrupt, "a rotten block"};
+  t.write("not on that disk");
+  t.group.run_for(10s);
+  CHECK(t.files(t.follower, ".snap").size() == 1);
+  CHECK(t.status(t.follower).damage);
+}
+
+TEST_CASE("a replica that may not heal fails", "[healing]") {
+  GroupOptions options = checked();
+  SECTION("it differs, and healing is off") {
+    options.integrity.heal = false;
+    Texts t(true, options);
+    t.text[t.follower].content[3] = '?';
+    t.compare(t.leader);
+    t.group.run_for(1s);
+    CHECK_THAT(t.status(t.follower).failure.value_or(Error{}).detail, Contains("differs"));
+    CHECK(t.text[t.follower].quarantined.empty());
+  }
+  SECTION("it has no peer") {
+    Texts t(true, options, 1);
+    t.text[t.leader].damage = Error{Errc::corrupt, "a rotten block"};
+    t.group.run_for(1s);
+    CHECK(t.status(t.leader).failure);
+  }
+  SECTION("its disk has failed") {
+    Texts t(true, options);
+    t.text[t.follower].damage = Error{Errc::storage_failed, "no device"};
+    t.group.run_for(1s);
+    CHECK(t.status(t.follower).failure);
+  }
+}
+
+TEST_CASE("comparing is refused where it is off or the cluster is too old", "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.compare = GENERATE(false, true);
+  Text text;
+  options.hold_version = ClusterVersion{};
+  HandGroup group(1, options, [&](NodeId) { return std::make_unique<VolatileText>(text); });
+  const auto told = HandGroup::nobody();
+  group.replica(group.leader()).compare(HandGroup::tell(told));
+  group.run_for(1s);
+  CHECK(told->value_or(Errc::stopped).code() ==
+        (options.integrity.compare ? Errc::version_too_old : Errc::invalid_argument));
+}
+
+TEST_CASE("digests are judged by a majority of each half, without learners", "[healing]") {
+  Membership membership;
+  for (std::uint64_t id = 1; id <= 5; ++id) {
+    membership.members.emplace_back(NodeId{id}, InstanceId{}, "",
+                                    id <= 3 ? Role::voter : Role::learner);
+  }
+  const auto verdict = [&](const replica::Digests& digests) {
+    return replica::judge(digests, membership).verdict;
+  };
+  CHECK(verdict({{{1}, 7}, {{4}, 7}, {{5}, 7}}) == Verdict::incomplete);
+  CHECK(verdict({{{1}, 7}, {{2}, 8}, {{4}, 7}, {{5}, 7}}) == Verdict::split);
+  CHECK(verdict({{{1}, 7}, {{2}, 7}, {{4}, 8}}) == Verdict::outvoted);
+  membership.outgoing = {{3}, {4}, {5}};
+  CHECK(verdict({{{1}, 7}, {{2}, 7}, {{4}, 8}}) == Verdict::split);
+}
+
+}  // namespace raft::test::healing
