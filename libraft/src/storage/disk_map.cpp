@@ -178,6 +178,8 @@ class DiskMap final : public DurableMap {
 
   std::optional<Error> damage() const override { return database_->damage(); }
 
+  void request_compaction() override { database_->request_compaction(); }
+
  private:
   class DiskReplacement final : public Replacement {
    public:

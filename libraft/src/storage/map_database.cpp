@@ -204,6 +204,10 @@ MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSy
 // first, which takes a second at most once background work is cancelled.
 MapDatabase::~MapDatabase() {
   if (!db_) return;
+  if (compactor_.joinable()) {
+    db_->DisableManualCompaction();
+    compactor_.join();
+  }
   rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
   while (!listener_->waits_for_space() && db_->Resume().IsBusy()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
@@ -270,6 +274,37 @@ Result<void> MapDatabase::flush() const {
   // The listener may not have heard of it yet.
   if (status.ok()) status = listener_->read(*db_);
   return status.IsNotFound() ? Result<void>{} : result_of(status);
+}
+
+void MapDatabase::request_compaction() {
+  const util::MutexLock lock(mutex_);
+  is_compaction_wanted_ = true;
+  if (std::exchange(is_compacting_, true)) return;
+  if (compactor_.joinable()) compactor_.join();
+  compactor_ = std::thread([this] {
+    while (take_compaction_request()) compact();
+  });
+}
+
+bool MapDatabase::take_compaction_request() {
+  const util::MutexLock lock(mutex_);
+  is_compacting_ = std::exchange(is_compaction_wanted_, false);
+  return is_compacting_;
+}
+
+// In small steps, since each keeps its input files until it ends and the disk may be short.
+void MapDatabase::compact() {
+  const auto set_step = [this](std::uint64_t bytes) {
+    db_->SetOptions({{"max_compaction_bytes", std::to_string(bytes)}}).PermitUncheckedError();
+  };
+  const std::uint64_t usual_step = db_->GetOptions().max_compaction_bytes;
+  set_step(low_space_bytes / 4);
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.allow_write_stall = true;  // Else it would wait where closing cannot interrupt it.
+  // Corruption becomes damage(). After other failures the files stay as they are.
+  static_cast<void>(result_of(db_->CompactRange(options, nullptr, nullptr)));
+  set_step(usual_step);
 }
 
 rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {

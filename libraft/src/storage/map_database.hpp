@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
@@ -64,11 +65,15 @@ class MapDatabase {
   void request_flush(Index committed) const;
   /// Returns when everything written is in synced files.
   Result<void> flush() const;
+  /// Flushes and compacts everything on a thread of its own; once more if that is under way.
+  void request_compaction() RAFT_EXCLUDES(mutex_);
 
  private:
   MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files);
 
   Result<void> open_files(const rocksdb::Options& options, bool read_only);
+  bool take_compaction_request() RAFT_EXCLUDES(mutex_);
+  void compact() RAFT_EXCLUDES(mutex_);
 
   const std::string path_;
   const std::shared_ptr<FlushListener> listener_;
@@ -77,6 +82,9 @@ class MapDatabase {
   std::unique_ptr<rocksdb::DB> db_;
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.
+  bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
+  bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
+  std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.
 };
 
 /// The map that a database holds. Errors as open_disk_map().
