@@ -27,18 +27,20 @@ constexpr std::size_t heads_read_ahead = 4;
 // Of records of queued keys that one entry's sweep passes over.
 constexpr std::size_t swept_max = 1024;
 
-// Each queue has ghosts for a fifth of the keys.
+// There are ghosts for three tenths of the keys. Both queues share a bucket, so that their ghosts
+// last equally long.
 constexpr std::uint64_t keys_per_bucket = 80;
-constexpr std::ptrdiff_t ghosts_per_bucket = 16;  // Of each queue.
+constexpr std::size_t ghosts_per_bucket = 24;
 
-// From 1, which is LRU, to 16. A ghost that returns changes it by 16 parts in the number of keys.
-constexpr std::uint64_t patience_min = std::uint64_t{1} << 32;
-constexpr std::uint64_t patience_max = 16 * patience_min;
-constexpr std::uint64_t patience_step = 16;
+// From a half to 16; 1 is LRU. A ghost that returns changes it by up to 64 parts in the number of
+// keys.
+constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
+constexpr std::uint64_t patience_max = 32 * patience_min;
+constexpr std::uint64_t patience_step = 64;
 
-// A scan is a run of new keys, a sixteenth of all, of which fewer than one in eight is used again.
+// A scan is a run of new keys, an eighth of all, of which fewer than one in eight is used again.
 // It does not take more than a tenth of the keys from `proven`.
-constexpr std::uint64_t scan_share = 16;
+constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
 
@@ -104,14 +106,16 @@ std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
 
 Bytes EvictionOrder::enter_new(const Deadline& key) {
   OrderState& order = state_.order;
-  const std::optional<Queue> lost_by = take_ghost(key.key);
-  if (!lost_by) {
+  const std::optional<Return> ghost = take_ghost(key.key);
+  if (!ghost) {
     order.unused_run = std::min(order.unused_run + 1, 2 * (state_.expiring / scan_share + 1));
     return enter(key, probation);
   }
-  const std::uint64_t step =
-      order.patience / std::max<std::uint64_t>(state_.expiring / patience_step, 4);
-  if (*lost_by == proven) {
+  // The fewer keys a queue has lost, the more each return says of it. So the patience comes to rest
+  // where the keys that either queue loses are equally likely to return.
+  const std::uint64_t step = order.patience * (ghost->of_other_queue + 1) / (ghost->all + 1) /
+                             std::max<std::uint64_t>(state_.expiring / patience_step, 4);
+  if (ghost->lost_by == proven) {
     order.patience = std::min(order.patience + step, patience_max);
   } else {
     order.patience = std::max(order.patience - step, patience_min);
@@ -151,17 +155,13 @@ void EvictionOrder::note_evicted(const Candidate& victim) {
   const std::optional<BytesView> bucket = map_.find(ghost.record);
   if (!bucket) ++state_.order.ghost_records;
   std::vector<std::uint32_t> ghosts = decode_ghosts(bucket.value_or(BytesView()));
-  const std::uint32_t queue = victim.queue.value_or(probation);
-  const auto is_of_queue = [queue](std::uint32_t other) { return (other & 1) == queue; };
-  if (std::ranges::count_if(ghosts, is_of_queue) == ghosts_per_bucket) {
-    ghosts.erase(std::ranges::find_if(ghosts, is_of_queue));
-  }
-  ghosts.push_back(ghost.fingerprint | queue);
+  if (ghosts.size() >= ghosts_per_bucket) ghosts.erase(ghosts.begin());
+  ghosts.push_back(ghost.fingerprint | victim.queue.value_or(probation));
   map_.put(encode_ghosts(ghosts));
 }
 
-// The queue that has lately lost this key.
-std::optional<EvictionOrder::Queue> EvictionOrder::take_ghost(BytesView key) {
+// Absent: the key has not been evicted lately.
+std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
   if (state_.order.ghost_records == 0) return std::nullopt;
   const Ghost ghost = ghost_of(key, state_.expiring);
   std::vector<std::uint32_t> ghosts = decode_ghosts(map_.find(ghost.record).value_or(BytesView()));
@@ -169,9 +169,12 @@ std::optional<EvictionOrder::Queue> EvictionOrder::take_ghost(BytesView key) {
       ghosts, [&](std::uint32_t other) { return other >> 1 == ghost.fingerprint >> 1; });
   if (found == ghosts.end()) return std::nullopt;
   const Queue queue = (*found & 1) == 0 ? probation : proven;
+  const auto others =
+      std::ranges::count_if(ghosts, [queue](std::uint32_t other) { return (other & 1) != queue; });
+  const Return returned{queue, static_cast<std::uint64_t>(others), ghosts.size()};
   ghosts.erase(found);
   map_.put(encode_ghosts(ghosts));
-  return queue;
+  return returned;
 }
 
 void EvictionOrder::note_unqueued() { set_sweep(OrderState::not_begun); }

@@ -78,13 +78,20 @@ class EvictionOrder {
   void note_evicted(const Candidate& victim);
 
  private:
+  /// An evicted key that is written again, and the number of ghosts in its bucket.
+  struct Return {
+    Queue lost_by;
+    std::uint64_t of_other_queue;
+    std::uint64_t all;
+  };
+
   std::uint64_t queued() const {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
   Bytes enter(const Deadline& key, Queue queue);
   void note_reuse();
   bool is_scanning() const;
-  std::optional<Queue> take_ghost(BytesView key);
+  std::optional<Return> take_ghost(BytesView key);
   void set_sweep(OrderState::Sweep sweep, BytesView after = {});
 
   raft::OrderedMap& map_;

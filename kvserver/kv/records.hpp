@@ -52,7 +52,7 @@ struct OrderState {
   std::array<std::uint64_t, 2> queued{};  ///< Keys in each queue.
   std::array<std::uint64_t, 2> heads{};   ///< No key in that queue was used before this entry.
   std::uint64_t ghost_records = 0;
-  std::uint64_t patience = std::uint64_t{2} << 32;  ///< In units of 2^-32.
+  std::uint64_t patience = std::uint64_t{1} << 32;  ///< In units of 2^-32.
   std::uint64_t unused_run = 0;                     ///< New keys that no reuse has made up for.
   std::uint64_t sweep = not_begun;
   bool operator==(const OrderState&) const = default;

@@ -253,19 +253,31 @@ double hits_of_lru(const std::vector<std::uint64_t>& trace, std::size_t room) {
   return hits / static_cast<double>(trace.size());
 }
 
-// The marks come up to ten requests late. Where only recency counts, LRU cannot be beaten.
-TEST_CASE("the hit ratio is above that of LRU with scans, and near it with drift", "[kv][evict]") {
-  enum Shape { skewed, scans, drift };
-  const auto [shape, gain] =
-      GENERATE(std::pair{skewed, 0.02}, std::pair{scans, 0.03}, std::pair{drift, -0.015});
+// The marks come up to ten requests late. Catches a preference for reused keys that holds on to a
+// working set after it has moved on.
+TEST_CASE("the hit ratio is at or above that of LRU, with scans and with drift", "[kv][evict]") {
+  enum Shape { skewed, sliding, newest, phases };
+  const auto [shape, has_scans, gain] =
+      GENERATE(table<Shape, bool, double>({{skewed, false, 0.02},
+                                           {skewed, true, 0.03},
+                                           {sliding, false, 0},
+                                           {sliding, true, 0.01},
+                                           {newest, false, 0},
+                                           {phases, false, 0},
+                                           {phases, true, 0.01}}));
+  CAPTURE(shape, has_scans);
   test::Random random(1);
   std::vector<std::uint64_t> trace;
-  for (std::uint64_t at = 0; at < 20'000; ++at) {
+  for (std::uint64_t at = 0, time = 0; at < 20'000; ++at) {
+    if (has_scans && at % 2000 >= 1400) {
+      trace.push_back(100'000 + at);
+      continue;
+    }
+    ++time;
     const std::uint64_t popular = random.below(std::uint64_t{2} << random.below(13));
-    const bool is_scanned = shape == scans && at % 2000 >= 1400;
-    trace.push_back(is_scanned       ? 100'000 + at
-                    : shape == drift ? at / 10 + random.below(350)
-                                     : popular);
+    const std::uint64_t any = random.below(350);
+    trace.push_back(std::array{popular, time / 10 + any, 10'000 + time / 8 - popular,
+                               time / 4000 * 1000 + any}[shape]);
   }
   Bounded cache(false, 400);
   double hits = 0;
@@ -307,7 +319,7 @@ TEST_CASE("the command and the records of version 2 are these bytes", "[kv][evic
         "0100910000007302080000000000000000ca9a3b00000000006a536c460300000300000000000000090300"
         "00000000000300000000000000000000000000000001000000000000002003000000000000000000000000"
         "00000100000000000000010000000000000000000000000000000000000000000000010000000000000000"
-        "0000000200000001000000000000000100000000000000"
+        "0000000100000001000000000000000100000000000000"
         "00000b00000000000000");
 }
 
