@@ -2,6 +2,8 @@
 
 #include <netinet/tcp.h>
 
+#include <algorithm>
+#include <array>
 #include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -36,6 +38,13 @@ constexpr std::size_t rest_bytes_max = std::size_t{16} << 10;
 constexpr int kernel_bytes_max = 128 << 10;
 // How long a pipeline of requests is served before others on the executor have their turn.
 constexpr auto pipeline_turn = std::chrono::milliseconds(1);
+
+// Whether a handshake has failed on bytes that are no TLS, of which OpenSSL knows some as HTTP.
+bool is_plain_text(error_code error) {
+  const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
+  return error.category() == asio::error::get_ssl_category() &&
+         (reason == SSL_R_HTTP_REQUEST || reason == SSL_R_WRONG_VERSION_NUMBER);
+}
 
 // A coroutine without a timer of its own: the server looks at all deadlines now and then. One
 // request is handled at a time; further ones wait unread in the buffer or in the kernel, which
@@ -90,7 +99,11 @@ class Session final : public HttpSession,
     if (tls_) {
       const auto [error] = co_await tls_->async_handshake(asio::ssl::stream_base::server,
                                                           asio::as_tuple(asio::deferred));
-      if (error) co_return close();
+      if (error && !is_plain_text(error)) co_return close();
+      if (error) {
+        tls_.reset();
+        if (!is_closed()) fail(bad_request("this port takes TLS only: use https://"));
+      }
     }
     if (phase_ == Phase::greeting) phase_ = Phase::reading;
     while (phase_ == Phase::reading) {
@@ -320,11 +333,25 @@ class Session final : public HttpSession,
     envelope.position = position;
     envelope.request_id = shared_->next_request_id++;
     envelope.common_fields = shared_->common_fields;
-    envelope.head_only = is_head_;
+    const bool is_sent_now =
+        !is_head_ && !tls_ && !sending_ && response.body.size() > rest_bytes_max;
+    envelope.head_only = is_head_ || is_sent_now;
     envelope.http_1_0 = is_http_1_0_;
     if (keep_alive) envelope.keep_alive = std::chrono::floor<std::chrono::seconds>(limits_.idle);
     if (out_.empty()) out_.swap(shared_->spare_bytes);
     append_response(out_, response, envelope);
+    if (is_sent_now) send_with(response.body);
+  }
+
+  // Sends `out_` and a large body in one call, and copies only what the kernel does not take. After
+  // an error that is all of it, and flush() meets the error again.
+  void send_with(std::string_view body) {
+    const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(body)};
+    error_code ignored;
+    const std::size_t bytes = socket_.write_some(buffers, ignored);
+    counters_.bytes_sent += bytes;
+    const std::size_t of_out = std::min(bytes, out_.size());
+    out_.erase(0, of_out).append(body.substr(bytes - of_out));
   }
 
   // One part a turn, and only what the client has room for: a client that catches up must not keep

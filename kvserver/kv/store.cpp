@@ -99,7 +99,8 @@ Result<std::optional<Item>> Store::get(BytesView key) const {
   if (!read) return read.error();
   // Most keys never expire: no lock is taken for them.
   const bool may_be_over = item && item->expires != LogTime{} && state().is_over(item->expires);
-  if (!may_be_over || !machine().may_block()) return may_be_over ? std::nullopt : item;
+  if (!may_be_over) return item;
+  if (!machine().may_block()) return std::optional<Item>();
   // Entries are applied beside this: it may have been renewed before its time was over.
   auto again = get(std::vector<Bytes>{Bytes(key)});
   if (!again) return again.error();

@@ -372,4 +372,23 @@ TEST_CASE("a batch has a limit of its own", "[http][server]") {
   CHECK(f.client().ask(put("/v1/kv/k", std::string(101, 'v'))).status == 413);
 }
 
+// Catches a large body that overtakes earlier replies, or loses the part that the kernel refuses.
+TEST_CASE("large and small replies of a pipeline arrive whole and in order", "[http][server]") {
+  ServerFixture f;
+  std::vector<std::string> values;
+  std::string requests;
+  for (const std::size_t bytes : {10U, 100'000U, 20U, 1'000'000U, 17'000U, 1'000'000U, 30U}) {
+    std::string value;
+    while (value.size() < bytes) value += std::to_string(value.size() + values.size());
+    f.backend.put(std::to_string(values.size()), value);
+    requests += get("/v1/kv/" + std::to_string(values.size()));
+    values.push_back(std::move(value));
+  }
+  RawClient client = f.client();
+  client.send(requests);
+  for (const std::string& value : values) CHECK((client.receive().body == value));
+  CHECK(client.ask("HEAD /v1/kv/1 HTTP/1.1\r\nHost: t\r\n\r\n", true).status == 200);
+  CHECK(client.ask(get("/v1/kv/0")).body == values[0]);
+}
+
 }  // namespace http_test

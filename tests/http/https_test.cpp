@@ -103,7 +103,13 @@ TEST_CASE("a server with TLS answers whole replies and nothing else", "[http][tl
   CHECK(replies.find(large) != replies.npos);
   CHECK(replies.find("[+]") != replies.npos);
 
-  CHECK(f.client().ask(get("/v1/kv/k")).status == 0);
+  for (const std::string& plain : {get("/v1/kv/k"), put("/v1/kv/b", large),
+                                   std::string("DELETE /v1/kv/k HTTP/1.1\r\nHost: t\r\n\r\n")}) {
+    const RawReply reply = f.client().ask(plain);
+    CHECK(reply.status == 400);
+    CHECK_THAT(reply.body, Catch::Contains("use https://"));
+  }
+  CHECK(f.backend.commands.size() == 1);
   const test::Authority another;
   CHECK(TlsClient(f, kv::read_client_tls(another.file())->context).error);
 }
