@@ -1,5 +1,6 @@
 // The readers of what people write. Catches a usual spelling that is refused or misread, and an
 // ambiguous one that is guessed.
+#include <array>
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <fstream>
@@ -72,6 +73,39 @@ TEST_CASE("any spelling of a quantity gives the result of its clean form", "[htt
     if (const auto strict = raft::parse_duration(noise)) REQUIRE(input::duration(noise) == strict);
     if (const auto size = input::size(noise))
       REQUIRE(input::size(raft::format_size(*size)) == size);
+  }
+}
+
+TEST_CASE("any spelling of words and files gives the result of its clean form", "[http][input]") {
+  raft::Random random(1);
+  const auto untidy = [&](std::string word) {
+    for (char& c : word) {
+      if (c >= 'a' && random.one_in(2)) c = static_cast<char>(c ^ 0x20);
+    }
+    return std::string(random.below(3), ' ') + word + std::string(random.below(2), '\t');
+  };
+  const std::string words[] = {"true", "yes", "on", "1", "false", "no", "off", "0"};
+  const auto folder = TemporaryFolder::make().value();
+  for (int round = 0; round < 500; ++round) {
+    std::vector<std::string> clean;
+    std::string list;
+    std::string file = random.one_in(2) ? "\xef\xbb\xbf" : "";
+    for (auto left = 1 + random.below(5); left > 0; --left) {
+      const auto which = random.below(8);
+      const std::string& word = clean.emplace_back(words[which]);
+      const std::string quote(random.below(2), "'\""[random.below(2)]);
+      REQUIRE(input::boolean(untidy(word)) == (which < 4));
+      REQUIRE(input::word(input::unquote(untidy(std::string(quote).append(word).append(quote)))) ==
+              word);
+      list += untidy(word) + (left > 1 ? "," : "");
+      file += word + std::array{"\n", "\r\n", "\r", ""}[random.below(left > 1 ? 3 : 4)];
+    }
+    INFO(list);
+    std::vector<std::string> parts;
+    for (const std::string_view part : input::list(list)) parts.push_back(input::word(part));
+    REQUIRE(parts == clean);
+    std::ofstream(folder->path() + "/file") << file;
+    REQUIRE(input::read_lines(folder->path() + "/file").value() == clean);
   }
 }
 

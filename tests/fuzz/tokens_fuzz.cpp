@@ -1,0 +1,49 @@
+// A token file, and after a zero byte an Authorization header. The token that a node takes from the
+// file is one that the file admits, and a header without credentials never gets a right.
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "fuzz/text_file.hpp"
+#include "kvserver/api/tokens.hpp"
+#include "kvserver/http/problem.hpp"
+#include "util/assert.hpp"
+
+namespace kv::fuzz {
+namespace {
+
+bool admits(const Tokens& tokens, Right right, std::string_view authorization) {
+  try {
+    tokens.demand(right, authorization);
+    return true;
+  } catch (const Problem& problem) {
+    RAFT_ASSERT(problem.code == ProblemCode::unauthorized ||
+                problem.code == ProblemCode::forbidden);
+    return false;
+  }
+}
+
+}  // namespace
+}  // namespace kv::fuzz
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace kv;
+  using namespace kv::fuzz;
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  const std::string_view text = input.substr(0, input.find('\0'));
+  const std::string_view header = input.substr(std::min(size, text.size() + 1));
+  const TextFile file;
+  const auto tokens = Tokens::read(file.with(text));
+  const auto saved = Tokens::read(file.with(saved_on_windows(text)));
+  if (!tokens) return 0;
+  RAFT_ASSERT(saved.has_value());
+  for (const Right right : {Right::read, Right::write, Right::admin}) {
+    const auto token = read_token(file.with(text), right);
+    RAFT_ASSERT(!token || admits(**tokens, right, "Bearer " + *token));
+    RAFT_ASSERT(admits(**tokens, right, header) == admits(**saved, right, header));
+    for (const char* empty : {"", "Bearer ", "Basic Og=="}) {
+      RAFT_ASSERT(!admits(**tokens, right, empty));
+    }
+  }
+  return 0;
+}
