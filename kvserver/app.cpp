@@ -211,7 +211,8 @@ class App {
     caretaker_->start();
     housekeeper_->start();
     greet();
-    notify("READY=1");
+    co_await joining_->wait_until_accepted();
+    if (!shutdown_.has_begun()) notify("READY=1");
   }
 
   // To read the log and restore the store may take minutes, in which clients and signals are heard.

@@ -179,6 +179,14 @@ Answer remove_member(Service& service, Call& call) {
   raft::MembershipChange removal;
   removal.remove.push_back(id);
   const auto removed = co_await change_members(service, call, removal);
+  // Unless it is the last voter, libraft refuses this only for want of a majority afterwards.
+  if (!removed && removed.code() == raft::Errc::invalid_argument &&
+      members.membership->voters().size() > 1) {
+    throw Problem{ProblemCode::conflict,
+                  "without node " + raft::to_string(id) +
+                      " no majority of the voters would be up; first start or remove those that "
+                      "are down"};
+  }
   if (!removed) throw Refusal(removed.error(), Attempt{});
   co_return done();
 }

@@ -1,5 +1,6 @@
 #include "kvserver/process/data_folder.hpp"
 
+#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -31,6 +32,14 @@ bool is_ours(std::string_view name) {
   return std::find(our_names.begin(), our_names.end(), name) != our_names.end();
 }
 
+std::string user_name(uid_t user) {
+  passwd entry{};
+  passwd* found = nullptr;
+  std::array<char, 4096> texts{};
+  ::getpwuid_r(user, &entry, texts.data(), texts.size(), &found);
+  return found != nullptr ? found->pw_name : std::to_string(user);
+}
+
 // What another user has left here would look like a broken disk later.
 Failure check_owner(const std::string& folder) {
   for (const char* name : our_names) {
@@ -39,7 +48,7 @@ Failure check_owner(const std::string& folder) {
     const int needed = R_OK | W_OK | (fs::is_directory(path, error) ? X_OK : 0);
     if (::access(path.c_str(), needed) == 0 || errno == ENOENT) continue;
     Failure failure = cannot("use", path, errno);
-    failure.text += "; make it this user's: chown -R $(id -un) " + path;
+    failure.text += "; as root, run: chown -R " + user_name(::geteuid()) + " " + folder;
     return failure;
   }
   return {};
@@ -96,6 +105,16 @@ Failure prepare_data_folder(const std::string& path) {
           is_open ? "the file system of " + path +
                         " has no modes: make sure that no other user can write there"
                   : ""};
+}
+
+Failure refuse_foreign_folder(const std::string& path) {
+  struct stat facts {};
+  if (::stat((path + "/log").c_str(), &facts) != 0 || facts.st_uid == ::geteuid()) return {};
+  const std::string owner = user_name(facts.st_uid);
+  return {exit_code::permission, "the data in " + path + " belongs to the user " + owner +
+                                     ", who could not use the files that this command writes; "
+                                     "run it after: runuser -u " +
+                                     owner + " --"};
 }
 
 std::optional<std::uint64_t> free_bytes(const std::string& folder) {

@@ -26,6 +26,9 @@ FolderContent content_of(const std::string& path);
 /// Warns if it is in use for something else.
 Failure prepare_data_folder(const std::string& path);
 
+/// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
+Failure refuse_foreign_folder(const std::string& path);
+
 /// What may still be written to the file system around a folder. Absent: it cannot be told.
 std::optional<std::uint64_t> free_bytes(const std::string& folder);
 

@@ -11,6 +11,7 @@
 
 #include <libraft/offline.hpp>
 #include "kvserver/process/exit_code.hpp"
+#include "kvserver/process/system.hpp"
 
 namespace kv {
 namespace {
@@ -102,6 +103,16 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
       for (const std::string& address : target->raft) node_.introduce_to(address);
     }
     pause.expires_after(std::chrono::seconds(1));
+    co_await pause.async_wait(asio::as_tuple(asio::deferred));
+  }
+}
+
+// The node knows it once it has the entry that names it, perhaps after a large snapshot.
+asio::awaitable<void> Joining::wait_until_accepted() const {
+  asio::steady_timer pause(node_.executor());
+  while (!options_.join.empty() && !group_->status().is_member && !shutdown_.has_begun()) {
+    notify("EXTEND_TIMEOUT_USEC=10000000");
+    pause.expires_after(std::chrono::milliseconds(100));
     co_await pause.async_wait(asio::as_tuple(asio::deferred));
   }
 }

@@ -36,6 +36,8 @@ class Joining {
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
   /// The group has started. It outlives this.
   void attach(const raft::Group& group) { group_ = &group; }
+  /// With --join, waits until the cluster has accepted this node or the node is shutting down.
+  boost::asio::awaitable<void> wait_until_accepted() const;
 
   /// What the operator can do about an error that has ended the group, as a clause to append. Empty
   /// if the error is not about membership.

@@ -12,6 +12,7 @@
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/store.hpp"
 #include "kvserver/legacy/converter.hpp"
+#include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
 
 namespace kv {
@@ -37,6 +38,15 @@ int exit_code_of(raft::Errc code) {
 }
 
 namespace {
+
+constexpr const char* usage = R"(kvserver inspect --data=DIR
+  Prints what the directory of a stopped node holds, verifies it, and changes nothing.
+kvserver inspect --data=FILE
+  Verifies a backup from GET /v1/snapshot.
+kvserver recover --data=DIR --keep=ID [--yes]
+  Makes the stopped node ID the only member of a new cluster, after the majority was lost.
+  Run it as the user that owns DIR. Without --yes it asks first.
+)";
 
 int fail(int code, const std::string& text) {
   std::cerr << "kvserver: " << text << '\n';
@@ -72,11 +82,11 @@ std::string losses(const raft::Inspection& found, raft::NodeId keep) {
   std::string text = "\nThis founds a new cluster of node " + raft::to_string(keep) +
                      " alone. No member of the old one can come back into it.\n";
   for (const auto& [id, group] : found.groups) {
-    text += "Writes behind entry " + raft::to_string(group.last) +
+    text += "Writes after entry " + raft::to_string(group.last) +
             " that the lost nodes acknowledged are lost.\n";
     if (group.commit < group.last) {
-      text += "Entries " + raft::to_string(group.commit.next()) + " to " +
-              raft::to_string(group.last) + " take effect, acknowledged or not.\n";
+      text += "All entries after " + raft::to_string(group.commit) +
+              " that this node has take effect, acknowledged or not.\n";
     }
   }
   return text;
@@ -87,6 +97,14 @@ raft::Result<void> convert_if_old(const std::string& data, const raft::Inspectio
   bool may_be_old = found.needs_conversion;
   for (const auto& [id, group] : found.groups) may_be_old = may_be_old || group.last < group.first;
   return may_be_old ? raft::legacy::convert(data, &legacy::converter()) : raft::Result<void>();
+}
+
+int inspect_backup(const std::string& file) {
+  const auto backup = raft::verify_backup(file);
+  if (!backup) return fail(backup.error());
+  std::cout << "a backup of " << backup->bytes << " bytes, up to entry "
+            << raft::to_string(backup->last.index) << "\nnothing is wrong\n";
+  return exit_code::success;
 }
 
 bool confirm() {
@@ -102,6 +120,10 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   namespace po = boost::program_options;
   const std::string command = arguments.empty() ? "" : arguments.front();
   if (command != "inspect" && command != "recover") return std::nullopt;
+  if (std::ranges::count(arguments, "--help") + std::ranges::count(arguments, "-h") != 0) {
+    std::cout << usage;
+    return exit_code::success;
+  }
   const bool recovers = command == "recover";
   std::string data;
   raft::NodeId keep;
@@ -117,8 +139,13 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
     return fail(exit_code::usage, command + ": " + error.what());
   }
 
-  // Only --store=rocksdb has a folder of its own.
   std::error_code ignored;
+  if (!recovers && std::filesystem::is_regular_file(data, ignored)) return inspect_backup(data);
+  if (const Failure failure = recovers ? refuse_foreign_folder(data) : Failure{}) {
+    return fail(failure.exit_code, failure.text);
+  }
+
+  // Only --store=rocksdb has a folder of its own.
   const auto machine = std::filesystem::exists(data + "/kv", ignored)
                            ? raft::MachineKind::is_durable
                            : raft::MachineKind::is_volatile;

@@ -561,6 +561,15 @@ TEST_CASE("a voter is not added as a learner, nor a stranger removed", "[http][s
   CHECK(f.serve(Method::post, "/v1/cluster/leader").status == 400);
 }
 
+TEST_CASE("a removal that would cost the majority is a conflict", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}, {2}, {3}});
+  f.backend.refusal = raft::Error{raft::Errc::invalid_argument, "add them as learners first"};
+  const Response refused = f.serve(Method::delete_, "/v1/cluster/members/2");
+  CHECK(refused.status == 409);
+  CHECK_THAT(refused.body, Catch::Contains("first start or remove those that are down"));
+}
+
 // What a follower knows may be of long ago.
 TEST_CASE("who is a member is asked behind a barrier", "[http][service]") {
   Fixture f;

@@ -1,10 +1,15 @@
 // How nodes come into a cluster when something comes between: a crash at any step, a restart while
 // waiting, flags that mean another cluster. Catches nodes that can never start again, second
 // clusters under the id of the first, and flags that are obeyed when they must not be.
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
 #include <catch2/catch.hpp>
 #include <deque>
 #include <thread>
 
+#include "system/binaries.hpp"
 #include "system/cluster.hpp"
 #include "system/document.hpp"
 #include "system/ports.hpp"
@@ -247,6 +252,39 @@ TEST_CASE("a node with another id than the announced one is not added", "[system
   CHECK(reply.status == 409);
   CHECK(reply.body.find("conflict") != std::string::npos);
   CHECK(reply.body.find("node 3 answers at") != std::string::npos);
+}
+
+// Catches a `systemctl start` that succeeds for a node that the cluster then refuses.
+TEST_CASE("systemd hears that a node is ready only once it has joined", "[system][beginning]") {
+  Cluster cluster("memory");
+  cluster.found();
+  const TemporaryFolder folder;
+  sockaddr_un address{AF_UNIX, {}};
+  (folder.path() / "notify").native().copy(address.sun_path, sizeof address.sun_path - 1);
+  const int systemd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  REQUIRE(::bind(systemd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
+  // Until the node is ready or has ended.
+  const auto is_reported_ready = [&](const std::string& id) {
+    Command command;
+    command.words = {kvserver_program(), "--node=" + id, "--http=127.0.0.1:0", "--raft=127.0.0.1:0",
+                     "--join=" + cluster.http(1)};
+    command.environment = {std::string("NOTIFY_SOCKET=") + address.sun_path};
+    command.folder = folder.path();
+    Process process(command);
+    bool is_ready = false;
+    wait_for("the start is decided", [&] {
+      const bool has_ended = !process.is_running();
+      for (char text[64]; ::recv(systemd, text, sizeof text, 0) > 0;) {
+        is_ready = is_ready || std::string_view(text, 7) == "READY=1";
+      }
+      return is_ready || has_ended;
+    });
+    return is_ready;
+  };
+  cluster.kill(2);
+  CHECK_FALSE(is_reported_ready("2"));
+  CHECK(is_reported_ready("4"));
+  ::close(systemd);
 }
 
 }  // namespace system_test

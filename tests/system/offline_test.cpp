@@ -1,4 +1,6 @@
 // What is left when most of a cluster is lost: the commands for stopped nodes, and backups.
+#include <unistd.h>
+
 #include <catch2/catch.hpp>
 #include <fstream>
 
@@ -113,6 +115,44 @@ TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
     take_earlier("identity");
     check_refused("but the log at");
   }
+}
+
+TEST_CASE("the offline commands explain themselves, and verify a backup", "[system][offline]") {
+  const TemporaryFolder folder;
+  for (const char* command : {"inspect", "recover"}) {
+    const Run help = run_server(folder, {command, "--help"});
+    CHECK(help.ended == Ended{0, 0});
+    CHECK(mentions(help, std::string("kvserver ") + command + " --data=DIR"));
+  }
+  Cluster cluster("memory");
+  cluster.found(1);
+  const std::string backup = cluster.client(1).get("/v1/snapshot").body;
+  const auto inspect = [&](const std::string& bytes) {
+    std::ofstream(folder.path() / "backup", std::ios::binary) << bytes;
+    return run_server(folder, {"inspect", "--data=backup"}).ended;
+  };
+  CHECK(inspect(backup) == Ended{0, 0});
+  CHECK(inspect(backup.substr(0, backup.size() - 1)) == Ended{74, 0});
+  CHECK(inspect("<html>") == Ended{74, 0});
+}
+
+// Catches files of root in a service's directory, which stop it in the middle of a disaster.
+TEST_CASE("recover leaves the directory of another user alone", "[system][offline]") {
+  Cluster cluster("memory");
+  cluster.found(1);
+  REQUIRE(cluster.stop(1) == Ended{0, 0});
+  // Only root can give files away.
+  if (::chown((cluster.data(1) / "log").c_str(), 65534, 65534) != 0) return;
+  const Run run = run_on(cluster, 1, "recover", {"--keep=1", "--yes"});
+  CHECK(run.ended == Ended{77, 0});
+  CHECK(mentions(run, "runuser -u nobody --"));
+  const TemporaryFolder folder;
+  const Run start = run_server(folder,
+                               {"--node=1", "--http=127.0.0.1:0", "--raft=127.0.0.1:0",
+                                "--data=" + cluster.data(1).native()},
+                               true);
+  CHECK(start.ended == Ended{77, 0});
+  CHECK(mentions(start, "chown -R root " + cluster.data(1).native() + "\n"));
 }
 
 // Catches a backup that mixes moments, or that only the store that gave it understands.

@@ -21,6 +21,7 @@ while read -r flags; do
   # shellcheck disable=SC2086,SC2046
   env $(cat settings) "$SERVER" $flags --check-config
 done <nodes
+diff <(sed 's/.*--advertise-http=\([^ ]*\).*/\1/' nodes) <(sed -n 's/^ *ports: \["\(.*\):6000"\]/\1/p' "$ops/compose.yaml")
 
 # With the real program in the place where it is not installed.
 sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/kvserver@.service" >kvserver@.service

@@ -12,6 +12,8 @@ void expect(bool holds, const std::string& what) {
 
 void work(const std::string& name, Cache cache) {
   show(cache);
+  const auto make = [] { return "made"; };
+  expect(cache.fill_once("brief/" + name, make, "ttl=0.000001") == "made", "kept what it made");
   const std::string text = "text/" + name;
   for (long count = 1; !std::filesystem::exists("enough"); ++count) {
     const std::string number = std::to_string(count);

@@ -6,6 +6,7 @@ import "./show.mjs";  // The example behind it.
 
 const [name, ...nodes] = process.argv.slice(2);
 const cache = new Cache(...nodes);
+assert.equal(String(await cache.fill_once(`brief/${name}`, () => "made", "0.000001")), "made");
 for (let count = 1; !existsSync("enough"); ++count) {
   const [number] = await Promise.all([cache.incr(`count/${name}`),
                                       cache.set(`text/${name}`, `${count} &ä/`, 60)]);

@@ -5,6 +5,8 @@ from cache import Cache
 
 name, nodes = sys.argv[1], sys.argv[2:]
 cache, count = Cache(*nodes, patience=60), 0
+# A value may be gone as soon as it is set.
+assert cache.fill_once(f"brief/{name}", lambda: "made", ttl="0.000001") == b"made"
 while not os.path.exists("enough"):
     count += 1
     number = cache.incr(f"count/{name}")
