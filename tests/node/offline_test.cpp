@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "node/durable_words.hpp"
+#include "node/index_skip.hpp"
 #include "node/nodes.hpp"
 
 using boost::system::error_code;
@@ -251,8 +252,10 @@ TEST_CASE("a new cluster is founded on a backup", "[node][offline][backup]") {
 
   SECTION("and goes on from there, also without the file") {
     nodes.start(4, founding);
-    CHECK(nodes.propose(4, "more").second.reply == "31");
-    nodes.run_until([&] { return nodes[4].group->status().applied > verified->last.index; });
+    const raft::Applied more = nodes.propose(4, "more").second;
+    CHECK(more.reply == "31");
+    CHECK(distance(verified->last.index, more.id.index) > raft::skipped_indexes_min);
+    nodes.run_until([&] { return nodes[4].group->status().applied >= more.id.index; });
     nodes.start(5, test::join(nodes[4].node->address()));
     catch_up(nodes, 5, 4);
     CHECK(nodes[5].words.words().size() == 31);
@@ -311,4 +314,46 @@ TEST_CASE("a durable machine is recovered, and restored from a backup of a volat
     node->reset();
     REQUIRE(raft::recover(options.data_dir, {2}, MachineKind::is_durable));
   }
+}
+
+TEST_CASE("a new cluster continues at the time of day, or far ahead if the clock is behind",
+          "[node][offline]") {
+  const auto skip = [](std::uint64_t last, std::int64_t microseconds) {
+    const std::chrono::system_clock::time_point now{std::chrono::microseconds(microseconds)};
+    return raft::node::index_after_skip({last}, now).value;
+  };
+  constexpr std::int64_t today = 1'800'000'000'000'000;
+  CHECK(skip(30, today) == today);
+  CHECK(skip(today, today + 60'000'000) == today + 60'000'000);
+  CHECK(skip(today, today + 1) == today + raft::skipped_indexes_min);
+  CHECK(skip(today, today - 1) == today + (std::uint64_t{1} << 32));
+  CHECK(skip(30, GENERATE(-1, 0, 5'000'000)) == 30 + (std::uint64_t{1} << 32));
+}
+
+// Would catch a survivor that gives out the indexes of entries that only the lost nodes had.
+TEST_CASE("a recovered node skips the indexes of its former cluster", "[node][offline]") {
+  test::Nodes nodes;
+  nodes.form_cluster(3);
+  for (int i = 0; i < 120; ++i) REQUIRE_FALSE(nodes.propose(3, "word").first);
+  nodes.run_until([&] { return nodes[3].words.words().size() == 120; });
+  nodes.stop(3);
+  raft::Index given;
+  for (int i = 0; i < 10; ++i) given = std::max(given, nodes.propose(1, "lost").second.id.index);
+  nodes.stop(1);
+  nodes.stop(2);
+
+  test::Words early;
+  CHECK(raft::skip_indexes(nodes.directory(3), early).code() == Errc::conflict);
+  CHECK(early.words().empty());
+  CHECK(raft::skip_indexes(nodes.directory(7), early).code() == Errc::data_missing);
+  REQUIRE(raft::recover(nodes.directory(3), {3}, MachineKind::is_volatile));
+  for (int times = GENERATE(1, 2); times > 0; --times) {
+    test::Words words;
+    CHECK(raft::skip_indexes(nodes.directory(3), words).value() > given);
+  }
+  CHECK(inspect(nodes.directory(3)).findings.empty());
+  nodes.start(3, {});
+  const raft::Applied next = nodes.propose(3, "word").second;
+  CHECK(next.reply == "121");
+  CHECK(next.id.index > given);
 }

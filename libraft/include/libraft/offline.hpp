@@ -11,6 +11,7 @@
 #include <libraft/abi.hpp>
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
+#include <libraft/state_machine.hpp>
 #include <libraft/status.hpp>
 #include <libraft/types.hpp>
 
@@ -67,6 +68,19 @@ std::string to_string(const Inspection&);
 /// or it needs conversion; what inspect() finds wrong beside the identity; newer_format,
 /// storage_full, storage_failed.
 Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind machine);
+
+/// A cluster that is founded on a backup, or after skip_indexes(), skips at least so many indexes.
+inline constexpr std::uint64_t skipped_indexes_min = std::uint64_t{1} << 20;
+
+/// Call it after recover() for each group whose clients see indexes, for example as versions or
+/// fencing tokens: the lost nodes may have given out indexes after the survivor's last one. Applies
+/// the whole log to the machine, writes a snapshot, and moves the log to the time of day in
+/// microseconds, as Founding::backup does. Returns that index.
+///
+/// `machine` is as start_group() takes it; the node then starts with a new one. The disk needs room
+/// for a snapshot. After a crash the call may be repeated. Errors: as inspect(); conflict: the
+/// group has other members, or the machine's store is another group's; the machine's own.
+Result<Index> skip_indexes(const std::string& directory, StateMachine& machine, GroupId group = {});
 
 /// Verifies a file with the bytes of Group::async_backup(). Errors: data_missing: there is none;
 /// corrupt: it is no backup, or not all of one; newer_format, storage_failed.

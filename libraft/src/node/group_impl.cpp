@@ -1,9 +1,9 @@
 #include "node/group_impl.hpp"
 
-#include <filesystem>
 #include <utility>
 
 #include "node/clock.hpp"
+#include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
 #include "replica/options_check.hpp"
 
@@ -45,10 +45,7 @@ Result<void> Group::Impl::open() {
 }
 
 Result<SnapshotMeta> Group::Impl::take_backup(const std::string& path) {
-  const auto folder = storage::PosixFiles::open_around(path);
-  if (!folder) return folder.error();
-  const Result<SnapshotInfo> taken = files_.copy(**folder, std::filesystem::path(path).filename());
-  return taken ? Result<SnapshotMeta>(taken->meta) : taken.error();
+  return node::import_backup(path, files_);
 }
 
 void Group::Impl::opened() {
