@@ -25,7 +25,8 @@ const std::map<std::string, Names, std::less<>>& layers() {
       {"replica", {"util", "protocol", "core", "storage"}},
       {"net", {"util", "protocol", "wire"}},
       {"node", {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "net"}},
-      {"sim", {"util", "protocol", "core", "wire", "storage", "replica"}},
+      {"sandbox", {"util", "core"}},
+      {"sim", {"util", "protocol", "core", "wire", "storage", "replica", "sandbox"}},
   };
   return table;
 }

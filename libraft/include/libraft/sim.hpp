@@ -95,8 +95,9 @@ struct Registers {
 
 /// What is simulated.
 struct Subject {
-  /// Makes a machine as at the start of a process. It must be volatile. Some runs make it durable
-  /// by wrapping it in a simulated store, which may lose unsynced data at a power cut.
+  /// Makes a machine as at the start of a process. It must be volatile; else give
+  /// `durable_machine`. Some runs wrap it in a simulated store, which may lose unsynced data at a
+  /// power cut.
   std::function<std::unique_ptr<StateMachine>()> machine{};
   /// Makes a client's next command. `number` is unique within the run.
   std::function<Bytes(const Draw& draw, std::uint64_t number)> command{};
@@ -114,6 +115,19 @@ struct Subject {
   std::function<std::unique_ptr<StateMachine>()> earlier_machine{};
   /// Optional: the ProposeOptions::machine_version with which clients propose a command.
   std::function<std::uint32_t(BytesView command)> version_of{};
+
+  /// In place of `machine`: opens a durable machine, as at the start of a process. It must keep all
+  /// its files in `folder`, a real one that is empty at first and may move between two starts. A
+  /// power cut takes from them what fsync() or fdatasync() has not covered. Keep the state small:
+  /// it is compared after every commit().
+  std::function<std::unique_ptr<DurableStateMachine>(const std::string& folder)> durable_machine{};
+  /// Optional: the same for `earlier_machine`.
+  std::function<std::unique_ptr<DurableStateMachine>(const std::string& folder)>
+      earlier_durable_machine{};
+  /// Optional: bytes that are equal exactly if the states are, without the meta records. They are
+  /// compared in place of StateMachine::capture_for_digest(), and snapshots then may differ.
+  /// Reports quote them, so a readable listing helps more than a hash.
+  std::function<Bytes(const StateMachine&)> digest{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.
@@ -154,7 +168,7 @@ struct Summary {
     std::string invariant{};  ///< As in docs/simulator.md: "C2".
     std::string what{};
     /// Where machines differ (D8, P3): the command, the replies, and how what they save differs, in
-    /// some lines. Found by a second run of the same seed.
+    /// some lines. For a store that breaks its contract (S1, S2): what it held, and the remedy.
     std::string explanation{};
   };
   std::vector<Violation> violations;

@@ -57,4 +57,5 @@ raft_layer(sim TOGETHER
     simulated_transport.cpp
     transport/connection.cpp
     comparison.cpp
-  USES raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
+    stored_machine.cpp
+  USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include <libraft/state_machine.hpp>
@@ -10,16 +11,29 @@
 
 namespace raft::sim {
 
+/// Lines that show two states from shortly before their first difference on.
+std::string difference_of(const std::string& one, const Bytes& state_of_one,
+                          const std::string& other, const Bytes& state_of_other);
+
 /// Compares every node with the first one that reached the same index. Keeps the first difference.
 class Comparison {
  public:
   /// A node's machine was created, empty.
   void started(NodeId node);
-  void executed(NodeId node, const AppliedEntry& entry, const Bytes& reply, const Bytes& state);
-  void restored(NodeId node, Index index, const Bytes& snapshot, const Bytes& state);
+  /// A node's durable machine was opened, with the state behind `index`.
+  void reopened(NodeId node, Index index);
+  /// `state` is absent for a durable machine, which shows it only when it has committed.
+  void executed(NodeId node, const AppliedEntry& entry, const Bytes& reply,
+                const std::optional<Bytes>& state, bool read_clock);
+  void committed(NodeId node, Index index, const Bytes& state);
+  /// `snapshot` is absent if a digest stands for it.
+  void restored(NodeId node, Index index, const std::optional<Bytes>& snapshot, const Bytes& state);
   /// One of Subject::read, at the state behind `index`.
   void read(NodeId node, Index index, const Bytes& reply);
   void changed_by_read(NodeId node, Index index, const Bytes& before, const Bytes& after);
+
+  /// A difference that the caller has found and put into words.
+  void found(const std::string& difference);
 
   /// The difference in a few lines; empty: there is none.
   const std::string& difference() const { return difference_; }
@@ -27,13 +41,19 @@ class Comparison {
  private:
   struct Seen {
     NodeId node;
-    Bytes reply;
-    Bytes state;
+    Bytes bytes;
   };
 
-  std::map<Index, Seen> executions_;
+  std::string state_difference(NodeId node, Index index, const Bytes& state);
+  std::string cause() const;
+
+  std::map<Index, Seen> replies_;
+  std::map<Index, Seen> states_;
   std::map<Index, Seen> reads_;
   std::map<NodeId, std::string> origins_;  ///< How each machine came to its state.
+  /// The commands that each durable machine has applied since its last commit, a line each.
+  std::map<NodeId, std::string> staged_;
+  std::string clock_reader_;  ///< The last command whose apply() read the wall clock.
   std::string difference_;
 };
 

@@ -22,9 +22,10 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       node_(parts.node),
       id_(options.group),
       checkers_(world_.checkers(id_)),
-      observed_(node_.id, node_.old_since.has_value(), world_.subject(), checkers_,
-                world_.executions(id_), world_.comparison(id_), world_.profile().machine_blocks),
-      flushed_(!world_.profile().is_durable
+      observed_(node_.id, open_machine(), world_.subject(), checkers_, world_.executions(id_),
+                world_.comparison(id_), world_.profile().machine_blocks),
+      stored_(stored_machine()),
+      flushed_(!world_.profile().is_durable || world_.subject().durable_machine
                    ? nullptr
                    : std::make_unique<FlushedMachine>(observed_, node_.points[id_], node_.lives,
                                                       [this](Index applied, std::uint64_t meta) {
@@ -38,7 +39,54 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
               {machine(), storage_, parts.worker, store_, node_.disk->engine(), files_,
                world_.seed_for(node_.id, node_.lives, id_)}) {}
 
+/// Null unless the subject has a durable machine.
+Store* GroupLife::user_store() {
+  if (!world_.subject().durable_machine) return nullptr;
+  const bool loses = world_.profile().has(Fault::unsynced_loss);
+  const std::uint64_t seed = world_.seed_for(node_.id, node_.lives, id_);
+  return &node_.stores.try_emplace(id_, loses, seed).first->second;
+}
+
+/// The user's machine, in the release that the node runs.
+Result<std::unique_ptr<StateMachine>> GroupLife::make_machine(const std::string& folder) const {
+  const Subject& subject = world_.subject();
+  const bool is_old = node_.old_since.has_value();
+  if (!subject.durable_machine) {
+    auto made = is_old && subject.earlier_machine ? subject.earlier_machine() : subject.machine();
+    if (dynamic_cast<DurableStateMachine*>(made.get()) == nullptr) return made;
+    return Error{Errc::machine_failed,
+                 "Subject::machine makes a DurableStateMachine; give it as "
+                 "Subject::durable_machine, which gets a folder for its files"};
+  }
+  const auto& make = is_old && subject.earlier_durable_machine ? subject.earlier_durable_machine
+                                                               : subject.durable_machine;
+  try {
+    return std::unique_ptr<StateMachine>(make(folder));
+  } catch (const NewerFormat& error) {
+    return Error{Errc::newer_format, error.what()};
+  } catch (const std::exception& error) {
+    return Error{Errc::machine_failed, std::string("the state machine threw: ") + error.what()};
+  }
+}
+
+/// Null if it fails; open() then returns the error.
+std::unique_ptr<StateMachine> GroupLife::open_machine() {
+  const Store* const store = user_store();
+  auto made = make_machine(store != nullptr ? store->folder->path() : std::string());
+  if (made) return *std::move(made);
+  machine_opened_ = made.error();
+  return nullptr;
+}
+
+std::unique_ptr<StoredMachine> GroupLife::stored_machine() {
+  Store* const store = user_store();
+  if (store == nullptr || !machine_opened_) return nullptr;
+  return std::make_unique<StoredMachine>(
+      observed_, *store, [this](const std::string& folder) { return make_machine(folder); });
+}
+
 StateMachine& GroupLife::machine() {
+  if (stored_) return *stored_;
   return flushed_ ? static_cast<StateMachine&>(*flushed_) : observed_;
 }
 
@@ -48,6 +96,7 @@ Checkers::View GroupLife::view() const {
 
 // An earlier libraft cannot read the records of a later version.
 Result<void> GroupLife::open() {
+  if (!machine_opened_) return machine_opened_;
   started_at_ = world_.now();
   if (const std::uint32_t library = world_.release_of(node_).library; node_.old_since) {
     const Result<RecoveredLog> log = watched_log_.recover();
@@ -130,6 +179,7 @@ void GroupLife::log_unread(Index first) {
 void GroupLife::tell_restorable() {
   const DiskView& view = node_.ledger.view(id_);
   Index newest = flushed_ ? flushed_->durable_index() : Index{};
+  if (stored_) newest = stored_->durable_index();
   for (const auto& [name, content] : node_.disk->files().backup()) {
     const auto parsed = storage::parse_snapshot_name(name, id_);
     if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) continue;

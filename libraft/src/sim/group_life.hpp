@@ -61,6 +61,10 @@ class GroupLife final {
 
  private:
   Checkers::View view() const;
+  Store* user_store();
+  Result<std::unique_ptr<StateMachine>> make_machine(const std::string& folder) const;
+  std::unique_ptr<StateMachine> open_machine();
+  std::unique_ptr<StoredMachine> stored_machine();
   StateMachine& machine();
   void check_raise();
   void tell_restorable();
@@ -70,8 +74,11 @@ class GroupLife final {
   Node& node_;
   const GroupId id_;
   Checkers& checkers_;
+  Result<void> machine_opened_;
   ObservedMachine observed_;
-  std::unique_ptr<FlushedMachine> flushed_;  ///< Null: the machine is volatile.
+  // At most one of these makes the machine durable.
+  std::unique_ptr<StoredMachine> stored_;
+  std::unique_ptr<FlushedMachine> flushed_;
   storage::LogStore store_;
   storage::SnapshotFiles files_;
   SimulatedStorage storage_;

@@ -15,6 +15,7 @@
 #include "sim/disk.hpp"
 #include "sim/flushed_machine.hpp"
 #include "sim/simulated_storage.hpp"
+#include "sim/stored_machine.hpp"
 
 namespace raft::sim {
 
@@ -31,7 +32,8 @@ struct Node {
   Clock clock;
   std::unique_ptr<Disk> disk = std::make_unique<Disk>();
   Ledger ledger;
-  std::map<GroupId, FlushPoints> points;  ///< The stores of durable machines.
+  std::map<GroupId, FlushPoints> points;  ///< The simulated stores of durable machines.
+  std::map<GroupId, Store> stores;        ///< The real ones of Subject::durable_machine.
   std::shared_ptr<DiskWeather> disk_weather = std::make_shared<DiskWeather>();
   Duration paused_until{0};  ///< Handles no event before.
   Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.

@@ -4,6 +4,7 @@
 
 #include <libraft/bytes.hpp>
 #include "core/random.hpp"
+#include "sandbox/date.hpp"
 #include "sim/digest.hpp"
 
 namespace raft::sim {
@@ -32,38 +33,79 @@ class HeadedReader final : public SnapshotReader {
 /// States are compared at every so many entries, at the same ones on all nodes.
 constexpr std::uint64_t compared_every = 8;
 
+/// From 2001 to 2024. Two nodes differ in every field, from the year to the millisecond.
+std::chrono::milliseconds date_on(NodeId node, Index index) {
+  using namespace std::chrono_literals;
+  const auto apart = 400 * 24h + 1h + 1min + 1s + 1ms;
+  return 1'000'000'000s + apart * static_cast<std::int64_t>(node.value % 21) +
+         1s * static_cast<std::int64_t>(index.value);
+}
+
 }  // namespace
 
-ObservedMachine::ObservedMachine(NodeId node, bool is_old, const Subject& subject,
-                                 Checkers& checkers, Executions& executions, Comparison* comparison,
-                                 bool may_block)
+ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
+                                 const Subject& subject, Checkers& checkers, Executions& executions,
+                                 Comparison* comparison, bool may_block)
     : node_(node),
       subject_(subject),
       checkers_(checkers),
       executions_(executions),
       comparison_(comparison),
       may_block_(may_block),
-      machine_(is_old && subject.earlier_machine ? subject.earlier_machine() : subject.machine()) {
+      machine_(std::move(machine)) {
   if (comparison_ != nullptr) comparison_->started(node_);
 }
 
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   checkers_.version(node_, entry, subject_.version_of ? subject_.version_of(entry.command) : 1);
-  Bytes reply = machine_->apply(entry);
+  is_staged_ = static_cast<bool>(subject_.durable_machine);
+  Bytes reply;
+  bool read_clock = false;
+  {
+    const sandbox::Date date(date_on(node_, entry.index));
+    reply = machine_->apply(entry);
+    read_clock = date.was_read();
+  }
   applied_ = entry.index;
   executions_.emplace(command, entry.index);
   checkers_.applied(node_, entry.index, command, digest_of(reply));
-  if (comparison_ != nullptr) comparison_->executed(node_, entry, reply, saved());
+  if (comparison_ != nullptr) {
+    const auto shown = is_staged_ ? std::nullopt : std::optional(state());
+    comparison_->executed(node_, entry, reply, shown, read_clock);
+  }
   if (entry.index.value % compared_every == 0) compare();
   return reply;
 }
 
-Bytes ObservedMachine::saved() {
-  const auto view = machine_->capture();
-  Result<Bytes> state = read_all(*view);
-  if (state) return *std::move(state);
-  checkers_.violated("D8", "a capture cannot be read: " + state.error().detail);
+void ObservedMachine::reopened(Index command) {
+  applied_ = command;
+  if (comparison_ == nullptr) return;
+  comparison_->reopened(node_, command);
+  comparison_->committed(node_, applied_, state());
+}
+
+void ObservedMachine::committed() {
+  if (!std::exchange(is_staged_, false)) return;
+  if (comparison_ != nullptr) comparison_->committed(node_, applied_, state());
+  compare();
+}
+
+void ObservedMachine::violated(const char* invariant, const std::string& what,
+                               const std::string& explanation) {
+  if (comparison_ != nullptr && !checkers_.violation()) comparison_->found(explanation);
+  checkers_.violated(invariant, "the store of node " + to_string(node_) + " " + what);
+}
+
+Bytes ObservedMachine::state_of(StateMachine& machine) {
+  if (subject_.digest) return subject_.digest(machine);
+  return whole(machine.capture_for_digest());
+}
+
+Bytes ObservedMachine::whole(const std::unique_ptr<SnapshotReader>& view) {
+  Result<Bytes> all = read_all(*view);
+  if (all) return *std::move(all);
+  checkers_.violated("D8", "a capture cannot be read: " + all.error().detail);
   return {};
 }
 
@@ -73,9 +115,9 @@ void ObservedMachine::read_something() {
   const Draw draw = [&](std::uint64_t low, std::uint64_t high) {
     return random.between(low, high);
   };
-  const Bytes before = saved();
+  const Bytes before = state();
   const Bytes reply = subject_.read(*machine_, draw);
-  const Bytes after = saved();
+  const Bytes after = state();
   checkers_.read_by_user(node_, applied_, digest_of(reply));
   if (comparison_ != nullptr) comparison_->read(node_, applied_, reply);
   if (before == after) return;
@@ -85,23 +127,31 @@ void ObservedMachine::read_something() {
 }
 
 void ObservedMachine::compare() {
+  if (is_staged_) return;
   if (subject_.check) {
     if (const auto wrong = subject_.check(*machine_)) checkers_.violated("check", *wrong);
   }
   if (subject_.read) read_something();
-  checkers_.state(node_, applied_, digest_of(saved()));
+  checkers_.state(node_, applied_, digest_of(state()));
 }
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
+  const Bytes now = state();
+  if (subject_.digest || whole(machine_->capture()) != now) checkers_.allow_unequal_snapshots();
   Bytes head;
   util::Writer out(head);
   out.u64(applied_.value);
-  out.u64(digest_of(saved()));
+  out.u64(digest_of(now));
   return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
 }
 
-// P3: the restored state must be the captured one of that index.
 Result<void> ObservedMachine::restore(SnapshotReader& snapshot) {
+  return restore_by(snapshot, [this](SnapshotReader& own) { return machine_->restore(own); });
+}
+
+// P3: the restored state must be the captured one of that index.
+Result<void> ObservedMachine::restore_by(
+    SnapshotReader& snapshot, const std::function<Result<void>(SnapshotReader&)>& restore) {
   Result<Bytes> bytes = read_all(snapshot);
   if (!bytes) return bytes.error();
   if (bytes->size() < head_bytes) return Error{Errc::corrupt, "a snapshot without its head"};
@@ -109,12 +159,16 @@ Result<void> ObservedMachine::restore(SnapshotReader& snapshot) {
   const Index applied{in.u64()};
   const std::uint64_t captured = in.u64();
   bytes->erase(0, head_bytes);
-  const Result<void> restored = machine_->restore(*snapshot_of(*bytes));
+  const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
-  const Bytes state = saved();
-  if (comparison_ != nullptr) comparison_->restored(node_, applied_, *bytes, state);
-  if (digest_of(state) != captured) {
+  is_staged_ = false;
+  const Bytes now = state();
+  if (comparison_ != nullptr) {
+    const bool has_digest = digest_of(*bytes) != captured;
+    comparison_->restored(node_, applied_, has_digest ? std::nullopt : std::optional(*bytes), now);
+  }
+  if (digest_of(now) != captured) {
     checkers_.violated("P3", "node " + to_string(node_) + " restored another state than that of " +
                                  to_string(applied));
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 
@@ -18,25 +19,42 @@ using Executions = std::map<std::uint64_t, Index>;
 /// state can be judged whatever the user's machine is.
 class ObservedMachine final : public StateMachine {
  public:
-  /// `comparison`: null but for runs that are repeated to explain them. `is_old`: the node
-  /// runs the earlier release.
-  ObservedMachine(NodeId node, bool is_old, const Subject& subject, Checkers& checkers,
-                  Executions& executions, Comparison* comparison, bool may_block);
+  /// `comparison`: null but for runs that are explained. `machine`: null if it did not open; then
+  /// nothing but applied() may be called.
+  ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine, const Subject& subject,
+                  Checkers& checkers, Executions& executions, Comparison* comparison,
+                  bool may_block);
 
+  StateMachine& inner() { return *machine_; }
   const StateMachine& inner() const { return *machine_; }
   /// Of the last command that is in the state.
   Index applied() const { return applied_; }
   /// Compares the state with that of every other node that was at the same command.
   void compare();
+  /// What is compared: the subject's digest, or else capture_for_digest().
+  Bytes state_of(StateMachine& machine);
+  Bytes state() { return state_of(*machine_); }
+
+  // --- for a durable machine of the user ---
+  /// It was opened with the state behind this command.
+  void reopened(Index command);
+  /// Its state can be read again, and is compared.
+  void committed();
+  Result<void> restore_by(SnapshotReader& snapshot,
+                          const std::function<Result<void>(SnapshotReader&)>& restore);
+  /// `what` continues "the store of node 3".
+  void violated(const char* invariant, const std::string& what,
+                const std::string& explanation = {});
 
   void expect(std::span<const BytesView> commands) override { machine_->expect(commands); }
   Bytes apply(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
+  std::unique_ptr<SnapshotReader> capture_for_digest() override { return snapshot_of(state()); }
   Result<void> restore(SnapshotReader& snapshot) override;
   bool may_block() const override { return may_block_; }
 
  private:
-  Bytes saved();
+  Bytes whole(const std::unique_ptr<SnapshotReader>& view);
   void read_something();
 
   const NodeId node_;
@@ -46,6 +64,7 @@ class ObservedMachine final : public StateMachine {
   Comparison* const comparison_;
   const bool may_block_;
   Index applied_;
+  bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;
 };
 

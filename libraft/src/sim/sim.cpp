@@ -1,5 +1,7 @@
 #include <libraft/sim.hpp>
 
+#include <algorithm>
+
 #include "sim/comparison.hpp"
 #include "sim/nemesis.hpp"
 #include "sim/profile.hpp"
@@ -15,16 +17,28 @@ Script script_for(std::uint64_t seed, const Options& options) {
   return {seed, options.nodes, options.operations, options.faults, std::nullopt};
 }
 
+/// Its snapshots have tens of kilobytes even if it is empty. Further groups, comparing and
+/// healing would test libraft and not the store.
+void fit_to_real_store(Profile& profile) {
+  profile.is_durable = true;
+  profile.groups = 1;
+  profile.group.integrity = {};
+  Limits& limits = profile.group.limits;
+  limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);
+  limits.snapshot_window_bytes = std::max<std::size_t>(limits.snapshot_window_bytes, 16 << 10);
+}
+
 /// `options`: what a script does not contain, such as the trace's output.
 Summary run(const Script& script, const Options& options, const Subject& subject,
             Comparison* comparison = nullptr) {
-  RAFT_ASSERT(subject.machine && subject.command,
-              "Subject::machine and Subject::command are needed");
+  RAFT_ASSERT((subject.machine || subject.durable_machine) && subject.command,
+              "Subject::command is needed, and Subject::machine or Subject::durable_machine");
   Options told = options;
   told.nodes = script.nodes;
   told.operations = script.operations;
   told.faults = script.faults;
-  const Profile profile = draw_profile(script.seed, told);
+  Profile profile = draw_profile(script.seed, told);
+  if (subject.durable_machine) fit_to_real_store(profile);
   const Schedule schedule = script.schedule ? *script.schedule : draw_schedule(profile);
   return Simulation(profile, told, subject, comparison).run(schedule);
 }
@@ -43,9 +57,13 @@ std::string explain(const Script& script, const std::string& invariant, const Su
 }
 
 Summary run_and_explain(const Script& script, const Options& options, const Subject& subject) {
-  Summary summary = run(script, options, subject);
+  // A run on real files may not repeat, so it is compared at once.
+  Comparison comparison;
+  const bool is_compared = static_cast<bool>(subject.durable_machine);
+  Summary summary = run(script, options, subject, is_compared ? &comparison : nullptr);
   for (Summary::Violation& violation : summary.violations) {
-    violation.explanation = explain(script, violation.invariant, subject);
+    violation.explanation =
+        is_compared ? comparison.difference() : explain(script, violation.invariant, subject);
   }
   return summary;
 }

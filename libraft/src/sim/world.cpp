@@ -277,9 +277,11 @@ void World::crash(NodeId id) {
   trace_.event(id, "crashes", {node.lives});
   effects_.hit(Fault::crash);
   node.disk->faults().power_off();
+  for (auto& [group, store] : node.stores) store.power_off();
   end_life(node);
   const std::size_t lost = node.disk->power_on(disk_random_);
   bool store_lost = false;
+  for (auto& [group, store] : node.stores) store_lost |= store.power_on();
   for (const auto& [group, judged] : judged_) {
     store_lost |= node.points[group].power_cut(disk_random_);
   }
@@ -410,6 +412,7 @@ void World::wipe(NodeId id) {
   node.disk = std::make_unique<Disk>();
   node.ledger = {};
   node.points = {};
+  node.stores.clear();
   node.disk_weather->clear();
   node.instance = fresh_instance();
   node.is_lost = false;
@@ -470,7 +473,8 @@ void World::rot(NodeId id) {
   for (const std::string& name : node.disk->files().names()) {
     if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
   }
-  if (where < 6 && !snapshots.empty()) {
+  // Whether a real store needs a snapshot is known only once it is open.
+  if (where < 6 && !snapshots.empty() && node.stores.empty()) {
     const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
     node.has_rotten_file = true;
     const bool is_needed = std::any_of(judged_.begin(), judged_.end(), [&](const auto& item) {

@@ -131,6 +131,7 @@ struct Ghost {
   std::map<Index, std::uint64_t> metas;  ///< Sessions and memberships.
   /// Length and checksum: with everything that is replicated in them.
   std::map<EntryId, std::pair<std::uint64_t, std::uint32_t>> snapshots;
+  bool allows_unequal_snapshots = false;
 
   // Clients.
   std::map<std::uint64_t, std::uint64_t> requests;  ///< The command of each.

@@ -66,6 +66,7 @@ void check_meta(Ghost& ghost, NodeId node, Index index, std::uint64_t digest) {
 }
 
 void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot) {
+  if (ghost.allows_unequal_snapshots) return;
   const std::pair contents(snapshot.bytes, snapshot.crc);
   const auto [known, is_new] = ghost.snapshots.emplace(snapshot.meta.last, contents);
   if (known->second != contents) {

@@ -1,0 +1,92 @@
+// Runs a user's DurableStateMachine on real files, and checks what it keeps through power cuts.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <libraft/sim.hpp>
+#include "core/random.hpp"
+#include "sandbox/folder.hpp"
+#include "sim/observed_machine.hpp"
+
+namespace raft::sim {
+
+/// The files of one node's machine, and what they must hold. Survives the node's processes.
+struct Store {
+  using Meta = std::map<Bytes, Bytes>;
+  /// The result of a commit() or restore().
+  struct Commit {
+    Index command;  ///< The last one in the state.
+    Bytes state;
+    Meta meta;
+  };
+
+  Store(bool loses_unsynced, std::uint64_t seed);
+  /// Draws what survives. Comes before the machine's destructor, which may write more.
+  void power_off() { left = folder->after_power_cut(); }
+  /// Moves what has survived to a new folder. True if something was lost.
+  bool power_on();
+
+  const bool loses;
+  core::Random random;
+  std::unique_ptr<sandbox::Folder> folder;
+  sandbox::Image left;
+  std::map<Index, Commit> commits;  ///< By `applied`; 0 is the new store.
+  Index promised;                   ///< The highest durable_index() so far.
+};
+
+/// Makes the user's machine on the files in a folder. Errors: what that has thrown.
+using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
+
+/// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
+/// second machine on what such a cut would have left, and checks that one in the same way.
+class StoredMachine final : public DurableStateMachine {
+ public:
+  /// `observed` wraps a DurableStateMachine in the store's folder.
+  StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open);
+
+  void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
+  Bytes apply(const AppliedEntry& entry) override { return observed_.apply(entry); }
+  std::unique_ptr<SnapshotReader> capture() override;
+  std::unique_ptr<SnapshotReader> capture_for_digest() override {
+    return observed_.capture_for_digest();
+  }
+  void on_restored(Index last) override { machine_.on_restored(last); }
+  bool has_prior_state() const override { return machine_.has_prior_state(); }
+  bool may_block() const override { return observed_.may_block(); }
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
+  Result<std::vector<MetaRecord>> load_meta() override;
+  /// As of the last call, so that a thread of the machine does not change the run.
+  Index durable_index() const override { return store_.promised; }
+  void request_durable(Index upto) override;
+  std::optional<Error> damage() const override { return machine_.damage(); }
+  Result<void> restore(SnapshotReader& snapshot, Index applied,
+                       std::span<const MetaRecord> meta) override;
+
+ private:
+  class Capture;
+  using Call = std::function<Result<void>()>;
+
+  Result<void> with_power_cut(const std::string& name, std::uint64_t one_in, const Call& call);
+  void check_image(const sandbox::Image& image, Index promised, const std::string& when);
+  Result<Index> check_opened(DurableStateMachine& machine, Index promised, const std::string& when);
+  void check_commit(Index applied, const Bytes& state, const Store::Meta& meta,
+                    const std::string& when);
+  void record(Index applied, Store::Meta meta, std::span<const MetaRecord> changes);
+  void follow_durable_index();
+
+  ObservedMachine& observed_;
+  DurableStateMachine& machine_;
+  Store& store_;
+  const StoreOpener open_;
+  Index committed_;  ///< `applied` of the last commit() or restore().
+  Index reported_;   ///< By durable_index() in this process.
+  /// Owns the open captures: they end with the process, although events still refer to them.
+  std::vector<std::shared_ptr<std::unique_ptr<SnapshotReader>>> captures_;
+};
+
+}  // namespace raft::sim
