@@ -24,6 +24,12 @@ if(NOT LIBRAFT_SANITIZE)
   raft_test(sim_simulation_test APART
     SOURCES script_test.cpp simulation_test.cpp
     USES raft_sim)
+  raft_test(sim_stores_test
+    SOURCES sandbox_test.cpp stores_test.cpp
+    USES raft_sim)
+  raft_test(sim_regressions_test SOURCES regressions_test.cpp USES raft_sim)
+  target_compile_definitions(sim_regressions_test PRIVATE
+    SEEDS_FOLDER="${CMAKE_CURRENT_SOURCE_DIR}/seeds")
   raft_test(sim_durability_test
     SOURCES scenarios_durability.cpp
     USES raft_sim raft_replica raft_core raft_storage raft_protocol raft_util)
