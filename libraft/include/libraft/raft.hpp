@@ -4,6 +4,7 @@
 #include <libraft/bytes.hpp>
 #include <libraft/error.hpp>
 #include <libraft/error_code.hpp>
+#include <libraft/file_snapshot.hpp>
 #include <libraft/log_writer.hpp>
 #include <libraft/membership.hpp>
 #include <libraft/node.hpp>

@@ -1,19 +1,22 @@
-# The schema knows only KvEngine and FileSystem; what links RocksDB and threads is apart.
+# The schema knows only KvEngine and FileSystem; file_snapshot serves simulated machines too. What links RocksDB and threads is apart.
 raft_layer(storage TOGETHER
   SOURCES
     boot_mark.cpp
+    file_snapshot.cpp
     identity.cpp
     keys.cpp
     log_records.cpp
     log_store.cpp
     map_snapshot.cpp
     memory_map.cpp
+    posix.cpp
     record.cpp
     snapshot_files.cpp
     snapshot_format.cpp
   USES raft_protocol raft_util)
 # Each describes a format of its own, with the same names as the others.
-set_source_files_properties(identity.cpp snapshot_format.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_format.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 find_package(RocksDB REQUIRED)
 find_package(Threads REQUIRED)
@@ -23,7 +26,6 @@ raft_layer(rocks
     disk_map.cpp
     disk_space.cpp
     map_database.cpp
-    posix.cpp
     posix_files.cpp
     rocks_common.cpp
     rocks_engine.cpp
