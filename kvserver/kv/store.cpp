@@ -20,6 +20,32 @@ Result<std::uint64_t> count_records(BytesView key, BytesView value) {
   return state->records();
 }
 
+// The records, without what differs between equal states: a store on disk also notes entries that
+// are no commands, and the next command replaces both numbers anyway.
+class ComparableView final : public raft::OrderedMap::View {
+ public:
+  explicit ComparableView(raft::OrderedMap& map) : view_(map.verifying_view()) {}
+
+  Result<bool> next(const raft::OrderedMap::Visitor& visit) override {
+    return view_->next([&visit](BytesView key, BytesView value) {
+      if (key != state_key) return visit(key, value);
+      Result<State> state = decode_state(value);
+      if (!state) return visit(key, value);  // count_records() reports it.
+      state->applied = {};
+      state->time = 0;
+      return visit(key, encode(*state));
+    });
+  }
+  void report_damage(const raft::Error& error) override { view_->report_damage(error); }
+
+ private:
+  const std::unique_ptr<View> view_;
+};
+
+std::unique_ptr<raft::SnapshotReader> comparable_bytes(raft::OrderedMap& map) {
+  return raft::OrderedMap::capture(std::make_unique<ComparableView>(map), count_records);
+}
+
 // The machine's two faces to libraft. They differ only in who keeps the state over a restart.
 
 class VolatileMachine final : public raft::StateMachine {
@@ -35,6 +61,10 @@ class VolatileMachine final : public raft::StateMachine {
   std::unique_ptr<raft::SnapshotReader> capture() override {
     machine_.save(machine_.state().applied);
     return map_.capture(count_records);
+  }
+  std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
+    machine_.save(machine_.state().applied);
+    return comparable_bytes(map_);
   }
   Result<void> restore(raft::SnapshotReader& snapshot) override {
     auto restored = map_.restore(snapshot, {}, {}, count_records);
@@ -55,6 +85,9 @@ class DurableMachine final : public raft::DurableStateMachine {
 
   // As of the last commit: what is only staged has no meta yet that would fit it.
   std::unique_ptr<raft::SnapshotReader> capture() override { return map_.capture(count_records); }
+  std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
+    return comparable_bytes(map_);
+  }
 
   Result<void> commit(Index applied, std::span<const raft::MetaRecord> meta) override {
     machine_.save(applied);
@@ -77,6 +110,7 @@ class DurableMachine final : public raft::DurableStateMachine {
   Index durable_index() const override { return map_.durable_index(); }
   void request_durable(Index upto) override { map_.request_durable(upto); }
   std::optional<raft::Error> damage() const override { return map_.damage(); }
+  Result<void> quarantine_state() override { return map_.quarantine(); }
 
  private:
   Machine& machine_;

@@ -19,7 +19,9 @@ std::optional<StoreKind> parse_store(std::string_view name) {
 raft::Result<StoreKind> choose_store(const std::string& data, std::optional<StoreKind> asked,
                                      bool is_begun) {
   std::error_code ignored;
-  const bool has_folder = std::filesystem::exists(data + "/kv", ignored);
+  // A crash may come between setting a damaged store aside and making the next one.
+  const bool has_folder = std::filesystem::exists(data + "/kv", ignored) ||
+                          std::filesystem::exists(data + "/kv.damaged", ignored);
   if (!has_folder && !is_begun) return asked.value_or(StoreKind::memory);
   const StoreKind present = has_folder ? StoreKind::rocksdb : StoreKind::memory;
   if (asked.value_or(present) == present) return present;

@@ -158,6 +158,10 @@ std::string Joining::advice(raft::Errc error) const {
     return "; to come back as a new member, empty " + data_ +
            " and start this node with --join=HOST:PORT, the --http address of any member";
   }
+  if (error == raft::Errc::corrupt) {
+    return "; if other nodes have the data, remove this member from the cluster, empty " + data_ +
+           " and let it join again";
+  }
   if (error == raft::Errc::timed_out) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";
   }

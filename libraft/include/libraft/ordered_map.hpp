@@ -86,6 +86,9 @@ class OrderedMap {
   /// Freezes what readers see now, quickly. What the view holds back in memory or on disk is freed
   /// when it is destroyed, on any thread, before or after the map.
   virtual std::unique_ptr<View> view() = 0;
+  /// The same for StateMachine::capture_for_digest(). While it is read, a map on disk also verifies
+  /// the checksums of all its files, of which a scan reads only what no cache holds.
+  virtual std::unique_ptr<View> verifying_view() { return view(); }
   /// Begins to replace everything. No other call of the writer until the result is destroyed.
   virtual std::unique_ptr<Replacement> replace() = 0;
 
@@ -95,6 +98,7 @@ class OrderedMap {
   /// With a tally, both end with corrupt unless its sum is the number of records.
   std::unique_ptr<SnapshotReader> capture();
   std::unique_ptr<SnapshotReader> capture(Tally tally);
+  static std::unique_ptr<SnapshotReader> capture(std::unique_ptr<View> view, Tally tally);
   Result<void> restore(SnapshotReader& snapshot, Index applied = {},
                        std::span<const MetaRecord> meta = {}, const Tally& tally = {});
 
@@ -119,6 +123,9 @@ class DurableMap : public OrderedMap {
   virtual Index durable_index() const = 0;
   virtual void request_durable(Index upto) = 0;
   virtual std::optional<Error> damage() const = 0;
+  /// For quarantine_state(): as quarantine_disk_map(), after which this map is empty. Readers get
+  /// `healing` until a replacement has finished, and views of the former content for ever.
+  virtual Result<void> quarantine() { return {}; }
 
   /// Begins to compact the files in the background, which frees the space of erased and overwritten
   /// records. It rewrites the live records beside them, so call it when much is dead. Any thread.
@@ -141,6 +148,10 @@ struct DiskMapOptions {
 /// files have a low priority; all databases of a process share them.
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options = {});
+
+/// Renames the folder of a map that no process has open to FOLDER.damaged, in place of an earlier
+/// one, so that open_disk_map() finds an empty map. Errors: storage_full, storage_failed.
+Result<void> quarantine_disk_map(const std::string& folder);
 
 /// Reads and verifies all of a map that no process has open, and changes nothing. Returns its
 /// durable_index(). The tally is that of capture(). Errors as open_disk_map(), and the tally's.

@@ -3,10 +3,12 @@
 // There is no WAL: the Raft log is one. What a power cut leaves is the content of some moment
 // between two commits, because each batch is in one memtable as a whole and memtables become files
 // in their order. The record under `applied_key` tells from where on the log is to be replayed.
+#include <algorithm>
 #include <atomic>
 #include <mutex>
 #include <shared_mutex>
 #include <utility>
+#include <vector>
 
 #include <rocksdb/experimental.h>
 #include <rocksdb/snapshot.h>
@@ -45,40 +47,61 @@ Status erase_all(BytesView generation, rocksdb::WriteBatch& batch) {
   return batch.DeleteRange(to_slice(generation), storage::end_of(generation));
 }
 
+Error set_aside() { return {Errc::healing, "the content of the map was set aside"}; }
+
 // Each slice has an iterator of its own: one that lives as long as a slow transfer would hold
 // memtables and files that are long gone otherwise. The snapshot holds back old values only.
 class DiskView final : public OrderedMap::View {
  public:
-  DiskView(std::shared_ptr<MapDatabase> database, BytesView generation)
+  DiskView(std::shared_ptr<MapDatabase> database, BytesView generation,
+           std::vector<rocksdb::LiveFileMetaData> unverified = {})
       : database_(std::move(database)),
         generation_(generation),
-        snapshot_((*database_)->GetSnapshot()) {}
+        moment_(database_->freeze()),
+        unverified_(std::move(unverified)) {}
   DiskView(const DiskView&) = delete;
   DiskView& operator=(const DiskView&) = delete;
-  ~DiskView() override { (*database_)->ReleaseSnapshot(snapshot_); }
+  ~DiskView() override { database_->release(moment_); }
 
   Result<bool> next(const OrderedMap::Visitor& visit) override {
-    MapScan at(*database_, generation_, {{}, from_}, snapshot_);
+    const auto hold = database_->hold();
+    const auto moment = moment_.lock();
+    if (!moment) return set_aside();
+    // Tables are verified at the pace of the scan, which its reader limits.
+    while (!unverified_.empty() && (is_at_end_ || unverified_.back().size <= credit_)) {
+      credit_ -= std::min(credit_, unverified_.back().size);
+      if (auto verified = database_->verify(unverified_.back()); !verified) return verified.error();
+      unverified_.pop_back();
+    }
+    if (is_at_end_) return false;
+    MapScan at(*database_, generation_, {{}, from_}, moment->snapshot());
     for (bool goes_on = true; goes_on; at.next()) {
       if (!at.valid()) {
         if (!at.status().ok()) return database_->error_of(at.status());
-        return false;
+        is_at_end_ = true;
+        return !unverified_.empty();
       }
       from_ = at.key();
+      credit_ += at.key().size() + at.value().size();
       goes_on = visit(at.key(), at.value());
     }
     return true;
   }
 
   void report_damage(const Error& error) override {
-    if (error.code == Errc::corrupt) database_->error_of(Status::Corruption(error.detail));
+    const auto hold = database_->hold();
+    if (error.code != Errc::corrupt || moment_.expired()) return;
+    database_->error_of(Status::Corruption(error.detail));
   }
 
  private:
   const std::shared_ptr<MapDatabase> database_;
   const BytesView generation_;
-  const rocksdb::Snapshot* const snapshot_;
+  const MapDatabase::Moment moment_;
   Bytes from_;  // The last key that was visited.
+  bool is_at_end_ = false;
+  std::vector<rocksdb::LiveFileMetaData> unverified_;
+  std::uint64_t credit_ = 0;  // Bytes scanned, less those verified.
 };
 
 class DiskMap final : public DurableMap {
@@ -127,12 +150,17 @@ class DiskMap final : public DurableMap {
     return std::make_unique<DiskView>(database_, generation_);
   }
 
+  std::unique_ptr<View> verifying_view() override {
+    return std::make_unique<DiskView>(database_, generation_, database_->tables());
+  }
+
   std::unique_ptr<Replacement> replace() override {
     return std::make_unique<DiskReplacement>(*this);
   }
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     const std::shared_lock lock(mutex_);
+    if (is_quarantined_) return set_aside();
     std::optional<rocksdb::ManagedSnapshot> moment;
     if (keys.size() > 1) moment.emplace(database_->get());
     for (const Bytes& key : keys) {
@@ -144,10 +172,13 @@ class DiskMap final : public DurableMap {
   }
 
   Result<void> scan(const Range& range, const Visitor& visit) const override {
+    std::shared_lock<std::shared_mutex> hold;
     std::optional<rocksdb::ManagedSnapshot> moment;
     std::optional<MapScan> at;
     {
       const std::shared_lock lock(mutex_);
+      if (is_quarantined_) return set_aside();
+      hold = database_->hold();
       if (!range.before.empty()) moment.emplace(database_->get());
       at.emplace(*database_, generation_, range, moment ? moment->snapshot() : nullptr);
       if (moment) {
@@ -177,6 +208,23 @@ class DiskMap final : public DurableMap {
   }
 
   std::optional<Error> damage() const override { return database_->damage(); }
+
+  Result<void> quarantine() override {
+    {
+      const std::lock_guard lock(mutex_);
+      is_quarantined_ = true;
+    }
+    found_.Reset();
+    staged_.clear();
+    failure_.reset();
+    // A restart in the middle of healing must not replace the files that were kept.
+    if (applied_ == 0 && !damage()) return {};
+    if (auto started = database_->start_anew(); !started) return started;
+    applied_ = 0;
+    const std::lock_guard lock(mutex_);
+    generation_ = storage::generations[0];
+    return {};
+  }
 
   void request_compaction() override { database_->request_compaction(); }
 
@@ -264,6 +312,7 @@ class DiskMap final : public DurableMap {
       const std::lock_guard lock(mutex_);
       if (auto written = write(); !written) return written;
       generation_ = generation;
+      is_quarantined_ = false;
     }
     found_.Reset();
     staged_.clear();
@@ -285,6 +334,7 @@ class DiskMap final : public DurableMap {
   // Set by the writer under the mutex, so that the writer reads it without and others with it.
   mutable std::shared_mutex mutex_;
   BytesView generation_;
+  bool is_quarantined_ = false;
 
   // The writer's own.
   storage::StagedChanges staged_;

@@ -1,8 +1,10 @@
 #include "storage/map_database.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -51,6 +53,12 @@ class FlushListener final : public rocksdb::EventListener {
     while (known < applied && !durable_.compare_exchange_weak(known, applied)) {
     }
     return status;
+  }
+
+  void reset() {
+    durable_ = 0;
+    asked_ = 0;
+    waits_for_space_ = false;
   }
 
   Index durable() const { return {durable_}; }
@@ -154,15 +162,20 @@ Bytes end_of(BytesView prefix) {
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
     const std::string& path, const DiskMapOptions& options,
     const std::shared_ptr<rocksdb::FileSystem>& files) {
-  if (const auto made = make_private_folder(path); !made) return made.error();
-  const std::shared_ptr<MapDatabase> database(new MapDatabase(path, files));
-  rocksdb::Options opened = make_options(options);
-  opened.env = database->env_.get();
-  database->deleting_->set_options(opened);
-  opened.listeners.push_back(database->listener_);
-  opened.create_if_missing = !has_tables(path);  // Else what they hold would be lost.
-  if (const auto done = database->open_files(opened, false); !done) return done.error();
+  const std::shared_ptr<MapDatabase> database(new MapDatabase(path, options, files));
+  if (const auto done = database->open_to_write(); !done) return done.error();
   return database;
+}
+
+Result<void> MapDatabase::open_to_write() {
+  if (auto made = make_private_folder(path_); !made) return made;
+  rocksdb::Options opened = make_options(options_);
+  opened.env = env_.get();
+  deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
+  deleting_->set_options(opened);
+  opened.listeners.push_back(listener_);
+  opened.create_if_missing = !has_tables(path_);  // Else what they hold would be lost.
+  return open_files(opened, false);
 }
 
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::string& path) {
@@ -170,7 +183,7 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::stri
   if (!files) return files.error();
   if (!(*files)->size("CURRENT") && !has_tables(path)) return std::shared_ptr<MapDatabase>();
   const std::shared_ptr<MapDatabase> database(
-      new MapDatabase(path, rocksdb::FileSystem::Default()));
+      new MapDatabase(path, {}, rocksdb::FileSystem::Default()));
   Result<void> done = database->open_files(make_options({}), true);
   if (done) done = database->result_of(database->db_->VerifyChecksum());
   if (!done) return done.error();
@@ -188,11 +201,12 @@ Result<void> MapDatabase::open_files(const rocksdb::Options& options, bool read_
   return error;
 }
 
-MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files)
+MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
+                         const std::shared_ptr<rocksdb::FileSystem>& files)
     : path_(std::move(path)),
+      options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))),
-      deleting_(std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second)) {
+      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))) {
   // All databases of a process share RocksDB's threads, and the log's uses one of each kind.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
   // Merging files takes seconds of a core, which the threads that serve clients would lack.
@@ -200,9 +214,11 @@ MapDatabase::MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSy
       .PermitUncheckedError();
 }
 
+MapDatabase::~MapDatabase() { close(); }
+
 // RocksDB 7.8 never finishes closing if it has to cancel a retry of a flush. So the retries end
 // first, which takes a second at most once background work is cancelled.
-MapDatabase::~MapDatabase() {
+void MapDatabase::close() {
   if (!db_) return;
   if (compactor_.joinable()) {
     db_->DisableManualCompaction();
@@ -212,15 +228,58 @@ MapDatabase::~MapDatabase() {
   while (!listener_->waits_for_space() && db_->Resume().IsBusy()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
+  db_.reset();
+  deleting_.reset();
+}
+
+Result<void> MapDatabase::start_anew() {
+  const std::unique_lock alone(gate_);
+  {
+    const util::MutexLock lock(mutex_);
+    moments_.clear();
+  }
+  close();
+  listener_->reset();
+  if (auto moved = quarantine_disk_map(path_); !moved) return moved;
+  if (auto opened = open_to_write(); !opened) return opened;
+  const util::MutexLock lock(mutex_);
+  damage_.reset();
+  return {};
+}
+
+MapDatabase::Moment MapDatabase::freeze() {
+  const util::MutexLock lock(mutex_);
+  return *moments_.insert(std::make_shared<rocksdb::ManagedSnapshot>(db_.get())).first;
+}
+
+void MapDatabase::release(const Moment& moment) {
+  const util::MutexLock lock(mutex_);
+  moments_.erase(moment.lock());
+}
+
+std::vector<rocksdb::LiveFileMetaData> MapDatabase::tables() const {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db_->GetLiveFilesMetaData(&tables);
+  return tables;
+}
+
+Result<void> MapDatabase::verify(const rocksdb::LiveFileMetaData& table) const {
+  DiskMapOptions uncached;
+  uncached.block_cache_bytes = 0;
+  rocksdb::Options options = make_options(uncached);
+  options.env = env_.get();
+  const rocksdb::Status status =
+      rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path_ + table.name);
+  const auto is_it = [&](const auto& live) { return live.file_number == table.file_number; };
+  if (status.ok() || std::ranges::none_of(tables(), is_it)) return {};
+  const bool is_missing = status.IsPathNotFound() || status.IsNotFound();
+  return error_of(is_missing ? rocksdb::Status::Corruption(status.ToString()) : status);
 }
 
 Error MapDatabase::error_of(const rocksdb::Status& status) const {
   Error error = storage_error(path_ + ": " + status.ToString());
   if (!status.IsCorruption()) return error;
   error.code = Errc::corrupt;
-  error.detail +=
-      "; other nodes have these keys: remove this member from the cluster, empty its data "
-      "directory and let it join again";
   const util::MutexLock lock(mutex_);
   if (!damage_) damage_ = error;
   return error;
@@ -261,7 +320,8 @@ Result<void> MapDatabase::write(rocksdb::WriteBatch& batch) const {
 }
 
 void MapDatabase::request_flush(Index committed) const {
-  if (!listener_->ask(committed)) return;
+  const std::shared_lock hold(gate_, std::try_to_lock);
+  if (!hold || !db_ || !listener_->ask(committed)) return;
   rocksdb::FlushOptions options;
   options.wait = false;
   options.allow_write_stall = true;  // Else this call would wait for earlier flushes.
@@ -277,6 +337,8 @@ Result<void> MapDatabase::flush() const {
 }
 
 void MapDatabase::request_compaction() {
+  const std::shared_lock hold(gate_, std::try_to_lock);
+  if (!hold || !db_) return;
   const util::MutexLock lock(mutex_);
   is_compaction_wanted_ = true;
   if (std::exchange(is_compacting_, true)) return;
@@ -364,3 +426,19 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
 }
 
 }  // namespace raft::storage
+
+// A folder without tables holds no data, and does not take the place of one that does.
+raft::Result<void> raft::quarantine_disk_map(const std::string& folder) {
+  namespace fs = std::filesystem;
+  const fs::path from = (fs::path(folder) / "").parent_path();
+  const std::string to = from.native() + ".damaged";
+  std::error_code error;
+  if (!storage::has_tables(from) && fs::exists(to, error)) {
+    fs::remove_all(from, error);
+  } else {
+    fs::remove_all(to, error);
+    if (!error) fs::rename(from, to, error);
+  }
+  if (error) return storage::posix_error(error.value(), "set aside", folder);
+  return storage::make_private_folder(from);  // This also syncs the renaming.
+}

@@ -5,12 +5,16 @@
 #include <array>
 #include <memory>
 #include <optional>
+#include <set>
+#include <shared_mutex>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/iterator.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 
 #include <libraft/ordered_map.hpp>
@@ -43,6 +47,21 @@ class MapDatabase {
   static Result<std::shared_ptr<MapDatabase>> open_to_verify(const std::string& path);
   ~MapDatabase();
 
+  /// Closes the database, sets its files aside and opens an empty one without damage. Waits for all
+  /// holds. After an error the only calls are this one and the requests below.
+  Result<void> start_anew() RAFT_EXCLUDES(mutex_);
+  /// Keeps the database open, for a thread other than the one that calls start_anew().
+  std::shared_lock<std::shared_mutex> hold() const { return std::shared_lock(gate_); }
+
+  /// A snapshot that lasts until release() or start_anew(). Lock it only under a hold.
+  using Moment = std::weak_ptr<rocksdb::ManagedSnapshot>;
+  Moment freeze() RAFT_EXCLUDES(mutex_);
+  void release(const Moment& moment) RAFT_EXCLUDES(mutex_);
+
+  std::vector<rocksdb::LiveFileMetaData> tables() const;
+  /// Reads all of one of them from the disk, unless it has been merged meanwhile.
+  Result<void> verify(const rocksdb::LiveFileMetaData& table) const;
+
   rocksdb::DB* operator->() const { return db_.get(); }
   rocksdb::DB* get() const { return db_.get(); }
 
@@ -69,19 +88,25 @@ class MapDatabase {
   void request_compaction() RAFT_EXCLUDES(mutex_);
 
  private:
-  MapDatabase(std::string path, const std::shared_ptr<rocksdb::FileSystem>& files);
+  MapDatabase(std::string path, DiskMapOptions options,
+              const std::shared_ptr<rocksdb::FileSystem>& files);
 
+  Result<void> open_to_write();
+  void close();
   Result<void> open_files(const rocksdb::Options& options, bool read_only);
   bool take_compaction_request() RAFT_EXCLUDES(mutex_);
   void compact() RAFT_EXCLUDES(mutex_);
 
   const std::string path_;
+  const DiskMapOptions options_;
   const std::shared_ptr<FlushListener> listener_;
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
-  const std::shared_ptr<PacedDeletion> deleting_;
+  mutable std::shared_mutex gate_;
+  std::shared_ptr<PacedDeletion> deleting_;
   std::unique_ptr<rocksdb::DB> db_;
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.
+  std::set<std::shared_ptr<rocksdb::ManagedSnapshot>> moments_ RAFT_GUARDED_BY(mutex_);
   bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
   bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
   std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.

@@ -166,7 +166,11 @@ Result<void> load(SnapshotReader& source, OrderedMap::Replacement& target, Recor
 std::unique_ptr<SnapshotReader> OrderedMap::capture() { return capture({}); }
 
 std::unique_ptr<SnapshotReader> OrderedMap::capture(Tally tally) {
-  return std::make_unique<SnapshotStream>(view(), std::move(tally));
+  return capture(view(), std::move(tally));
+}
+
+std::unique_ptr<SnapshotReader> OrderedMap::capture(std::unique_ptr<View> view, Tally tally) {
+  return std::make_unique<SnapshotStream>(std::move(view), std::move(tally));
 }
 
 Result<void> OrderedMap::restore(SnapshotReader& snapshot, Index applied,
