@@ -9,6 +9,9 @@ namespace {
 /// A peer does not answer before it runs the group.
 constexpr Duration pause_between_version_requests = std::chrono::seconds(1);
 
+/// Requests are counted, not time, so that a node that has stalled itself accuses no peer.
+constexpr std::uint64_t unanswered_max = 3;
+
 Error too_old(NodeId node, const std::string& newest, ClusterVersion cluster) {
   return {Errc::newer_format, "the cluster has version " + to_string(cluster) + ", but node " +
                                   to_string(node) + " runs at most " + newest +
@@ -50,6 +53,7 @@ Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
                    Transport& transport, const std::set<NodeId>& connected)
     : id_(id),
       group_(options.group),
+      probes_(options.probe_members),
       own_{instance, newest_version(options), accepted_version(options), options.priority},
       transport_(transport),
       connected_(connected) {}
@@ -58,7 +62,8 @@ void Versions::ask(const Membership& membership, Instant now) {
   for (const Member& member : membership.members) {
     if (member.id == id_ || transport_.version_with(member.id) < 2) continue;
     Peer& peer = peers_[member.id];
-    if (peer.reply || now < peer.ask_again_at) continue;
+    if ((peer.reply && !probes_) || now < peer.ask_again_at) continue;
+    ++peer.unanswered;
     peer.ask_again_at = now + pause_between_version_requests;
     transport_.send(group_, ServiceMessage{id_, member.id, VersionRequest{}});
   }
@@ -67,7 +72,10 @@ void Versions::ask(const Membership& membership, Instant now) {
 void Versions::answer(NodeId to) { transport_.send(group_, ServiceMessage{id_, to, own_}); }
 
 void Versions::answered(NodeId from, const VersionReply& reply) {
-  if (const auto asked = peers_.find(from); asked != peers_.end()) asked->second.reply = reply;
+  const auto asked = peers_.find(from);
+  if (asked == peers_.end()) return;
+  asked->second.reply = reply;
+  asked->second.unanswered = 0;
 }
 
 MemberVersion Versions::of(const Member& member) const {
@@ -78,8 +86,9 @@ MemberVersion Versions::of(const Member& member) const {
   const auto peer = peers_.find(member.id);
   if (peer == peers_.end()) return {member.id};
   const std::optional<VersionReply>& reply = peer->second.reply;
-  if (!reply || reply->instance != member.instance) return {member.id};
-  return {member.id, reply->newest, reply->accepted};
+  const bool is_silent = probes_ && peer->second.unanswered > unanswered_max;
+  if (!reply || reply->instance != member.instance) return {member.id, {}, {}, is_silent};
+  return {member.id, reply->newest, reply->accepted, is_silent};
 }
 
 ClusterVersion Versions::agreed(const Membership& membership) const {

@@ -38,7 +38,8 @@ class Versions {
   Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport,
            const std::set<NodeId>& connected);
 
-  /// Asks the members that have not answered yet. To be called now and then.
+  /// Asks the members that have not answered yet, or all with GroupOptions::probe_members. To be
+  /// called now and then.
   void ask(const Membership& membership, Instant now);
   void answer(NodeId to);
   void answered(NodeId from, const VersionReply& reply);
@@ -57,12 +58,14 @@ class Versions {
   struct Peer {
     Instant ask_again_at{};
     std::optional<VersionReply> reply;
+    std::uint64_t unanswered = 0;  ///< Requests since the last reply.
   };
 
   MemberVersion of(const Member& member) const;
 
   const NodeId id_;
   const GroupId group_;
+  const bool probes_;
   const VersionReply own_;
   Transport& transport_;
   const std::set<NodeId>& connected_;  ///< As the replica has been told.
