@@ -117,6 +117,37 @@ TEST_CASE("a receive survives any power cut and ends with the leader's file",
       });
 }
 
+// Would catch: a start that relies on a name which the killed process had not yet synced.
+TEST_CASE("the snapshot that a start finds after a kill at any place survives a power cut",
+          "[storage][snapshot][crash]") {
+  const bool is_received = GENERATE(false, true);
+  sim::Disk leader_disk;
+  SnapshotFiles leader(leader_disk.files(), snapshot_group);
+  const SnapshotInfo info = save(leader, 20, 2);
+  std::optional<SnapshotInfo> started_with;
+  cut_everywhere(
+      [](sim::Disk& disk) {
+        SnapshotFiles snapshots(disk.files(), snapshot_group);
+        save(snapshots, 10, 1);
+      },
+      [&](sim::Disk& disk) {
+        SnapshotFiles killed(disk.files(), snapshot_group);
+        const bool finished = is_received ? try_to_receive(disk, leader, info).has_value()
+                                          : try_to_save(killed, base_at(20, 2)).has_value();
+        disk.faults().power_on();  // Only the process has ended: nothing is lost yet.
+        SnapshotFiles snapshots(disk.files(), snapshot_group);
+        started_with = value_of(recover(snapshots));
+        return finished;
+      },
+      [&](sim::Disk& disk, bool) {
+        SnapshotFiles snapshots(disk.files(), snapshot_group);
+        const std::optional<SnapshotInfo> found = value_of(recover(snapshots));
+        REQUIRE((found && started_with));
+        CHECK(same(*found, *started_with));
+        check_complete(snapshots, *found);
+      });
+}
+
 // Would catch: a recovery that, cut off itself, removes what the next one needs (DU-16).
 TEST_CASE("a power cut during recovery changes nothing", "[storage][snapshot][crash][DU-16]") {
   for (std::uint64_t cuts = 0; cuts < 4; ++cuts) {

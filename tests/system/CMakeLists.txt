@@ -22,6 +22,7 @@ raft_test_program(system_test APART
     moving_test.cpp
     offline_test.cpp
     ports.cpp
+    power_cut_test.cpp
     probe_test.cpp
     process.cpp
     raft_port_test.cpp
@@ -57,13 +58,16 @@ target_include_directories(clients_client PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(clients_client PRIVATE Boost::headers Threads::Threads libraft_flags)
 add_dependencies(system_test clients_client)
 
-# The shim is loaded into whatever the server is, so it is compiled without sanitizers.
+# The shims are loaded into whatever the server is, so they are compiled without sanitizers.
 add_library(slow_sync_shim MODULE EXCLUDE_FROM_ALL slow_sync_shim.cpp)
-target_link_libraries(slow_sync_shim PRIVATE ${CMAKE_DL_LIBS})
-add_dependencies(system_test slow_sync_shim)
+add_library(power_cut_shim MODULE EXCLUDE_FROM_ALL power_cut_shim.cpp)
+foreach(shim slow_sync_shim power_cut_shim)
+  target_link_libraries(${shim} PRIVATE ${CMAKE_DL_LIBS})
+  add_dependencies(system_test ${shim})
+endforeach()
 
 set_source_files_properties(binaries.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_DEFINITIONS
-  "CLIENT=\"$<TARGET_FILE:clients_client>\";THREE_NODES=\"$<TARGET_FILE:three_nodes>\";SYNC_SHIM_LIBRARY=\"$<TARGET_FILE:slow_sync_shim>\";REPOSITORY=\"${PROJECT_SOURCE_DIR}\"")
+  "CLIENT=\"$<TARGET_FILE:clients_client>\";THREE_NODES=\"$<TARGET_FILE:three_nodes>\";SYNC_SHIM_LIBRARY=\"$<TARGET_FILE:slow_sync_shim>:$<TARGET_FILE:power_cut_shim>\";REPOSITORY=\"${PROJECT_SOURCE_DIR}\"")
 set_source_files_properties(http_client.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 
 # Each kind is a test of its own for ctest. They begin before all others, for they take longest, and
@@ -88,7 +92,7 @@ endforeach()
 # same server.
 if(NOT LIBRAFT_SANITIZE)
   list(PREPEND kinds beginning moving sync documents disk-full)
-  list(APPEND kinds ui clients offline snapshot-crash demo three-nodes)
+  list(APPEND kinds ui clients offline snapshot-crash power-cut demo three-nodes)
 endif()
 foreach(kind ${kinds})
   register_kind("" ${kind} $<TARGET_FILE:kvserver> 10)
