@@ -30,8 +30,10 @@ from upgrade import Upgrade
 
 TRIALS = [*trials_of_writes.ALL, *trials_of_time.ALL, *trials_of_space.ALL, *trials_of_watches.ALL]
 EPISODES = {each.__name__: each for each in (*faults.ALL, *TRIALS, *trials_of_writes.LAST)}
+COSTLY = [trials_of_watches.slow_watcher, trials_of_watches.watches_of_the_present]
 FLAGS = [
     f"--max-data={trials_of_space.MAX_DATA}",
+    "--heartbeat=100ms",
     "--max-value=4MiB",
     "--snapshot-log-bytes=64KiB",
 ]
@@ -91,7 +93,8 @@ class Run:
         repeated = [each for each in chosen if each not in last]
         self.play_round(repeated)
         while repeated and self.elapsed() < options.seconds:
-            self.play_round(repeated)
+            is_full = options.only or self.order.random() < 0.25
+            self.play_round([each for each in repeated if is_full or each not in COSTLY])
         self.play_round(last)
 
     def disturb_upgrade(self):

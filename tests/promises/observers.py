@@ -68,6 +68,7 @@ class Reader:
             promises.ONE_STATE, timeline, batch([{"op": "get", "key": k} for k in keys], timeout=1),
             lambda reply: [result.get("value") for result in reply.json()["results"]],
             lambda state: [state[key].value if key in state else None for key in keys],
+            statuses=(200, 410),  # A follower may have repeated it after a value had changed.
         )
 
     def page(self, timeline, keys):
