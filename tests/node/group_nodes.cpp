@@ -10,14 +10,15 @@ using boost::system::error_code;
 
 raft::Node& GroupNodes::open(std::uint64_t id) {
   auto host = std::make_unique<Host>();
-  raft::NodeOptions options;
-  options.id = {id};
-  options.data_dir = folder_.path() + "/" + std::to_string(id);
-  options.listen = listening_.contains(id) ? listening_[id] : "127.0.0.1:0";
-  options.on_failure = [failures = &host->failures](raft::GroupId group, const raft::Error& why) {
+  raft::NodeOptions own;
+  own.id = {id};
+  own.data_dir = directory(id);
+  own.log = log;
+  own.listen = listening_.contains(id) ? listening_[id] : "127.0.0.1:0";
+  own.on_failure = [failures = &host->failures](raft::GroupId group, const raft::Error& why) {
     failures->emplace(group.value, why.code);
   };
-  auto node = raft::Node::open(context_, options);
+  auto node = raft::Node::open(context_, own);
   if (!node) FAIL("node " << id << ": " << node.error().detail);
   host->node = *std::move(node);
   listening_[id] = host->node->address();
@@ -26,10 +27,9 @@ raft::Node& GroupNodes::open(std::uint64_t id) {
   return opened;
 }
 
-void GroupNodes::start(std::uint64_t id, std::uint64_t group, raft::Founding how) {
+void GroupNodes::start(std::uint64_t id, std::uint64_t group, raft::Founding how, bool blocks) {
   Host& host = *hosts_.at(id);
-  auto part = std::make_unique<Part>();
-  raft::GroupOptions options;
+  auto part = std::make_unique<Part>(blocks);
   options.group = {group};
   options.founding = std::move(how);
   const auto started = host.node->start_group(options, part->words);
@@ -42,6 +42,33 @@ void GroupNodes::stop(std::uint64_t id) {
   hosts_.at(id)->node.reset();
   gone_.push_back(std::move(hosts_.at(id)));
   hosts_.erase(id);
+}
+
+void GroupNodes::stop_group(std::uint64_t id, std::uint64_t group) {
+  REQUIRE_FALSE(outcome(
+      [&](auto done) { node(id).async_stop_group({group}, std::chrono::seconds(5), done); }));
+  hosts_.at(id)->parts.erase(group);
+  hosts_.at(id)->failures.erase(group);
+}
+
+void GroupNodes::erase(std::uint64_t id, std::uint64_t group) {
+  stop_group(id, group);
+  node(id).erase_group({group}).value();
+}
+
+raft::Founding GroupNodes::list(const std::set<std::uint64_t>& ids) const {
+  raft::Founding how;
+  for (const std::uint64_t id : ids) how.initial_members.push_back({{id}, address(id)});
+  return how;
+}
+
+std::string GroupNodes::add(std::uint64_t through, std::uint64_t group, std::uint64_t id) {
+  raft::Member member(raft::NodeId{id}, address(id));
+  member.promote = true;
+  std::string why;
+  const error_code error =
+      outcome([&](auto done) { this->group(through, group).async_add_member(member, why, done); });
+  return error ? error.message() + ": " + why : std::string();
 }
 
 void GroupNodes::run_until(const std::function<bool()>& condition) {

@@ -1,6 +1,7 @@
 // Real nodes that serve several groups each.
 #pragma once
 
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <cstdint>
 #include <functional>
@@ -17,13 +18,52 @@
 
 namespace test {
 
+/// Holds up the threads that pass it, until it is opened or destroyed.
+class Gate {
+ public:
+  ~Gate() { open(); }
+
+  std::function<void()> pass() const {
+    return [state = state_] {
+      ++state->arrived;
+      state->is_open.wait(false);
+    };
+  }
+  int arrived() const { return state_->arrived; }
+  void open() {
+    state_->is_open = true;
+    state_->is_open.notify_all();
+  }
+
+ private:
+  struct State {
+    std::atomic<int> arrived{0};
+    std::atomic<bool> is_open{false};
+  };
+  std::shared_ptr<State> state_ = std::make_shared<State>();
+};
+
 /// Nodes and groups go by their numbers. Every group replicates a list of words.
 class GroupNodes {
  public:
   /// A node without groups, on the folder that it had.
   raft::Node& open(std::uint64_t id);
-  void start(std::uint64_t id, std::uint64_t group, raft::Founding how = {});
+  void start(std::uint64_t id, std::uint64_t group, raft::Founding how = {}, bool blocks = false);
   void stop(std::uint64_t id);
+  void stop_group(std::uint64_t id, std::uint64_t group);
+  /// Stops it first.
+  void erase(std::uint64_t id, std::uint64_t group);
+
+  raft::GroupOptions options;  ///< For the groups that start from now on.
+  raft::LogSink log;           ///< For the nodes that open from now on.
+
+  raft::Node& node(std::uint64_t id) { return *hosts_.at(id)->node; }
+  Words& machine(std::uint64_t id, std::uint64_t group) { return part(id, group).words; }
+  std::string directory(std::uint64_t id) const {
+    return folder_.path() + "/" + std::to_string(id);
+  }
+  /// These nodes as initial members.
+  raft::Founding list(const std::set<std::uint64_t>& ids) const;
 
   raft::Group& group(std::uint64_t id, std::uint64_t group) { return *part(id, group).group; }
   std::string address(std::uint64_t id) const { return hosts_.at(id)->node->address(); }
@@ -36,6 +76,16 @@ class GroupNodes {
   }
 
   void run_until(const std::function<bool()>& condition);
+  /// Gives `start` a handler, and runs until that is called.
+  template <class Start>
+  boost::system::error_code outcome(Start start) {
+    std::optional<boost::system::error_code> told;
+    start([&](boost::system::error_code error) { told = error; });
+    run_until([&] { return told.has_value(); });
+    return *told;
+  }
+  /// Adds a learner that is promoted once it has caught up. Returns why not; empty: done.
+  std::string add(std::uint64_t through, std::uint64_t group, std::uint64_t id);
   /// Asks until somebody leads; CHECKs that all else is no error.
   void propose(std::uint64_t id, std::uint64_t group, const std::string& word);
   /// How many words a linearizable read finds; CHECKs that it succeeds.
@@ -49,6 +99,8 @@ class GroupNodes {
 
  private:
   struct Part {
+    explicit Part(bool blocks) : words(blocks) {}
+
     Words words;
     raft::Group* group = nullptr;
   };

@@ -5,6 +5,7 @@
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/use_future.hpp>
 #include <catch2/catch.hpp>
 #include <iterator>
 #include <latch>
@@ -66,6 +67,24 @@ std::string sentence_of(const raft::ServerOptions& options) {
 }
 
 }  // namespace
+
+TEST_CASE("a server runs a further group on its node, whose failure is not its own",
+          "[node][server][group-life]") {
+  const test::TemporaryFolder folder;
+  Jobs jobs;
+  Jobs others;
+  raft::ServerOptions options{.id = 1, .data_dir = folder.path() + "/1"};
+  options.node.listen = "127.0.0.1:0";
+  options.group.founding.bootstrap = true;
+  raft::Server server(options, jobs);
+  raft::Group* other =
+      server.node().start_group({.group = {7}, .founding = {.bootstrap = true}}, others).value();
+  CHECK_THROWS(other->async_propose("fall over\n", boost::asio::use_future).get());
+  CHECK(server.node().groups() == std::vector<raft::GroupId>{{0}, {7}});
+  CHECK(server.execute("job") == "1");
+  CHECK_THROWS_WITH(server.execute_at_version(2, "job"),
+                    Catch::Contains("the cluster has version"));
+}
 
 // Catches a session that two threads share, a retry that is executed again, and a server that does
 // not wait for a leader, or not for the next one.

@@ -23,6 +23,7 @@ raft::Result<std::vector<std::string>> words_of(raft::SnapshotReader& snapshot) 
 }
 
 raft::Bytes Words::apply(const raft::AppliedEntry& entry) {
+  if (before_apply) before_apply();
   words_.emplace_back(entry.command);
   return std::to_string(words_.size());
 }

@@ -1,6 +1,7 @@
 // A machine whose whole state is a list of words: easy to compare, easy to lose.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,6 +21,8 @@ class Words final : public raft::StateMachine {
   bool may_block() const override { return blocks_; }
 
   const std::vector<std::string>& words() const { return words_; }
+
+  std::function<void()> before_apply;
 
  private:
   const bool blocks_;

@@ -6,6 +6,7 @@ target_link_libraries(replica_by_hand PUBLIC raft_replica raft_sim PRIVATE libra
 raft_test(replica_parts_test SOURCES
   callers_test.cpp
   ending_test.cpp
+  erasure_test.cpp
   found_by_simulation_test.cpp
   forwarding_test.cpp
   founding_test.cpp

@@ -288,7 +288,6 @@ TEST_CASE("gathering refuses to found beside a cluster", "[bug-36][replica][gath
   Gathering one = gathering();
   static_cast<void>(one.next(at(seconds(0))));
   const auto [answer, own, code] = GENERATE(table<Introduction, ClusterId, Errc>({
-      {answer_of(2, {1, 1}), ClusterId{}, Errc::conflict},
       {answer_of(2, {1, 1}), ClusterId{2, 2}, Errc::conflict},
       {answer_of(2, {1, 1}, Errc::id_taken, "remove it"), ClusterId{}, Errc::id_taken},
       {answer_of(2, {}, Errc::conflict, "lists differ"), ClusterId{}, Errc::conflict},
@@ -315,6 +314,39 @@ TEST_CASE("gathering for a further group accepts nodes of the own cluster",
   Gathering one = gathering();
   static_cast<void>(one.next(at(seconds(0))));
   CHECK(one.answered(answer_of(2, {1, 1}), {1, 1}, at(seconds(0))));
+}
+
+TEST_CASE("a founder without a cluster adopts that of its members, if they have only one",
+          "[replica][gathering][groups]") {
+  Gathering one = gathering();
+  static_cast<void>(one.next(at(seconds(0))));
+  CHECK(one.answered(answer_of(2, {1, 1}), {}, at(seconds(0))));
+  CHECK(one.cluster() == ClusterId{1, 1});
+  static_cast<void>(one.next(at(seconds(0))));
+  CHECK(one.answered(answer_of(3, {2, 2}), {}, at(seconds(0))).code() == Errc::conflict);
+}
+
+// That release agrees even while it runs the group.
+TEST_CASE("a founder that has erased the group waits for a member of version 1",
+          "[replica][gathering][groups]") {
+  Gathering one(NodeId{1}, BootNumber{3}, listed(), Term{4});
+  for (int round = 0; round < 4; ++round) {
+    static_cast<void>(one.next(at(seconds(round))));
+    CHECK(
+        one.answered(answer_of(2 + static_cast<std::uint64_t>(round % 2)), {}, at(seconds(round))));
+  }
+  CHECK_FALSE(one.is_complete());
+}
+
+TEST_CASE("a node without a cluster agrees to one founder at a time, the smallest first",
+          "[replica][gathering][groups]") {
+  FounderChoice choice;
+  CHECK(choice.agree(NodeId{2}, at(seconds(10))));
+  CHECK_FALSE(choice.agree(NodeId{1}, at(seconds(11))));  // Node 2 may be founding just now.
+  CHECK_FALSE(choice.agree(NodeId{2}, at(seconds(12))));
+  CHECK(choice.agree(NodeId{1}, at(seconds(13))));
+  CHECK_FALSE(choice.agree(NodeId{2}, at(seconds(15))));
+  CHECK(choice.agree(NodeId{2}, at(seconds(16))));  // Node 1 has stopped asking.
 }
 
 // Catches writes that are acknowledged by fewer than a majority of the list.

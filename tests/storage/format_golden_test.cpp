@@ -60,6 +60,13 @@ TEST_CASE("records are as documented", "[storage][format][DU-18]") {
         "000000000006000000686f73743a3301000a0000006174747269627574657300000000");
 }
 
+TEST_CASE("the tombstone of an erased group is as documented", "[storage][format]") {
+  const HardState tombstone{{5}, {2}, {}, Duration(500), {{5}, {{4}, {7}}, {}}};
+  CHECK(util::hexadecimal(storage::encode_record(storage::hard_state_key(group), tombstone)) ==
+        "358965f002050000000000000002000000000000000000000000000000f401000000000000050000"
+        "00000000000400000000000000070000000000000000000000000000000000000000000000");
+}
+
 TEST_CASE("the identity file is as documented", "[storage][format][DU-18]") {
   sim::Disk disk;
   check_done(storage::write_identity(

@@ -33,11 +33,12 @@ namespace legacy {
 class Converter;
 }
 
-/// One Raft group on this node; lives as long as the node. All members may be called from any
-/// thread. All work on every node: a follower forwards requests to the leader, one hop. While there
-/// is no leader, or leadership is handed over, requests wait until their deadline, by default
-/// `default_deadline`. If a leader dies during a request, reads and proposals with a session
-/// continue with the next leader; other requests that may have been carried out end with
+/// One Raft group on this node. The object lives as long as the node: while the group is stopped it
+/// refuses requests with `stopped`, and a new start gives the same object. All members may be
+/// called from any thread. All work on every node: a follower forwards requests to the leader, one
+/// hop. While there is no leader, or leadership is handed over, requests wait until their deadline,
+/// by default `default_deadline`. If a leader dies during a request, reads and proposals with a
+/// session continue with the next leader; other requests that may have been carried out end with
 /// `unknown_outcome`.
 ///
 /// **Completion.** Every operation completes exactly once, on the handler's associated executor (by
@@ -58,8 +59,9 @@ class Converter;
 ///
 /// **Errors** that all operations share: no_leader (the deadline passed without one; Status tells
 /// how many voters are missing), stopped; and once the group has failed, which
-/// NodeOptions::on_failure tells, removed, corrupt, storage_failed or machine_failed. A replica
-/// that heals (see Integrity) refuses whatever needs its state with `healing`.
+/// NodeOptions::on_failure tells, removed, corrupt, storage_failed or machine_failed, or the reason
+/// why it could not be founded or joined. A replica that heals (see Integrity) refuses whatever
+/// needs its state with `healing`.
 class Group {
  public:
   Group(const Group&) = delete;
@@ -149,9 +151,10 @@ class Group {
   }
 
   /// Asks the node at `member.address`, which must be up and waiting to be added, for its identity,
-  /// and adds it as a learner. Errors: as async_change_membership; also timed_out (no answer within
-  /// 5 s), conflict (it is another node than `member.id`, belongs to another cluster, or
-  /// refuses), newer_format (its libraft is too old for the cluster).
+  /// and adds it as a learner, which becomes a voter by itself only if `member.promote` is set.
+  /// Errors: as async_change_membership; also timed_out (no answer within 5 s), conflict (it is
+  /// another node than `member.id`, belongs to another cluster, refuses, or its replica of this
+  /// group has failed), newer_format (its libraft is too old for the cluster).
   template <class Token>
   auto async_add_member(Member member, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
@@ -316,16 +319,49 @@ class Node {
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
-  /// Recovers one group and begins to serve it. `machine` must outlive the node. Once per group, at
-  /// any time before async_stop(). Blocks until the log is read and the machine restored, and calls
-  /// the machine on this thread. Do not call it on the executor while other groups run. Not at the
-  /// same time as the destructor. Errors: corrupt, invalid_argument (options; the group runs
-  /// already; nothing is on disk and GroupOptions::founding names no way to begin), conflict (the
-  /// node belongs to another cluster than founding.cluster), data_missing, newer_format,
-  /// storage_full, storage_failed, stopped, and those of the machine.
+  /// Recovers one group and begins to serve it. `machine` must outlive the node, or stay until
+  /// async_stop_group() has succeeded. At any time before async_stop(); also for a group that was
+  /// stopped, then with a new machine, which is restored as after a restart of the process. Blocks
+  /// until the log is read and the machine restored, and calls the machine on this thread. Do not
+  /// call it on the executor while other groups run. Not at the same time as the destructor.
+  /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
+  /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
+  /// than founding.cluster), data_missing, newer_format, storage_full, storage_failed, stopped, and
+  /// those of the machine.
   Result<Group*> start_group(GroupOptions options, StateMachine& machine);
   /// The same for a machine that the node owns.
   Result<Group*> start_group(GroupOptions options, std::unique_ptr<StateMachine> machine);
+
+  /// Stops one group, also a failed one, while the others go on: hands leadership over, and
+  /// completes pending requests for at most `grace`. Completes with (error_code) once the node has
+  /// finished the group's writes and uses its machine no more; a machine that it owns is destroyed,
+  /// and readers of async_backup() must be gone by then. The node stays a member and keeps the
+  /// data. A group that does not run is no error. Error: stopped, if the node stops first.
+  template <class Token>
+  auto async_stop_group(GroupId id, Duration grace, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
+        [this](auto handler, GroupId group, Duration within) {
+          start_stop_group(group, within, std::move(handler));
+        },
+        token, id, grace);
+  }
+
+  /// Deletes the log and the snapshots of a group that does not run; the store of a durable machine
+  /// is the caller's to delete afterwards. The group can then begin anew on this node, in any way
+  /// of Founding. A small record of its votes stays, so that this is safe even for a member. After
+  /// a crash the log is whole or erased; stored_groups() tells which. Blocks, so do not call it on
+  /// the executor. A group without data is no error. Errors: invalid_argument (the group runs),
+  /// busy (it is being erased), corrupt (its vote cannot be read), newer_format, storage_full,
+  /// storage_failed, stopped.
+  Result<void> erase_group(GroupId id);
+
+  /// The groups that were started and have not stopped, failed ones too; ascending.
+  std::vector<GroupId> groups() const;
+  /// One of groups(), else null.
+  Group* group(GroupId id) const;
+  /// The groups that have data in the directory or are joining, whether they run or not;
+  /// ascending. start_group() needs no Founding for them. Blocks. Errors: those of the disk.
+  Result<std::vector<GroupId>> stored_groups() const;
 
   /// Hands leadership over, completes pending requests for at most `grace`, writes the queue and
   /// closes all connections; then completes with (error_code). New requests are refused with
@@ -364,6 +400,9 @@ class Node {
 
  private:
   explicit Node(std::unique_ptr<Impl>);
+  LIBRAFT_ASIO_ABI void start_stop_group(
+      GroupId id, Duration grace,
+      boost::asio::any_completion_handler<void(boost::system::error_code)> handler);
   void start_stop(Duration grace,
                   boost::asio::any_completion_handler<void(boost::system::error_code)> handler);
 

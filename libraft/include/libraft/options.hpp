@@ -98,7 +98,7 @@ struct InitialMember {
   Bytes attributes{};
 };
 
-/// How a node with a new data directory founds or joins a cluster. A node that is a member already
+/// How a node without data of the group founds or joins a cluster. A node that is a member already
 /// ignores this, but asks at the addresses given here while a member is not connected.
 struct Founding {
   /// Found a cluster of this node alone. Never do this on two nodes of one cluster. The node first
@@ -109,13 +109,13 @@ struct Founding {
   std::vector<std::string> join{};
   /// Wait until a member adds this node.
   bool wait_to_be_added = false;
-  /// The cluster that `join` must lead to; absent: any.
+  /// The cluster that `join` must lead to, or in which `initial_members` found the group; absent:
+  /// any. Groups that share no node need it, or they found different clusters.
   ClusterId cluster{};
   /// Alternative to all above: every node is started with the same list, and is a voter from the
   /// first entry on. The smallest id founds the cluster once all others have agreed;
   /// Status::waiting_for names the missing ones. `on_failure` reports `conflict` if lists differ or
-  /// a node belongs to a cluster. Groups whose lists share nodes begin with the same founder, or
-  /// one after the other: two founders would make two clusters.
+  /// the nodes belong to different clusters. A founder without a cluster adopts that of the others.
   std::vector<InitialMember> initial_members{};
   /// A file with the bytes of Group::async_backup(): the cluster that this node founds begins with
   /// that state. It is verified as a whole first. A node that founds none does not look at it.
@@ -187,7 +187,8 @@ struct NodeOptions {
   /// Absent: no encryption, so any client that reaches `listen` can take over the cluster. All
   /// nodes have it, or none.
   std::optional<TlsFiles> tls{};
-  /// Threads for state machines that may block, for snapshots and for old log entries.
+  /// Threads for state machines that may block, for snapshots and for old log entries. While long
+  /// jobs occupy all of them the node adds more, up to this number for each group.
   std::size_t worker_threads = 2;
   /// RocksDB memory shared with the user's own databases; null: libraft's own small ones.
   std::shared_ptr<rocksdb::Cache> block_cache{};

@@ -19,6 +19,7 @@
 namespace raft {
 
 class Group;
+class Node;
 
 struct LIBRAFT_STD_ABI ServerOptions {
   std::uint64_t id = 0;    ///< This process's number among `members`.
@@ -78,6 +79,8 @@ class Server {
 
   /// For everything else: members, leadership, status. Include <libraft/node.hpp>.
   Group& group();
+  /// For TLS, the state of connections, and further groups, which the server stops at its end.
+  Node& node();
 
  private:
   void run_read(const std::function<void()>& function);

@@ -28,7 +28,8 @@ Core::Core(const Options& options, Recovered recovered, Instant now)
   promised_until_ = now + hard_.lease_seen;
   // A restarted node knows from its log whether it was removed.
   const LoggedMembership& committed = log_.membership_at(hard_.commit);
-  if (log_.names(options_.id, options_.instance, hard_.commit)) named_by_ = committed.index;
+  if (!hard_.erased && log_.names(options_.id, options_.instance, hard_.commit))
+    named_by_ = committed.index;
   if (named_by_ && !committed.membership->names(options_.id, options_.instance)) {
     removed_by_ = committed.index;
   }
@@ -285,6 +286,7 @@ Ready Core::take_ready(Instant now) {
     begin_read_round();
     send_appends();
   }
+  if (hard_.erased) return_if_caught_up();
   hand_out_entries();
   stage_batch(stages);
   shrink_log();
@@ -323,6 +325,8 @@ bool Core::is_confirmed(const Message& message) const {
   if (std::holds_alternative<VoteRequest>(message.body)) {
     return durable_hard_.vote == options_.id;
   }
+  // A leader that has a rejection does not show again where its log ends.
+  if (durable_hard_.erased != hard_.erased) return false;
   // An answer to a read round may promise a lease: that promise must be on disk.
   if (durable_hard_.lease_seen < hard_.lease_seen) return false;
   if (const auto* accepted = std::get_if<AppendAccepted>(&message.body)) {
@@ -345,6 +349,7 @@ void Core::send_confirmed() {
 void Core::stage_batch(bool with_entries) {
   const bool must_write = hard_.term != written_hard_.term || hard_.vote != written_hard_.vote ||
                           hard_.lease_seen != written_hard_.lease_seen ||
+                          hard_.erased != written_hard_.erased ||
                           (named_by_ && written_hard_.commit < *named_by_);
   if (!must_write && !(with_entries && log_.has_unstaged())) return;
   PersistWork work;

@@ -258,6 +258,8 @@ class Core {
   void on(const Message& message, const AppendRejected& reply);
   void on(const Message& message, const Heartbeat& heartbeat);
   void on(const Message& message, const HeartbeatReply& reply);
+  bool ends_term_of_erasure(const Message& message, Index lacking);
+  void return_if_caught_up();
   void reject_append(const Message& message, const AppendRequest& request, NoteKind why);
   void append_as_leader(EntryBody&& body);
   void send_appends();

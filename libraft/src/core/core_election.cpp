@@ -77,7 +77,7 @@ bool Core::may_campaign() const {
     const Membership& membership = *logged.membership;
     return membership.is_voter(options_.id) && membership.names(options_.id, options_.instance);
   };
-  if (removed()) return false;
+  if (removed() || log_.last() < hard_.erased.last) return false;
   const LoggedMembership& own = membership();
   if (votes(own)) return true;
   return own.index > hard_.commit && votes(log_.membership_at(own.index.prev()));
@@ -238,6 +238,7 @@ std::optional<NoteKind> Core::reason_to_refuse(EntryId candidate_last, bool forc
                                                InstanceId voter) const {
   if (voter != options_.instance) return NoteKind::vote_refused_no_member;
   if (candidate_last < log_.last()) return NoteKind::vote_refused_stale_log;
+  if (candidate_last < hard_.erased.last) return NoteKind::vote_refused_stale_log;
   if (forced) return std::nullopt;
   if (now_ < promised_until_) return NoteKind::vote_refused_lease;
   if (is_sticky()) return NoteKind::vote_refused_sticky;

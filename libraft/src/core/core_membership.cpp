@@ -130,7 +130,7 @@ void Core::membership_committed(const LoggedMembership& current) {
   note(NoteKind::membership_committed, {}, current.index);
   const Membership& membership = *current.membership;
   if (membership.names(options_.id, options_.instance)) {
-    if (!named_by_) named_by_ = current.index;
+    if (!named_by_ && !hard_.erased) named_by_ = current.index;
   } else if (named_by_ && !membership.is_joint()) {
     removed_by_ = current.index;
   }

@@ -77,12 +77,16 @@ void Core::on(const Message& message, const AppendRequest& request) {
 
 void Core::reject_append(const Message& message, const AppendRequest& request, NoteKind why) {
   note(why, message.from, request.prev.index);
+  if (ends_term_of_erasure(message, request.prev.index)) return;
+  if (hard_.erased) hard_.erased.awaited = std::max(hard_.erased.awaited, request.prev);
   claim(message.from, AppendRejected{echo(request.mark), request.prev.index,
                                      log_.last_not_above({request.prev.term, request.prev.index})});
 }
 
 void Core::on(const Message& message, const Heartbeat& heartbeat) {
   if (!accept_leader(message, heartbeat.mark)) return;
+  const Index counted_on = heartbeat.mark.commit;
+  if (counted_on > log_.last_index() && ends_term_of_erasure(message, counted_on)) return;
   // A leader sends no commit index above what this log is known to match.
   raise_commit(std::min(heartbeat.mark.commit, log_.last_index()));
   claim(message.from, HeartbeatReply{echo(heartbeat.mark)});

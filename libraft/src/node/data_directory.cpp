@@ -6,6 +6,7 @@
 
 #include "legacy/conversion.hpp"
 #include "legacy/folder_switch.hpp"
+#include "replica/erasure.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
 
@@ -62,6 +63,9 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
   if (!engine) return engine.error();
   directory->engine_ = *std::move(engine);
   if (const auto begun = directory->begin_life(); !begun) return begun.error();
+  const Result<void> swept =
+      replica::finish_erasures(*directory->engine_, *directory->snapshots_, *directory->identity());
+  if (!swept) return swept.error();
   return directory;
 }
 

@@ -62,12 +62,7 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
   boost::asio::dispatch(node_.strand(), [this, alive = alive_, call = std::move(call), ticket,
                                          deadline, start = std::move(start)]() mutable {
     if (alive.expired()) return call.complete_later(Errc::stopped, Args{}...);
-    if (!replica() && (is_winding_down_ || node_.host().has_failed(id()))) {
-      return call.complete_later(Errc::stopped, Args{}...);
-    }
-    if (!replica() && early_.size() >= hosted_.options().limits.pending_proposals_max) {
-      return call.complete_later(Errc::busy, Args{}...);
-    }
+    if (const auto refusal = reason_to_refuse()) return call.complete_later(*refusal, Args{}...);
     auto go_on = [call = std::move(call), ticket,
                   start = std::move(start)](std::optional<Errc> refusal) mutable {
       if (refusal) return call.complete(*refusal, Args{}...);
@@ -100,7 +95,7 @@ std::uint64_t Group::Impl::ask_for_introduction(Member member, std::string* why,
   introductions_.emplace(number,
                          Asking{std::move(member), why, std::move(call), std::move(ticket)});
   node_.transport().introduce(
-      address, id(), std::nullopt,
+      address, id(), AdmissionRequest{{node_.identity().boot, number}},
       [this, alive = alive_, number](const Result<Introduction>& introduction) {
         if (!alive.expired()) introduced(number, introduction);
       });
@@ -124,6 +119,9 @@ void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& i
   if (peer.cluster && peer.cluster != node_.identity().cluster) {
     return done(Error{Errc::conflict, "node " + to_string(asking.member.id) + " at " +
                                           asking.member.address + " belongs to another cluster"});
+  }
+  if (const auto& reply = introduction->reply; reply && reply->error != 0) {
+    return done(Error{Errc::conflict, reply->detail});
   }
   const ClusterVersion version = replica()->core().membership().membership->version;
   if (const auto fits = replica::check_version(peer, version); !fits) return done(fits);

@@ -2,10 +2,7 @@
 
 #include <utility>
 
-#include "node/clock.hpp"
-#include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
-#include "replica/options_check.hpp"
 
 namespace raft {
 namespace {
@@ -13,39 +10,40 @@ namespace {
 // See Group::status(). A copy costs a microsecond, and a process may run thousands of groups.
 constexpr Duration status_age_max = std::chrono::milliseconds(100);
 
-std::uint64_t seed_of(const storage::Identity& identity, GroupId group) {
-  return identity.instance.low ^ (identity.boot.value << 32) ^ group.value;
-}
-
 }  // namespace
 
-Group::Impl::Impl(Node::Impl& node, const GroupOptions& options, node::MachinePtr machine)
-    : node_(node),
-      machine_(std::move(machine)),
-      handle_(*this),
-      store_(node.directory().engine(), options.group),
-      files_(node.directory().snapshots(), options.group),
-      storage_(node.strand(), alive_, store_, node.storage_thread()),
-      worker_(node.strand(), alive_, node.workers()),
-      engine_(node.directory().engine(), node.storage_thread()),
-      hosted_(node.host(), options,
-              {*machine_, storage_, worker_, store_, engine_, files_,
-               seed_of(*node.directory().identity(), options.group),
-               [this](const std::string& path) { return take_backup(path); }}) {
-  publish_status();
-}
+Group::Impl::Impl(Node::Impl& node, GroupId id) : node_(node), id_(id), handle_(*this) {}
 
 Group::Impl::~Impl() = default;
 
-Result<void> Group::Impl::open() {
-  if (const auto checked = replica::check(hosted_.options()); !checked) return checked;
-  if (const auto opened = hosted_.open(); !opened) return opened;
-  publish_status();
-  return {};
+void Group::Impl::begin_run(std::unique_ptr<node::GroupRun> run) {
+  run_ = std::move(run);
+  is_winding_down_ = false;
 }
 
-Result<SnapshotMeta> Group::Impl::take_backup(const std::string& path) {
-  return node::import_backup(path, files_);
+std::unique_ptr<node::GroupRun> Group::Impl::end_run() {
+  std::unique_ptr<node::GroupRun> run = std::move(run_);
+  Status last = run->hosted().status();
+  last.role = RoleNow::follower;
+  last.leader = {};
+  last.peers.clear();
+  last.waiting_for.clear();
+  last.pending_proposals = last.pending_reads = 0;
+  if (!last.failure) last.failure = Error{Errc::stopped, "the group is stopped"};
+  publish(std::move(last));
+  end_calls();
+  return run;
+}
+
+/// Why a request is refused before it reaches a replica.
+std::optional<Errc> Group::Impl::reason_to_refuse() {
+  if (!run_) node_.take_in_groups();
+  if (!run_) return Errc::stopped;
+  if (replica()) return std::nullopt;
+  if (const auto& failure = hosted().failure()) return failure->code;
+  if (is_winding_down_) return Errc::stopped;
+  if (early_.size() >= hosted().options().limits.pending_proposals_max) return Errc::busy;
+  return std::nullopt;
 }
 
 void Group::Impl::opened() {
@@ -75,13 +73,16 @@ void Group::Impl::end_early(Errc error, Instant due) {
 const node::Strand& Group::Impl::strand() const { return node_.strand(); }
 
 void Group::Impl::publish_status() {
-  Status status = hosted_.status();
+  if (run_) publish(hosted().status());
+}
+
+void Group::Impl::publish(Status status) {
   const util::MutexLock lock(status_mutex_);
   published_ = std::move(status);
 }
 
 Status Group::Impl::status() const {
-  if (node_.strand().running_in_this_thread()) return hosted_.status();
+  if (node_.strand().running_in_this_thread() && run_) return run_->hosted().status();
   const util::MutexLock lock(status_mutex_);
   return published_;
 }
@@ -94,6 +95,10 @@ void Group::Impl::wind_down() {
 // `life_` goes first: a handler that makes a new request must find the group stopped.
 void Group::Impl::close() {
   life_.reset();
+  end_calls();
+}
+
+void Group::Impl::end_calls() {
   for (auto& [number, asking] : std::exchange(introductions_, {})) {
     asking.call.complete(Errc::stopped);
   }

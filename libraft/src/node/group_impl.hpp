@@ -1,4 +1,4 @@
-// One group on a node: its ports, and the callers' handlers.
+// One group on a node as its callers see it: their handlers, and a copy of its status.
 #pragma once
 
 #include <cstdint>
@@ -9,29 +9,21 @@
 
 #include <libraft/node.hpp>
 #include "node/call.hpp"
-#include "node/group_ports.hpp"
-#include "replica/host.hpp"
-#include "storage/log_store.hpp"
-#include "storage/snapshot_files.hpp"
+#include "node/group_run.hpp"
 #include "util/mutex.hpp"
 
 namespace raft {
-namespace node {
 
-/// The user's machine, which the node destroys only if it was given to it.
-using MachinePtr = std::unique_ptr<StateMachine, void (*)(StateMachine*)>;
-
-}  // namespace node
-
-/// Opened on any thread, then handed to the node's strand, which alone uses it from then on, except
-/// for the copy of the status.
+/// Lives from the group's first start until the end of the node, through all of its runs. Only the
+/// strand uses it, except for the copy of the status.
 class Group::Impl final {
  public:
-  Impl(Node::Impl& node, const GroupOptions& options, node::MachinePtr machine);
+  Impl(Node::Impl& node, GroupId id);
   ~Impl();
 
-  /// Recovers the log, or founds or joins as the options say. Blocks.
-  Result<void> open();
+  void begin_run(std::unique_ptr<node::GroupRun> run);
+  /// Refuses requests from now on, and completes those that have not reached the replica.
+  std::unique_ptr<node::GroupRun> end_run();
   /// The replica is open: starts the requests that have waited for it.
   void opened();
   /// Completes requests that wait for a replica and whose deadline is not after `due`.
@@ -43,6 +35,8 @@ class Group::Impl final {
   void tick(Instant now);
   /// For callers on other threads.
   void publish_status();
+  /// Any thread.
+  void publish(Status status);
 
   /// What a caller can cancel: the number of a request to the replica, or of an introduction that
   /// comes before it. Null: the call cannot be cancelled.
@@ -55,19 +49,17 @@ class Group::Impl final {
                                      Ticket ticket);
   replica::Done done_changing(node::Call<> call, std::string* why);
   bool is_winding_down() const { return is_winding_down_; }
-  replica::Replica* replica() { return hosted_.replica(); }
+  replica::Replica* replica() { return run_ ? run_->hosted().replica() : nullptr; }
+  /// Only during a run.
+  replica::HostedGroup& hosted() { return run_->hosted(); }
 
   // --- any thread ---
   Status status() const;
-  GroupId id() const { return hosted_.id(); }
-  Duration tick_period() const { return hosted_.options().timing.tick; }
+  GroupId id() const { return id_; }
   Group& handle() { return handle_; }
-  replica::HostedGroup& hosted() { return hosted_; }
   const node::Strand& strand() const;
 
  private:
-  Result<SnapshotMeta> take_backup(const std::string& path);
-
   /// A node that is to be added, and is first asked for its identity.
   struct Asking {
     Member member;
@@ -83,21 +75,18 @@ class Group::Impl final {
     util::UniqueFunction<void(std::optional<Errc>)> go_on;
   };
 
+  std::optional<Errc> reason_to_refuse();
+  void end_calls();
   void cancel(std::uint64_t ticket);
   void introduced(std::uint64_t number, const Result<Introduction>& introduction);
 
   Node::Impl& node_;
-  const node::MachinePtr machine_;
+  const GroupId id_;
   Group handle_;
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   const node::Alive alive_{life_};  ///< Never changes, so that any thread may copy it.
 
-  storage::LogStore store_;
-  storage::SnapshotFiles files_;
-  node::LogStorage storage_;
-  node::PoolWorker worker_;
-  node::SharedEngine engine_;
-  replica::HostedGroup hosted_;
+  std::unique_ptr<node::GroupRun> run_;  ///< Null: the group is stopped.
   std::map<std::uint64_t, Asking> introductions_;
   std::map<std::uint64_t, Early> early_;
   std::uint64_t last_ticket_ = 0;  ///< Counts down, since the replica's tickets count up.

@@ -20,15 +20,24 @@ void LogStorage::compact(const SnapshotMeta& base, Done done) {
 
 void LogStorage::submit(storage::KvBatch batch, bool sync, Done done) {
   thread_.submit(std::move(batch), sync,
-                 [strand = strand_, alive = alive_,
+                 [this, strand = strand_, alive = alive_,
                   done = std::move(done)](const storage::Written& written) mutable {
-                   boost::asio::post(strand, [alive, done = std::move(done),
+                   boost::asio::post(strand, [this, alive, done = std::move(done),
                                               written = replica::Storage::Written{
                                                   written.result, written.took}]() mutable {
-                     if (alive.expired()) return;
-                     done(written);
+                     if (!alive.expired() && !is_closed_) done(written);
                    });
                  });
+}
+
+void LogStorage::after_writes(util::UniqueFunction<void()> then) {
+  thread_.submit(
+      {}, false,
+      [strand = strand_, alive = alive_, then = std::move(then)](const storage::Written&) mutable {
+        boost::asio::post(strand, [alive, then = std::move(then)]() mutable {
+          if (!alive.expired()) then();
+        });
+      });
 }
 
 Result<std::vector<EntryPtr>> LogStorage::read(Index first, Index last,
@@ -47,15 +56,21 @@ Result<void> SharedEngine::write(const storage::KvBatch& batch, bool sync) {
 
 void PoolWorker::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {
   const auto task = tasks_.insert(tasks_.end(), {std::move(job), std::move(done)});
-  boost::asio::post(pool_, [this, task] {
+  pool_.run([this, task] {
     task->job();
     boost::asio::post(strand_, [this, task, alive = alive_] {
       if (alive.expired()) return;
       std::list<Task> ended;
       ended.splice(ended.end(), tasks_, task);
-      task->done();
+      if (!idle_) return task->done();
+      if (tasks_.empty()) idle_();
     });
   });
+}
+
+void PoolWorker::close(util::UniqueFunction<void()> idle) {
+  idle_ = std::move(idle);
+  if (tasks_.empty()) idle_();
 }
 
 }  // namespace raft::node

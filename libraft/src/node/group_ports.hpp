@@ -1,13 +1,13 @@
 // The ports of a replica in production: the node's storage thread and workers.
 #pragma once
 
-#include <boost/asio/thread_pool.hpp>
 #include <functional>
 #include <list>
 #include <memory>
 #include <optional>
 
 #include "node/call.hpp"
+#include "node/workers.hpp"
 #include "replica/ports.hpp"
 #include "storage/kv_engine.hpp"
 #include "storage/log_store.hpp"
@@ -30,6 +30,11 @@ class LogStorage final : public replica::Storage {
   Result<std::vector<EntryPtr>> read(Index first, Index last, std::size_t bytes_max) const override;
   std::optional<Error> shortage() const override { return thread_.shortage(); }
 
+  /// Confirms no more writes.
+  void close() { is_closed_ = true; }
+  /// Posts `then` to the strand once all writes so far have ended.
+  void after_writes(util::UniqueFunction<void()> then);
+
  private:
   void submit(storage::KvBatch batch, bool sync, Done done);
 
@@ -37,6 +42,7 @@ class LogStorage final : public replica::Storage {
   const Alive alive_;
   storage::LogStore& store_;
   storage::StorageThread& thread_;
+  bool is_closed_ = false;
 };
 
 /// The engine for writes that block their caller, beside those of other groups: both go through the
@@ -62,10 +68,12 @@ class SharedEngine final : public storage::KvEngine {
 /// before the executor does.
 class PoolWorker final : public replica::Worker {
  public:
-  PoolWorker(Strand strand, Alive alive, boost::asio::thread_pool& pool)
+  PoolWorker(Strand strand, Alive alive, Workers& pool)
       : strand_(std::move(strand)), alive_(std::move(alive)), pool_(pool) {}
 
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
+  /// Calls no `done` any more, but `idle` once no job is left, perhaps before the call returns.
+  void close(util::UniqueFunction<void()> idle);
 
  private:
   struct Task {
@@ -75,8 +83,9 @@ class PoolWorker final : public replica::Worker {
 
   Strand strand_;
   const Alive alive_;
-  boost::asio::thread_pool& pool_;  ///< Joined before this ends.
+  Workers& pool_;  ///< Joined before this ends.
   std::list<Task> tasks_;
+  util::UniqueFunction<void()> idle_;  ///< Set by close().
 };
 
 }  // namespace raft::node

@@ -69,6 +69,22 @@ Result<Group*> Node::start_group(GroupOptions options, std::unique_ptr<StateMach
   return impl_->start_group(options, {machine.release(), [](StateMachine* own) { delete own; }});
 }
 
+Result<void> Node::erase_group(GroupId id) { return impl_->erase_group(id); }
+std::vector<GroupId> Node::groups() const { return impl_->running_groups(); }
+Group* Node::group(GroupId id) const { return impl_->running_group(id); }
+Result<std::vector<GroupId>> Node::stored_groups() const { return impl_->stored_groups(); }
+
+void Node::start_stop_group(
+    GroupId id, Duration grace,
+    boost::asio::any_completion_handler<void(boost::system::error_code)> handler) {
+  node::Call<> call(std::move(handler), impl_->strand());
+  boost::asio::post(impl_->strand(), [impl = impl_.get(), alive = impl_->alive(), id, grace,
+                                      call = std::move(call)]() mutable {
+    if (alive.expired()) return call.complete_later(Errc::stopped);
+    impl->stop_group(id, grace, std::move(call));
+  });
+}
+
 void Node::start_stop(
     Duration grace, boost::asio::any_completion_handler<void(boost::system::error_code)> handler) {
   node::Call<> call(std::move(handler), impl_->strand());
@@ -88,7 +104,7 @@ void Node::introduce_to(std::string address) {
 
 Node::Executor Node::executor() const { return impl_->strand(); }
 bool Node::is_worker_thread() const {
-  return impl_->workers().get_executor().running_in_this_thread();
+  return impl_->workers().pool().get_executor().running_in_this_thread();
 }
 NodeIdentity Node::identity() const { return impl_->identity(); }
 std::string Node::address() const { return impl_->address(); }

@@ -48,7 +48,7 @@ Node::Impl::Impl(boost::asio::io_context& context, NodeOptions options, util::Lo
       log_(log.named("raft")),
       directory_(std::move(directory)),
       workers_(std::max<std::size_t>(options_.worker_threads, 1)),
-      stall_watch_(workers_, log_),
+      stall_watch_(workers_.pool(), log_),
       storage_thread_(directory_->engine(), directory_->log_folder()),
       host_(*this, *directory_, log_),
       transport_(strand_, options_.id, net::TcpOptions{}, host_, log.named("net")),
@@ -66,7 +66,6 @@ Node::Impl::~Impl() {
   }
   finish_stopping();
   storage_thread_.wait_no_more();  // A worker may wait for a batch.
-  workers_.stop();
   workers_.join();
 }
 
@@ -87,54 +86,6 @@ Result<void> Node::Impl::reload_tls() {
     if (!alive.expired()) transport_.set_tls(credentials);
   });
   return {};
-}
-
-// --- starting groups ---
-
-// Reads the log and restores the machine on the calling thread: that takes long, and the other
-// groups must not wait for it.
-Result<Group*> Node::Impl::start_group(const GroupOptions& options, node::MachinePtr machine) {
-  if (const auto reserved = reserve(options.group); !reserved) return reserved.error();
-  auto group = std::make_unique<Group::Impl>(*this, options, std::move(machine));
-  const Result<void> opened = group->open();
-  Group* const handle = &group->handle();
-  {
-    const util::MutexLock lock(arriving_mutex_);
-    if (!opened || !takes_groups_) {
-      known_groups_.erase(options.group);
-      return opened ? Error{Errc::stopped, "the node is shutting down"} : opened.error();
-    }
-    arriving_.push_back(std::move(group));
-  }
-  stall_watch_.start();
-  // Requests to the group are posted behind this.
-  boost::asio::dispatch(strand_, [this, alive = alive_] {
-    if (!alive.expired()) take_in_groups();
-  });
-  return handle;
-}
-
-Result<void> Node::Impl::reserve(GroupId group) {
-  const util::MutexLock lock(arriving_mutex_);
-  if (!takes_groups_) return Error{Errc::stopped, "the node is shutting down"};
-  if (known_groups_.insert(group).second) return {};
-  return Error{Errc::invalid_argument, "group " + to_string(group) + " runs already"};
-}
-
-std::vector<std::unique_ptr<Group::Impl>> Node::Impl::take_arrivals() {
-  const util::MutexLock lock(arriving_mutex_);
-  return std::exchange(arriving_, {});
-}
-
-void Node::Impl::take_in_groups() {
-  for (auto& group : take_arrivals()) {
-    tick_every_ = std::min(tick_every_, group->tick_period());
-    replica::HostedGroup& hosted = group->hosted();
-    groups_[group->id()] = std::move(group);
-    host_.take_in(hosted);
-  }
-  publish();
-  if (!std::exchange(is_ticking_, true)) schedule_tick();
 }
 
 // --- the turn ---
@@ -170,21 +121,22 @@ void Node::Impl::tick() {
   stall_watch_.tick(now);
   host_.tick();
   for (auto& [id, group] : groups_) group->tick(now);
+  workers_.tick(now, groups_.size() + endings_.size());
+  close_stopping_groups();
   publish();
   if (host_.may_close()) finish_stopping();
 }
 
 void Node::Impl::opened(GroupId group) { groups_.at(group)->opened(); }
 
-// on_failure is told the reason before the waiting calls fail: raft::Server puts it into their
-// error.
 void Node::Impl::failed(GroupId group, const Error& why) {
   if (options_.on_failure) {
     boost::asio::post(strand_, [alive = alive_, call = options_.on_failure, group, why] {
       if (!alive.expired()) call(group, why);
     });
   }
-  groups_.at(group)->end_early(Errc::stopped);
+  groups_.at(group)->publish_status();
+  groups_.at(group)->end_early(why.code);
 }
 
 void Node::Impl::leader_changed(GroupId group, NodeId leader, Term term) {
@@ -208,7 +160,7 @@ void Node::Impl::stop(Duration grace, node::Call<> call) {
 }
 
 void Node::Impl::refuse_groups() {
-  const util::MutexLock lock(arriving_mutex_);
+  const util::MutexLock lock(slots_mutex_);
   takes_groups_ = false;
 }
 
@@ -218,8 +170,11 @@ void Node::Impl::finish_stopping() {
   take_in_groups();
   {
     const Completing completing(is_completing_);
-    for (auto& [id, group] : groups_) group->close();
+    for (Group::Impl* group : all_groups()) group->close();
     host_.close();
+    for (auto& [id, ending] : endings_) {
+      for (node::Call<>& call : std::exchange(ending.calls, {})) call.complete(Errc::stopped);
+    }
   }
   transport_.close();
   timer_.cancel();

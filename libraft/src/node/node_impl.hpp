@@ -3,11 +3,9 @@
 
 #include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +15,7 @@
 #include "node/data_directory.hpp"
 #include "node/group_impl.hpp"
 #include "node/stall_watch.hpp"
+#include "node/workers.hpp"
 #include "replica/host.hpp"
 #include "storage/storage_thread.hpp"
 #include "util/log.hpp"
@@ -34,6 +33,7 @@ class Node::Impl final : private replica::HostDriver {
   Result<void> listen();
   /// Any thread: opens the group there and hands it to the strand.
   Result<Group*> start_group(const GroupOptions& options, node::MachinePtr machine);
+  void stop_group(GroupId id, Duration grace, node::Call<> call);
   void stop(Duration grace, node::Call<> call);
   void introduce_to(const std::string& address);
 
@@ -43,17 +43,40 @@ class Node::Impl final : private replica::HostDriver {
   const node::Alive& alive() const { return alive_; }
   node::DataDirectory& directory() { return *directory_; }
   storage::StorageThread& storage_thread() { return storage_thread_; }
-  boost::asio::thread_pool& workers() { return workers_; }
+  node::Workers& workers() { return workers_; }
   replica::Host& host() { return host_; }
   Transport& transport() override { return transport_; }
+  /// Begins the runs that start_group() has opened.
+  void take_in_groups();
 
   // --- any thread ---
+  Result<void> erase_group(GroupId id);
+  Result<std::vector<GroupId>> stored_groups();
+  std::vector<GroupId> running_groups() const;
+  Group* running_group(GroupId id) const;
   Result<void> reload_tls();
   NodeIdentity identity() const;
   TransportStatus transport_status() const;
   std::string address() const;
 
  private:
+  /// What the node does with a group. Only an idle one can be started or erased.
+  enum class Use : std::uint8_t { idle, starting, running, erasing };
+  struct Slot {
+    Use use = Use::idle;
+    std::uint64_t runs = 0;
+    std::unique_ptr<Group::Impl> group;  ///< Null before the first run.
+  };
+  struct Arrival {
+    Group::Impl* group;
+    std::unique_ptr<node::GroupRun> run;
+  };
+  /// A group that stops: it winds down, then its run drains, then its machine is destroyed.
+  struct Ending {
+    std::vector<node::Call<>> calls;
+    std::unique_ptr<node::GroupRun> draining;
+  };
+
   // --- replica::HostDriver ---
   Instant now() override;
   replica::Home home() const override;
@@ -62,9 +85,12 @@ class Node::Impl final : private replica::HostDriver {
   void leader_changed(GroupId group, NodeId leader, Term term) override;
   void failed(GroupId group, const Error& why) override;
 
-  Result<void> reserve(GroupId group);
-  void take_in_groups();
-  std::vector<std::unique_ptr<Group::Impl>> take_arrivals();
+  Result<std::uint64_t> reserve(GroupId id, Use use);
+  void release(GroupId id);
+  std::vector<Arrival> take_arrivals();
+  std::vector<Group::Impl*> all_groups();
+  void close_stopping_groups();
+  void drained(GroupId id);
   void turn();
   void schedule_tick();
   void tick();
@@ -78,12 +104,13 @@ class Node::Impl final : private replica::HostDriver {
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   const node::Alive alive_{life_};  ///< Never changes, so that any thread may copy it.
   std::unique_ptr<node::DataDirectory> directory_;
-  boost::asio::thread_pool workers_;
+  node::Workers workers_;
   node::StallWatch stall_watch_;
   storage::StorageThread storage_thread_;
   replica::Host host_;
   net::TcpTransport transport_;
-  std::map<GroupId, std::unique_ptr<Group::Impl>> groups_;
+  std::map<GroupId, Group::Impl*> groups_;  ///< Those that the host has.
+  std::map<GroupId, Ending> endings_;
   boost::asio::steady_timer timer_;
   Duration tick_every_ = std::chrono::milliseconds(10);
   bool is_ticking_ = false;
@@ -92,11 +119,11 @@ class Node::Impl final : private replica::HostDriver {
   bool is_completing_ = false;  ///< Callers' handlers run, which must not destroy the node.
   std::optional<node::Call<>> stopping_;  ///< Completes once the node has stopped.
 
-  // Groups on their way from start_group() to the strand.
-  util::Mutex arriving_mutex_;
-  bool takes_groups_ RAFT_GUARDED_BY(arriving_mutex_) = true;
-  std::set<GroupId> known_groups_ RAFT_GUARDED_BY(arriving_mutex_);
-  std::vector<std::unique_ptr<Group::Impl>> arriving_ RAFT_GUARDED_BY(arriving_mutex_);
+  mutable util::Mutex slots_mutex_;
+  bool takes_groups_ RAFT_GUARDED_BY(slots_mutex_) = true;
+  std::map<GroupId, Slot> slots_ RAFT_GUARDED_BY(slots_mutex_);
+  /// On their way from start_group() to the strand.
+  std::vector<Arrival> arriving_ RAFT_GUARDED_BY(slots_mutex_);
 
   // For callers off the strand; at most a tick old.
   mutable util::Mutex published_mutex_;

@@ -7,7 +7,6 @@
 #include <chrono>
 #include <exception>
 #include <future>
-#include <optional>
 #include <set>
 #include <string>
 #include <thread>
@@ -85,13 +84,13 @@ class Server::Impl {
   Bytes execute(const Bytes& command, std::uint32_t machine_version);
   void read(const std::function<void()>& function);
   Group& group() { return *group_; }
+  Node& node() { return *node_; }
 
  private:
   void check_thread() const;
   Failure why(boost::system::error_code error);
 
   const Duration patience_;
-  std::optional<Error> failure_;  ///< Of the group. Used by the context's thread.
   asio::io_context context_{1};
   asio::executor_work_guard<asio::io_context::executor_type> work_{context_.get_executor()};
   std::unique_ptr<Node> node_;
@@ -104,11 +103,6 @@ class Server::Impl {
 };
 
 Server::Impl::Impl(ServerOptions options, StateMachine& machine) : patience_(options.patience) {
-  const auto tell = std::move(options.node.on_failure);
-  options.node.on_failure = [this, tell](GroupId group, const Error& why) {
-    failure_ = why;
-    if (tell) tell(group, why);
-  };
   node_ = Node::open(context_, std::move(options.node)).value();
   group_ = node_->start_group(std::move(options.group), machine).value();
   thread_ = std::thread([this] { context_.run(); });
@@ -175,14 +169,12 @@ void Server::Impl::read(const std::function<void()>& function) {
 /// which nodes cannot be reached.
 Failure Server::Impl::why(boost::system::error_code error) {
   const auto code = static_cast<Errc>(error.value());
-  // Posted behind the node's own events: if the group has failed, `failure_` is set by then.
-  const auto failure =
-      asio::post(node_->executor(), asio::use_future([this] { return failure_; })).get();
-  if (failure) {
+  const Status status =
+      asio::post(node_->executor(), asio::use_future([this] { return group_->status(); })).get();
+  if (const auto& failure = status.failure) {
     const bool is_open = code == Errc::unknown_outcome;
     return Failure({code, failure->detail + (is_open ? "; this command may be executed" : "")});
   }
-  const Status status = group_->status();
   std::string text = message(code);
   if (code == Errc::version_too_old) {
     text += "; the cluster has version " + to_string(status.version);
@@ -209,5 +201,6 @@ Bytes Server::execute_at_version(std::uint32_t machine_version, const Bytes& com
 }
 void Server::run_read(const std::function<void()>& function) { impl_->read(function); }
 Group& Server::group() { return impl_->group(); }
+Node& Server::node() { return impl_->node(); }
 
 }  // namespace raft

@@ -11,12 +11,24 @@
 
 namespace raft {
 
+/// The tombstone of an erased replica: what it has promised to others. It stays until the replica
+/// is a member again and has caught up. Since version 2.
+struct Erasure {
+  Term term;        ///< The current one at the erasure; 0: the replica was not erased.
+  EntryId last;     ///< Of the erased log.
+  EntryId awaited;  ///< The last entry that a leader was seen to have since.
+
+  explicit operator bool() const { return term != Term{}; }
+  bool operator==(const Erasure&) const = default;
+};
+
 /// What must survive a power cut besides the log (thesis figure 3.1).
 struct HardState {
   Term term;
   NodeId vote;             ///< 0: none in this term.
   Index commit;            ///< May lag behind: written with other changes.
   Duration lease_seen{0};  ///< The longest lease ever promised; 0: none.
+  Erasure erased{};
 
   bool operator==(const HardState&) const = default;
 };

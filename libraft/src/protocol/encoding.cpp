@@ -42,6 +42,7 @@ auto fields(Is<Noop, Compare, TimeoutNow, SnapshotTurn, VersionRequest> auto&) {
 auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.bytes); }
 auto fields(Is<Entry> auto& of) { return std::tie(of.term, of.index, of.time, of.body); }
 auto fields(Is<HardState> auto& of) { return std::tie(of.term, of.vote, of.commit, of.lease_seen); }
+auto fields(Is<Erasure> auto& of) { return std::tie(of.term, of.last, of.awaited); }
 
 auto fields(Is<Member> auto& of) {
   return std::tie(of.id, of.instance, of.address, of.role, of.promote, of.attributes);
@@ -93,6 +94,7 @@ auto fields(Is<Chunk> auto& of) { return std::tie(of.transfer, of.offset, of.byt
 auto fields(Is<ReadRequest> auto& of) { return std::tie(of.id, of.lease); }
 auto fields(Is<ReadReply> auto& of) { return std::tie(of.id, of.error, of.index); }
 auto fields(Is<FoundingRequest> auto& of) { return std::tie(of.id, of.instance, of.members); }
+auto fields(Is<AdmissionRequest> auto& of) { return std::tie(of.id); }
 auto fields(Is<Place> auto& of) { return std::tie(of.node, of.instance, of.boot, of.address); }
 auto fields(Is<PlacesKnown> auto& of) { return std::tie(of.places); }
 auto fields(Is<VersionReply> auto& of) {
@@ -122,7 +124,8 @@ auto fields_of_2(Is<ProposeRequest> auto& of) {
   return std::tie(of.machine_version, of.expiry, of.frees_space);
 }
 auto fields_of_2(Is<ChangeRequest, TransferRequest> auto& of) { return std::tie(of.expiry); }
-auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted); }
+auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted, of.term); }
+auto fields_of_2(Is<HardState> auto& of) { return std::tie(of.erased); }
 auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }
 
 /// Calls `visit` with each field that the value has in this version.
@@ -140,6 +143,8 @@ void for_each_field(Value& value, std::uint32_t version, Visit visit) {
 static std::uint32_t version_needed(const Membership& membership) {
   return membership.version.library;
 }
+
+static std::uint32_t version_needed(const HardState& state) { return state.erased ? 2 : 1; }
 
 static std::uint32_t version_needed(const ProposeRequest& request) {
   return request.machine_version > 1 ? 2 : 1;

@@ -59,6 +59,7 @@ template <> inline constexpr Kind kind_of<DigestRequest>{17, 2};
 template <> inline constexpr Kind kind_of<DigestReply>{18, 2};
 template <> inline constexpr Kind kind_of<HealRequest>{19, 2};
 template <> inline constexpr Kind kind_of<HealReply>{20, 2};
+template <> inline constexpr Kind kind_of<AdmissionRequest>{21, 2};
 // clang-format on
 
 }  // namespace raft

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -85,7 +86,7 @@ struct TransferRequest {
   bool operator==(const TransferRequest&) const = default;
 };
 
-/// Answers a ChangeRequest, TransferRequest, JoinRequest or FoundingRequest.
+/// Answers a ChangeRequest, TransferRequest, JoinRequest, FoundingRequest or AdmissionRequest.
 struct ServiceReply {
   RequestId id;
   std::uint8_t error = 0;  ///< An Errc; 0: done.
@@ -94,6 +95,7 @@ struct ServiceReply {
   std::string leader_address;  ///< With not_leader: its address.
   ClusterId cluster;           ///< On success of a join.
   ClusterVersion accepted{};   ///< For a founder: the newest to begin with. Since version 2.
+  Term term{};  ///< For a founder: the sender's, kept of an erased group. Since version 2.
 
   bool operator==(const ServiceReply&) const = default;
 };
@@ -116,6 +118,14 @@ struct FoundingRequest {
   std::vector<Member> members;  ///< By ascending id, without instances.
 
   bool operator==(const FoundingRequest&) const = default;
+};
+
+/// Asks whether a member may add the receiver to the group. Sent on an `introduce` connection.
+/// Since version 2.
+struct AdmissionRequest {
+  RequestId id;
+
+  bool operator==(const AdmissionRequest&) const = default;
 };
 
 /// The address of a node since its start number `boot`. An address is a hint, not an identity.
@@ -225,14 +235,20 @@ struct HealReply {
   std::string refusal;
   std::optional<SnapshotInfo> snapshot;
 
-  bool operator==(const HealReply&) const = default;
+  bool operator==(const HealReply& other) const {
+    const auto key = [](const HealReply& of) {
+      const SnapshotInfo file = of.snapshot.value_or(SnapshotInfo{});
+      return std::tuple(of.refusal, file.meta.last, file.bytes, file.crc);
+    };
+    return key(*this) == key(other);
+  }
 };
 
 using ServiceBody =
     std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest, ServiceReply,
                  JoinRequest, ChunkRequest, Chunk, ReadRequest, ReadReply, FoundingRequest,
                  PlacesKnown, SnapshotTurn, VersionRequest, VersionReply, CompareRequest,
-                 DigestRequest, DigestReply, HealRequest, HealReply>;
+                 DigestRequest, DigestReply, HealRequest, HealReply, AdmissionRequest>;
 
 struct ServiceMessage {
   NodeId from;

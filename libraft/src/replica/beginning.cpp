@@ -10,13 +10,12 @@ namespace raft::replica {
 namespace {
 
 constexpr Duration told_every = std::chrono::seconds(10);
-constexpr Duration looks_every = std::chrono::seconds(1);
 
 /// Takes the place of seeds while the node waits until a member adds it.
 const std::string waits_to_be_added = "wait";
 
 bool is_empty(const RecoveredLog& log) {
-  return log.last.value == 0 && log.hard_state == HardState{};
+  return log.last.value == 0 && (log.hard_state == HardState{} || log.hard_state.erased);
 }
 
 /// Whether the node is joining a cluster whose id it knows. To found would make a second one with
@@ -36,11 +35,12 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
 }
 
 void respond(Replica::Reply& reply, const ServiceMessage& question, RequestId id, NodeId own,
-             const Result<void>& result, ClusterVersion accepted = {}) {
+             const Result<void>& result, ClusterVersion accepted = {}, Term term = {}) {
   if (!reply) return;
   ServiceReply answer;
   answer.id = id;
   answer.accepted = accepted;
+  answer.term = term;
   if (!result) {
     answer.error = static_cast<std::uint8_t>(result.code());
     answer.detail = result.error().detail;
@@ -63,11 +63,10 @@ Result<void> adopt(IdentityKeeper& keeper, ClusterId cluster) {
 }
 
 Beginning::Beginning(const GroupOptions& options, Home home, const Ports& ports)
-    : options_(options), home_(std::move(home)), ports_(ports), seeds_(options.founding.join) {
-  for (const InitialMember& member : options.founding.initial_members) {
-    if (member.address != home_.address) seeds_.push_back(member.address);
-  }
-}
+    : options_(options),
+      home_(std::move(home)),
+      ports_(ports),
+      search_(options.founding, home_.address) {}
 
 Member Beginning::self() const {
   const auto identity = ports_.identity.identity();
@@ -113,7 +112,7 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   if (founds && is_on_its_way(*ports_.identity.identity(), options_.group)) {
     RAFT_LOG(ports_.log, info, "this node is joining a cluster: founding one is ignored");
   } else if (founds) {
-    if (const auto begun = gather(); !begun) return begun.error();
+    if (const auto begun = gather(nothing.hard_state.term); !begun) return begun.error();
     if (const auto taken = take_backup(); !taken) return taken.error();
     if (may_found()) {
       Result<RecoveredLog> log = found(*std::exchange(gathering_, std::nullopt));
@@ -129,14 +128,17 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   }
   if (!ports_.identity.identity()->joining.contains(options_.group)) {
     return Error{Errc::invalid_argument,
-                 "the data directory is empty: found a cluster or join one"};
+                 ports_.identity.identity()->cluster
+                     ? "this node has no data of group " + to_string(options_.group) +
+                           ": found it or join it"
+                     : "the data directory is empty: found a cluster or join one"};
   }
   return std::optional(std::move(nothing));
 }
 
 /// A lone founder cannot ask others whether its directory replaces a lost one. It waits
 /// `home_.quiet` for a call of members that know its address.
-Result<void> Beginning::gather() {
+Result<void> Beginning::gather(Term erased_in) {
   const Member own = self();
   std::vector<Member> members;
   for (const InitialMember& initial : options_.founding.initial_members) {
@@ -151,14 +153,29 @@ Result<void> Beginning::gather() {
     return Error{Errc::invalid_argument, "node " + to_string(own.id) +
                                              " is not in the list of members: " + list_of(members)};
   }
+  const ClusterId cluster = ports_.identity.identity()->cluster;
+  if (cluster && options_.founding.cluster && options_.founding.cluster != cluster) {
+    return belongs_to(cluster);
+  }
   listed->instance = own.instance;
   const Instant now = ports_.driver.now();
-  const bool is_alone = members.size() == 1 && !ports_.identity.identity()->cluster;
+  const bool is_alone = members.size() == 1 && !cluster;
   const Duration quiet = is_alone ? home_.quiet : Duration{0};
   no_founding_before_ = now + quiet;
   tell_at_ = quiet > Duration{0} ? now : now + told_every;
-  gathering_.emplace(own.id, ports_.identity.identity()->boot, std::move(members));
+  gathering_.emplace(own.id, ports_.identity.identity()->boot, std::move(members), erased_in);
   return {};
+}
+
+/// The cluster in which this node founds the group, as far as it knows without asking; 0: any.
+ClusterId Beginning::wanted_cluster() const {
+  const ClusterId own = ports_.identity.identity()->cluster;
+  return own || options_.founding.bootstrap ? own : options_.founding.cluster;
+}
+
+Result<void> Beginning::agree_to(NodeId founder) const {
+  if (ports_.choice == nullptr || wanted_cluster()) return {};
+  return ports_.choice->agree(founder, ports_.driver.now());
 }
 
 bool Beginning::may_found() const {
@@ -193,13 +210,18 @@ Result<RecoveredLog> Beginning::found(const Gathering& founders) {
                                          ", but another founder runs or holds version " +
                                          to_string(founders.shared_version(needed))};
   }
+  if (const ClusterId given = founders.cluster() ? founders.cluster() : wanted_cluster()) {
+    if (const auto adopted = adopt(ports_.identity, given); !adopted) return adopted.error();
+  }
   const auto own = ports_.identity.identity();
-  // The cluster's id: that of this node's other groups, if any. Else it is made of the founder's
+  // The cluster's id: that of the members' other groups, if any. Else it is made of the founder's
   // instance and boot number, and so as random as the instance.
   const ClusterId cluster =
       own->cluster ? own->cluster
                    : ClusterId{own->instance.low, own->instance.high ^ own->boot.value};
-  PersistWork work = founding_work(founded_on_, own->node, members,
+  RecoveredLog before = founded_on_;
+  before.hard_state.term = std::max(before.hard_state.term, founders.term());
+  PersistWork work = founding_work(before, own->node, members,
                                    founders.shared_version(accepted_version(options_)));
   if (founded_on_.last > Index{}) work.base = founded_on_.base;
   storage::KvBatch batch;
@@ -251,12 +273,14 @@ void Beginning::opened() {
 }
 
 void Beginning::tick(const core::Core* core, const Directories& connected) {
-  if (has_failed_) return;
+  if (failure_) return;
   if (const auto error = ports_.identity.final_error()) return fail(*error);
   if (core != nullptr) {
     leader_ = core->leader();
     finish_joining_if_decided(*core);
-    look_for_members(*core, connected);
+    if (const auto address = search_.next(*core, connected, ports_.driver.now())) {
+      ask(*address, std::nullopt, [](const Result<Introduction>&) {});
+    }
   }
   check_claim(core);
   go_on_joining();
@@ -314,7 +338,9 @@ void Beginning::adopt_cluster(ClusterId cluster) {
 }
 
 void Beginning::fail(const Error& error) {
-  if (!std::exchange(has_failed_, true)) ports_.driver.failed(options_.group, error);
+  if (failure_) return;
+  failure_ = error;
+  ports_.driver.failed(options_.group, error);
 }
 
 /// Ends joining for good once this node is a member, or was removed: its instance cannot join
@@ -352,23 +378,8 @@ void Beginning::write(util::UniqueFunction<Result<T>()> job,
   ports_.worker.run([result, job = std::move(job)]() mutable { *result = job(); },
                     [this, result, done = std::move(done)]() mutable {
                       is_writing_ = false;
-                      if (!has_failed_) done(std::move(**result));
+                      if (!failure_) done(std::move(**result));
                     });
-}
-
-/// While a member is not connected, asks at the addresses in the options: members may have moved.
-/// That goes on when there is a leader, since the missing member may only know old addresses. An
-/// introduction tells both nodes each other's address.
-void Beginning::look_for_members(const core::Core& core, const Directories& connected) {
-  const Instant now = ports_.driver.now();
-  if (seeds_.empty() || now < no_look_before_ || !core.was_named()) return;
-  no_look_before_ = now + looks_every;
-  const std::vector<Member>& members = core.membership().membership->members;
-  const bool is_together = std::all_of(members.begin(), members.end(), [&](const Member& member) {
-    return member.id == core.id() || connected.contains(member.id);
-  });
-  if (is_together) return;
-  ask(seeds_[next_seed_++ % seeds_.size()], std::nullopt, [](const Result<Introduction>&) {});
 }
 
 // --- founding with others ---
@@ -380,7 +391,10 @@ void Beginning::go_on_gathering() {
       if (gathering_) answered_gathering(introduction);
     });
   }
-  if (has_failed_ || !may_found()) return;
+  if (failure_ || !may_found()) return;
+  const Result<void> is_first = gathering_->cluster() ? Result<void>() : agree_to(self().id);
+  held_by_ = is_first ? "" : is_first.error().detail;
+  if (!is_first) return;
   write<RecoveredLog>([this, founders = *gathering_] { return found(founders); },
                       [this](Result<RecoveredLog> log) {
                         if (!log) return fail(log.error());
@@ -391,8 +405,8 @@ void Beginning::go_on_gathering() {
 }
 
 void Beginning::answered_gathering(const Result<Introduction>& introduction) {
-  const ClusterId own = ports_.identity.identity()->cluster;
-  const Result<void> answered = gathering_->answered(introduction, own, ports_.driver.now());
+  const Result<void> answered =
+      gathering_->answered(introduction, wanted_cluster(), ports_.driver.now());
   if (!answered) return fail(answered.error());
   if (!gathering_->is_complete()) tell_first_trouble();
 }
@@ -432,7 +446,11 @@ void Beginning::receive(ServiceMessage message, Replica::Reply reply, Replica* r
   const NodeId own = self().id;
   if (const auto* founding = std::get_if<FoundingRequest>(&message.body)) {
     return respond(reply, message, founding->id, own, answer(*founding, message.from, replica),
-                   accepted_version(options_));
+                   accepted_version(options_),
+                   replica != nullptr ? replica->core().term() : Term{});
+  }
+  if (const auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
+    return respond(reply, message, admission->id, own, admit(message.from, replica));
   }
   const auto* join = std::get_if<JoinRequest>(&message.body);
   if (join != nullptr && replica == nullptr) {
@@ -450,6 +468,7 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
   const auto identity = ports_.identity.identity();
   const std::string own = "node " + to_string(identity->node);
   const std::string other = "node " + to_string(from);
+  const bool is_founder = request.members.size() > 1 && request.members.front().id == from;
   if (replica != nullptr && !replica->core().membership().membership->members.empty()) {
     const Member* named = replica->core().membership().membership->find(from);
     if (named == nullptr) {
@@ -457,13 +476,19 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
                                        to_string(identity->cluster) + ", of which " + other +
                                        " is no member: it may join that, but found no other one"};
     }
-    if (named->instance == request.instance) return {};
-    return Error{Errc::id_taken, id_is_taken(*named)};
+    if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
+    if (!is_founder) return {};
+    // The founder has erased its replica, and would begin a second history.
+    return Error{Errc::not_leader,
+                 own + " still has the group: erase it there too, or let " + other + " join it"};
   }
   // It may be the cluster of this very list, whose founder has lost its disk since.
   if (joiner_) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
   // A node that only waits to be added agrees to any list.
-  if (!gathering_ || is_same_list(gathering_->members(), request.members)) return {};
+  if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
+    if (failure_) return Error{Errc::not_leader, own + " has failed: " + failure_->detail};
+    return is_founder ? agree_to(from) : Result<void>();
+  }
   const std::string why = "the lists of members differ: " + own + " was started with " +
                           list_of(gathering_->members()) + "; " + other + " with " +
                           list_of(request.members) +
@@ -472,6 +497,19 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
     RAFT_LOG(ports_.log, warning, *line);
   }
   return Error{Errc::conflict, why};
+}
+
+/// Whether a member may add this node to the group; the error says why not.
+Result<void> Beginning::admit(NodeId by, const Replica* replica) const {
+  const std::string own = "node " + to_string(self().id);
+  if (const std::optional<Error>& failure = replica != nullptr ? replica->failure() : failure_) {
+    return Error{Errc::conflict, "the replica on " + own + " has failed: " + failure->detail};
+  }
+  if (replica == nullptr) return {};
+  const core::Core& core = replica->core();
+  if (!core.was_named() || !core.leader() || core.knows(by)) return {};
+  return Error{Errc::conflict, own + " runs another group of this id, with the members " +
+                                   to_string(*core.membership().membership) + ": erase that first"};
 }
 
 /// Dials a joining node before it becomes a member: one that cannot be reached would count in every
@@ -505,8 +543,9 @@ void Beginning::take_in(ServiceMessage message, Replica::Reply reply, Replica& r
 // --- status and log ---
 
 std::string Beginning::waiting_for() const {
-  if (has_failed_ || !is_outside_) return {};
+  if (failure_ || !is_outside_) return {};
   if (gathering_ && !gathering_->is_complete()) return gathering_->missing();
+  if (!held_by_.empty()) return "its turn: " + held_by_;
   if (gathering_ && gathering_->is_founder()) {
     return "members that know this node from before; if none calls within two seconds, it founds "
            "a cluster";

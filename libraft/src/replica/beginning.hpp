@@ -2,9 +2,7 @@
 // or join.
 #pragma once
 
-#include <cstddef>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +16,7 @@
 #include "protocol/hello.hpp"
 #include "protocol/limits.hpp"
 #include "replica/founding.hpp"
+#include "replica/member_search.hpp"
 #include "replica/ports.hpp"
 #include "replica/replica.hpp"
 #include "storage/kv_engine.hpp"
@@ -30,9 +29,6 @@ namespace raft::replica {
 /// How long a lone founder listens for members that know it: longer than they pause between two
 /// dials.
 inline constexpr Duration founding_quiet = 2 * redial_pause_max;
-
-/// The nodes that are connected, with the instance of each.
-using Directories = std::map<NodeId, InstanceId>;
 
 /// Writes the cluster into the identity of a node that belongs to none yet. Errors: conflict, if it
 /// belongs to another one; those of the disk.
@@ -53,6 +49,7 @@ class Beginning {
     /// Makes a file of Group::async_backup() a snapshot of this group. Blocks. Errors name the
     /// file.
     std::function<Result<SnapshotMeta>(const std::string& path)> take_backup{};
+    FounderChoice* choice = nullptr;  ///< Shared by the node's groups; null: it has only this one.
   };
 
   Beginning(const GroupOptions& options, Home home, const Ports& ports);
@@ -74,13 +71,21 @@ class Beginning {
   /// replaces a lost one: the group fails, unless it has other members by now.
   void claimed(const Hello& by);
 
+  /// The replica could not be opened: nothing more is tried, and nodes that ask are told why.
+  void failed(const Error& why) { failure_ = why; }
+  /// The group has stopped: answers that are under way are dropped.
+  void close() { life_.reset(); }
+
+  const std::optional<Error>& failure() const { return failure_; }
   /// What this node waits for before it takes part in the group; empty once it does.
   std::string waiting_for() const;
 
  private:
   Member self() const;
   Result<std::optional<RecoveredLog>> begin(RecoveredLog nothing);
-  Result<void> gather();
+  Result<void> gather(Term erased_in);
+  ClusterId wanted_cluster() const;
+  Result<void> agree_to(NodeId founder) const;
   Result<void> take_backup();
   bool may_found() const;
   Result<RecoveredLog> found(const Gathering& founders);
@@ -93,13 +98,13 @@ class Beginning {
   void go_on_gathering();
   void answered_gathering(const Result<Introduction>& introduction);
   void check_claim(const core::Core* core);
-  void look_for_members(const core::Core& core, const Directories& connected);
   void adopt_cluster(ClusterId cluster);
   void tell_first_trouble();
   void tell_waiting();
   void fail(const Error& error);
 
   Result<void> answer(const FoundingRequest& request, NodeId from, const Replica* replica);
+  Result<void> admit(NodeId by, const Replica* replica) const;
   void take_in(ServiceMessage message, Replica::Reply reply, Replica& replica);
 
   template <class Answered>
@@ -114,17 +119,16 @@ class Beginning {
   RecoveredLog founded_on_;  ///< Nothing, or a backup.
   Instant no_founding_before_{};
   std::optional<RecoveredLog> founded_;
-  bool is_outside_ = false;  ///< Neither a founder nor a member yet.
-  NodeId leader_;            ///< As of the last tick.
-  bool is_writing_ = false;  ///< A worker writes the founding, or the end of joining.
-  bool has_failed_ = false;  ///< The driver knows, and nothing more is tried.
+  bool is_outside_ = false;       ///< Neither a founder nor a member yet.
+  NodeId leader_;                 ///< As of the last tick.
+  bool is_writing_ = false;       ///< A worker writes the founding, or the end of joining.
+  std::optional<Error> failure_;  ///< The driver knows it.
+  std::string held_by_;           ///< Why this founder waits although all members agree.
 
   std::optional<std::string> claimant_;  ///< The address of the node that called claimed().
   bool is_asking_claimant_ = false;
 
-  std::vector<std::string> seeds_;  ///< The other nodes' addresses in the options.
-  std::size_t next_seed_ = 0;
-  Instant no_look_before_{};
+  MemberSearch search_;
 
   Instant tell_at_{};  ///< When to log next what is waited for.
   bool has_told_ = false;

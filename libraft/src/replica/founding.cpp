@@ -1,5 +1,7 @@
 #include "replica/founding.hpp"
 
+#include <algorithm>
+
 #include "replica/versions.hpp"
 #include "util/assert.hpp"
 
@@ -7,6 +9,14 @@ namespace raft::replica {
 namespace {
 
 constexpr Duration pause_between_tries = std::chrono::milliseconds(200);
+/// Longer than a founder takes from its last question to its first connection.
+constexpr Duration founder_held_for = std::chrono::seconds(3);
+
+/// The reply is newer than the hello.
+ClusterId cluster_in(const Introduction& introduction) {
+  const bool is_told = introduction.reply && introduction.reply->cluster;
+  return is_told ? introduction.reply->cluster : introduction.peer.cluster;
+}
 
 }  // namespace
 
@@ -36,6 +46,12 @@ std::string id_is_taken(const Member& by) {
   return "node " + to_string(by.id) + " is a member with another data directory (instance " +
          to_string(by.instance) + "); if that one is lost, remove node " + to_string(by.id) +
          " from the cluster first";
+}
+
+std::string was_removed(const std::string& node, GroupId group) {
+  if (group == GroupId{}) return node + " was removed from the cluster";
+  return node + " was removed from group " + to_string(group) +
+         "; stop and erase the group there before it comes back";
 }
 
 std::string list_of(const std::vector<Member>& members) {
@@ -86,8 +102,12 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
   return {};
 }
 
-Gathering::Gathering(NodeId self, BootNumber boot, std::vector<Member> members)
-    : self_(self), boot_(boot), members_(std::move(members)) {
+Gathering::Gathering(NodeId self, BootNumber boot, std::vector<Member> members, Term erased_in)
+    : self_(self),
+      boot_(boot),
+      was_erased_(erased_in != Term{}),
+      members_(std::move(members)),
+      term_(erased_in) {
   RAFT_ASSERT(!members_.empty());
 }
 
@@ -113,6 +133,8 @@ Result<void> Gathering::answered(const Result<Introduction>& introduction, Clust
   if (agreed) {
     asked.instance = introduction->peer.instance;
     accepted_[asked.id] = introduction->reply ? introduction->reply->accepted : ClusterVersion{};
+    if (const ClusterId theirs = cluster_in(*introduction)) cluster_ = theirs;
+    if (introduction->reply) term_ = std::max(term_, introduction->reply->term);
     missing_.erase(asked.id);
     ++agreed_;
     if (is_complete()) not_before_ = now + pause();
@@ -147,9 +169,15 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
     return Error{static_cast<Errc>(introduction.reply->error), introduction.reply->detail};
   }
   // The cluster may be founded already when another node than the founder hears of it.
-  if (is_founder() && peer.cluster && peer.cluster != own) {
+  if (!is_founder()) return {};
+  const ClusterId ours = own ? own : cluster_;
+  if (const ClusterId theirs = cluster_in(introduction); ours && theirs && theirs != ours) {
     return Error{Errc::conflict, "node " + to_string(asked.id) + " already belongs to cluster " +
-                                     to_string(peer.cluster)};
+                                     to_string(theirs) + ", not to " + to_string(ours)};
+  }
+  // Version 1 agrees even while it runs the group that this node has erased.
+  if (was_erased_ && peer.version_max < 2) {
+    return Error{Errc::not_leader, "its release cannot found a group again that was erased"};
   }
   return {};
 }
@@ -167,6 +195,18 @@ std::string Gathering::missing() const {
     list += (list.empty() ? "" : "; ") + ("node " + to_string(id) + " at ") + why;
   }
   return list;
+}
+
+Result<void> FounderChoice::agree(NodeId founder, Instant now) {
+  const Hold hold{founder, now + founder_held_for};
+  if (now >= smallest_.until || founder <= smallest_.founder) smallest_ = hold;
+  for (const Hold& first : {smallest_, agreed_}) {
+    if (first.founder == founder || now >= first.until) continue;
+    return Error{Errc::not_leader, "node " + to_string(first.founder) +
+                                       " founds the cluster first, with another group"};
+  }
+  agreed_ = hold;
+  return {};
 }
 
 }  // namespace raft::replica

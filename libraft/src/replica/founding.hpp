@@ -27,6 +27,9 @@ PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<M
 /// The refusal of a node with another data directory than the member of its id.
 std::string id_is_taken(const Member& by);
 
+/// Says that `node` was removed. Group 0 is the only one of most clusters, and is not named.
+std::string was_removed(const std::string& node, GroupId group);
+
 /// "1 at 10.0.0.1:7000, 2 at 10.0.0.2:7000"
 std::string list_of(const std::vector<Member>& members);
 
@@ -79,13 +82,14 @@ class Gathering {
     FoundingRequest request;
   };
 
-  /// `members`: by ascending id, this node among them, which alone has an instance.
-  Gathering(NodeId self, BootNumber boot, std::vector<Member> members);
+  /// `members`: by ascending id, this node among them, which alone has an instance. `erased_in`:
+  /// the term of this node's tombstone of the group; 0: it has none.
+  Gathering(NodeId self, BootNumber boot, std::vector<Member> members, Term erased_in = {});
 
   std::optional<Ask> next(Instant now);
   /// `own`: the cluster that this node belongs to, if any. An error ends the founding: the asked
-  /// node has another list or belongs to another cluster, or the founder has met another node at
-  /// that address.
+  /// node has another list, the nodes belong to different clusters, or the founder has met another
+  /// node at that address.
   Result<void> answered(const Result<Introduction>& introduction, ClusterId own, Instant now);
 
   bool is_founder() const { return members_.front().id == self_; }
@@ -93,6 +97,11 @@ class Gathering {
   const std::vector<Member>& members() const { return members_; }
   /// The newest version that all members accept; `own`: that this node accepts.
   ClusterVersion shared_version(ClusterVersion own) const;
+  /// The cluster that members belong to through other groups; 0: none does.
+  ClusterId cluster() const { return cluster_; }
+  /// The highest term that a member has kept of an erased group of this id. The new group begins
+  /// above it, so that no tombstone holds up its elections.
+  Term term() const { return term_; }
   /// The nodes that do not agree yet, with their answers; empty before all were asked.
   std::string missing() const;
 
@@ -102,7 +111,10 @@ class Gathering {
 
   const NodeId self_;
   const BootNumber boot_;
+  const bool was_erased_;
   std::vector<Member> members_;  ///< With the instances that answered last.
+  ClusterId cluster_;
+  Term term_;
   std::map<NodeId, std::string> missing_;
   std::map<NodeId, ClusterVersion> accepted_;  ///< As the others answered last.
   std::size_t turn_ = 0;
@@ -110,6 +122,24 @@ class Gathering {
   std::uint64_t last_number_ = 0;
   bool asking_ = false;
   Instant not_before_{};
+};
+
+/// Lets a node without a cluster agree to one founder at a time, whatever the group: two founders
+/// would make two clusters. The smallest id that keeps asking goes first, on all nodes alike, so
+/// founders never wait for each other in a circle. The others then adopt its cluster.
+class FounderChoice {
+ public:
+  /// Error: not_leader, naming the founder that goes first.
+  Result<void> agree(NodeId founder, Instant now);
+
+ private:
+  struct Hold {
+    NodeId founder;
+    Instant until{};
+  };
+
+  Hold smallest_;  ///< Of the founders that have asked lately.
+  Hold agreed_;    ///< This founder may be writing the first entry.
 };
 
 }  // namespace raft::replica

@@ -79,7 +79,7 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
                            named_at.value > 0 && named_at < current.index;
   if (was_removed) {
     return Refused{Refusal::removed, group.group(), current.index,
-                   "node " + to_string(hello.node) + " was removed from the cluster"};
+                   replica::was_removed("node " + to_string(hello.node), group.group())};
   }
   const core::Leader* leader = core.leader_state();
   if (leader == nullptr || standing == nullptr || !is_new_life) return std::nullopt;

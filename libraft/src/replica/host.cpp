@@ -9,17 +9,39 @@ namespace {
 /// What callers get of their replies in one turn.
 constexpr std::size_t reply_bytes_at_once = std::size_t{1} << 20;
 
-/// The answer to a node that wants to found or join a group that does not run here. Absent: the
-/// message needs none.
+/// The answer to a question about a group that does not run here. A node may be added before it
+/// starts the group. Absent: the message needs no answer.
 std::optional<ServiceMessage> not_begun(const ServiceMessage& question, NodeId own) {
   const auto* join = std::get_if<JoinRequest>(&question.body);
   const auto* founding = std::get_if<FoundingRequest>(&question.body);
-  if (join == nullptr && founding == nullptr) return std::nullopt;
   ServiceReply answer;
+  if (const auto* admission = std::get_if<AdmissionRequest>(&question.body)) {
+    answer.id = admission->id;
+    return ServiceMessage{own, question.from, std::move(answer)};
+  }
+  if (join == nullptr && founding == nullptr) return std::nullopt;
   answer.id = join != nullptr ? join->id : founding->id;
   answer.error = static_cast<std::uint8_t>(Errc::not_leader);
   answer.detail = "node " + to_string(own) + " has not begun yet";
   return ServiceMessage{own, question.from, std::move(answer)};
+}
+
+/// An erased replica is no member yet, whatever old entries say, and its tombstone stands for the
+/// entries that it has acknowledged.
+Standing standing_of(const Replica& replica) {
+  Standing standing = replica.standing();
+  if (const Erasure& erased = replica.core().hard_state().erased) {
+    standing.named_at = Index{};
+    standing.durable = std::max(standing.durable, erased.last.index);
+  }
+  return standing;
+}
+
+/// Whether the membership in force removes the replica, and it waits to hear that this is
+/// committed.
+bool is_departing(const core::Core& core) {
+  const Member* own = core.membership().membership->find(core.id());
+  return core.was_named() && core.leader() && (own == nullptr || own->role == Role::leaving);
 }
 
 }  // namespace
@@ -32,7 +54,7 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
       parts_(parts),
       beginning_(options, host.driver().home(),
                  {host.identity(), host.driver().transport(), host, parts.worker, parts.store,
-                  parts.engine, host.log(), parts.take_backup}) {}
+                  parts.engine, host.log(), parts.take_backup, &host.founder_choice()}) {}
 
 Result<void> HostedGroup::open() {
   Result<std::optional<RecoveredLog>> recovered = beginning_.open();
@@ -81,9 +103,10 @@ Status HostedGroup::status() const {
   } else {
     status.id = host_.identity().identity()->node;
     status.group = id();
+    status.failure = failure();
   }
-  status.waiting_for =
-      is_opening_ ? "the state with which the cluster begins" : beginning_.waiting_for();
+  status.waiting_for = is_opening_ && !failure() ? "the state with which the cluster begins"
+                                                 : beginning_.waiting_for();
   return status;
 }
 
@@ -102,6 +125,29 @@ void HostedGroup::wind_down() {
   if (!replica_) return;
   replica_->wind_down();
   if (replica_->core().is_leader()) replica_->transfer_leadership(NodeId{}, [](Result<void>) {});
+}
+
+void HostedGroup::stop(Instant deadline) {
+  if (!stop_by_) wind_down();
+  stop_by_ = std::min(stop_by_.value_or(deadline), deadline);
+}
+
+// A replica that confirms its removal lets the leader forget it, and so comes back after an erasure
+// without an election: see Core::ends_term_of_erasure().
+bool HostedGroup::may_close() const {
+  if (!stop_by_) return false;
+  if (host_.now() >= *stop_by_) return true;
+  return is_idle() && (!replica_ || failure() || !is_departing(replica_->core()));
+}
+
+void HostedGroup::close() {
+  beginning_.close();
+  if (!replica_) return;
+  replica_->stop();
+  if (!failure() && replica_->told_leader()) {
+    host_.leader_changed(id(), NodeId{}, replica_->core().term());
+  }
+  replica_->run_completions();
 }
 
 bool HostedGroup::is_idle() const {
@@ -136,10 +182,25 @@ void Host::take_in(HostedGroup& group) {
   if (group.replica() != nullptr) opened(group);
 }
 
+void Host::let_go(GroupId group) {
+  groups_.extract(group).mapped()->close();
+  failed_.erase(group);
+  stopped_.insert(group);
+  peers_changed_ = true;
+  driver_.wake();
+}
+
 // Connections that other groups need exist already.
 void Host::opened(HostedGroup& group) {
   driver_.opened(group.id());
   for (const auto& [peer, directory] : connected_) group.replica()->peer_connected(peer);
+  // Peers ask for the versions once for each connection, but the group may have other options now.
+  if (stopped_.erase(group.id()) > 0) {
+    for (const auto& [peer, directory] : connected_) {
+      if (driver_.transport().version_with(peer) < 2) continue;
+      group.receive({peer, identity_.identity()->node, VersionRequest{}}, {});
+    }
+  }
   peers_changed_ = true;
   wake(group.id());
 }
@@ -166,6 +227,7 @@ void Host::failed(GroupId group, const Error& why) {
     failed->fail(why);
     if (failed->told_leader()) driver_.leader_changed(group, NodeId{}, failed->core().term());
   } else {
+    groups_.at(group)->failed(why);
     RAFT_LOG(log_, error, "the group has failed: " + why.detail);
   }
   driver_.failed(group, why);
@@ -290,7 +352,8 @@ Hello Host::hello(Purpose purpose, NodeId target) {
     if (replica == nullptr) continue;
     // Peers name one removal at a time: the next one must come to light, too.
     const auto& failure = replica->failure();
-    if (!failure || failure->code != Errc::removed) hello.standings.push_back(replica->standing());
+    if (failure && failure->code == Errc::removed) continue;
+    hello.standings.push_back(standing_of(*replica));
   }
   return hello;
 }

@@ -51,11 +51,21 @@ class HostedGroup final {
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
   Status status() const;
+  const std::optional<Error>& failure() const {
+    return replica_ ? replica_->failure() : beginning_.failure();
+  }
+  /// Stops this group alone: winds it down, with time until the deadline for pending requests.
+  void stop(Instant deadline);
+  /// Host::let_go() may follow: nothing is pending, or the deadline has passed. False before
+  /// stop().
+  bool may_close() const;
 
   // --- for the host ---
   void tick();
   void receive(ServiceMessage message, Replica::Reply reply);
   void claimed(const Hello& by) { beginning_.claimed(by); }
+  void failed(const Error& why) { beginning_.failed(why); }
+  void close();
   /// Refuses new requests and transfers leadership; pending requests continue.
   void wind_down();
   /// No request is pending.
@@ -73,6 +83,7 @@ class HostedGroup final {
   std::unique_ptr<Replica> replica_;
   bool is_opening_ = false;  ///< A founder's replica, on a worker.
   bool is_winding_down_ = false;
+  std::optional<Instant> stop_by_;
 };
 
 /// One per running node. Used by one thread, except for what groups ask for while they are opened.
@@ -81,8 +92,11 @@ class Host : public TransportHandler, public Driver {
   Host(HostDriver& driver, IdentityKeeper& identity, util::Log log);
   ~Host() override;
 
-  /// Runs an opened group from now on. It must stay until close().
+  /// Runs an opened group from now on. It must stay until let_go() or close().
   void take_in(HostedGroup& group);
+  /// Completes the group's pending requests as close() does, and forgets it. Not within a turn. Its
+  /// worker and its storage must confirm nothing from now on.
+  void let_go(GroupId group);
 
   // --- the turn ---
   /// Carries out what the turn's events led to. run_completions() may follow.
@@ -120,7 +134,7 @@ class Host : public TransportHandler, public Driver {
   void judge_again(NodeId peer) override { gatekeeper_.forget(peer); }
   void failed(GroupId group, const Error& why) override;
   void opened(HostedGroup& group);
-  bool has_failed(GroupId group) const { return failed_.contains(group); }
+  FounderChoice& founder_choice() { return founder_choice_; }
   const Directories& connected() const { return connected_; }
 
   HostDriver& driver() { return driver_; }
@@ -145,6 +159,8 @@ class Host : public TransportHandler, public Driver {
   std::set<GroupId> woken_;    ///< Have a part in the next turn.
   std::set<GroupId> turning_;  ///< Have had a part in this one, and may have completions to run.
   std::set<GroupId> failed_;
+  std::set<GroupId> stopped_;  ///< Have run in this process before.
+  FounderChoice founder_choice_;
   Gatekeeper gatekeeper_;
   Directories connected_;
   std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/describe.hpp"
+#include "replica/founding.hpp"
 #include "replica/options_check.hpp"
 #include "util/assert.hpp"
 
@@ -426,15 +427,15 @@ void Replica::soft_state_changed(const core::SoftState& soft) {
 /// Fails the replica once it knows that it was removed. If the removing entry is committed here, it
 /// is applied first, so that a caller who asked for the removal gets an answer.
 ///
-/// The removal is final: with it in the log, the replica fails again after every restart. To come
-/// back, the node needs a new data directory.
+/// With the removal in its log, the replica fails again after every restart. To come
+/// back, the node erases the group.
 void Replica::fail_if_removed() {
   if (!core_.removed()) return;
   const LoggedMembership& last = core_.membership();
   const bool is_to_be_applied = last.index <= core_.commit() && reached_ < last.index &&
                                 !last.membership->names(self_.id, self_.instance);
   if (is_to_be_applied) return;
-  fail({Errc::removed, "this node was removed from the cluster"});
+  fail({Errc::removed, was_removed("this node", group())});
 }
 
 /// Fails the replica before it writes or acknowledges an entry or a snapshot of a version that it

@@ -9,9 +9,11 @@
 namespace raft::replica {
 namespace {
 
-/// The error that callers get from a failed group. Failures of founding and joining become
-/// `stopped`: they concern only the operator.
-Error refusal_after(const Error& failure) {
+/// The error that callers get from a failed group. A node that never became a member tells why. On
+/// a member, failures that concern only the operator become `stopped`: its callers use another
+/// node.
+Error refusal_after(const Error& failure, const core::Core& core) {
+  if (!core.was_named() && !may_retry(failure.code)) return failure;
   switch (failure.code) {
     case Errc::removed:
     case Errc::corrupt:
@@ -108,7 +110,7 @@ Ticket Replica::start(Caller&& caller) {
 std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
   const Request& request = caller.request;
   if (caller.from && !leads()) return not_leading();
-  if (failure_) return refusal_after(*failure_);
+  if (failure_) return refusal_after(*failure_, core_);
   // A node that stops transfers its leadership.
   if (std::holds_alternative<Transfer>(request)) return std::nullopt;
   if (stopping_) return Error{Errc::stopped, "the group is shutting down"};
@@ -415,7 +417,7 @@ void Replica::give_up_all(const Error& error) {
   while (const auto ticket = callers_.due(never)) {
     const Caller& caller = callers_.at(*ticket);
     if (!caller.from) {
-      give_up(*ticket, refusal_after(error));
+      give_up(*ticket, refusal_after(error, core_));
     } else if (is_write(caller.request)) {
       callers_.remove(*ticket);
     } else {

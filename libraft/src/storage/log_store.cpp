@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "protocol/encoding.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_records.hpp"
 #include "storage/record.hpp"
@@ -123,6 +124,15 @@ std::optional<Error> find_contradiction(const RecoveredLog& log, Term last_term,
   return std::nullopt;
 }
 
+Bytes key_behind_all(GroupId group) { return key_behind(group, Index{~std::uint64_t{0}}); }
+
+Result<HardState> read_hard_state(const KvEngine& engine, GroupId group) {
+  const Bytes key = hard_state_key(group);
+  const Result<std::optional<Bytes>> value = engine.get(key);
+  if (!value) return value.error();
+  return *value ? decode_hard_state(key, **value) : HardState{};
+}
+
 }  // namespace
 
 LogStore::LogStore(const KvEngine& engine, GroupId group) : engine_(engine), group_(group) {}
@@ -139,9 +149,21 @@ Result<std::vector<GroupId>> find_groups(const KvEngine& engine) {
           return false;
         });
     if (!scanned) return scanned.error();
-    if (found) groups.push_back(*found);
+    if (found && !is_erased(engine, *found)) groups.push_back(*found);
   } while (found && found->value + 1 != 0);
   return groups;
+}
+
+bool is_erased(const KvEngine& engine, GroupId group) {
+  const Result<HardState> hard_state = read_hard_state(engine, group);
+  if (!hard_state || !hard_state->erased) return false;
+  bool has_log = false;
+  const Result<void> scanned =
+      engine.scan({base_key(group), key_behind_all(group)}, [&](BytesView, BytesView) {
+        has_log = true;
+        return false;
+      });
+  return scanned && !has_log;
 }
 
 Result<RecoveredLog> LogStore::recover() {
@@ -261,6 +283,29 @@ void LogStore::stage_compaction(const SnapshotMeta& base, KvBatch& batch) {
   erase_records(records_.begin(), first_ <= last_ ? std::prev(behind) : behind, batch);
   const Bytes key = base_key(group_);
   batch.put(key, encode_record(key, base));
+}
+
+Result<void> LogStore::stage_erasure(KvBatch& batch) const {
+  Result<HardState> kept = read_hard_state(engine_, group_);
+  if (!kept) return kept.error();
+  std::optional<Error> wrong;
+  const RecoveredLog log = examine([&](const Error& error) {
+    wrong = error;
+    return false;
+  });
+  // Without a term, a damaged log has lost its hard state, and with it its vote.
+  if (wrong && (wrong->code != Errc::corrupt || kept->term == Term{})) return *std::move(wrong);
+  if (kept->term == Term{}) return {};
+  // Where a damaged log ends is not known, but none of its entries is of a later term.
+  const EntryId last = wrong ? EntryId{kept->term, Index{term_limit - 1}}
+                             : EntryId{*log.term_at(log.last), log.last};
+  kept->commit = Index{};
+  kept->erased.term = kept->term;
+  kept->erased.last = std::max(kept->erased.last, last);
+  const Bytes key = hard_state_key(group_);
+  batch.put(key, encode_record(key, *kept));
+  batch.erase_range(base_key(group_), key_behind_all(group_));
+  return {};
 }
 
 void LogStore::erase_records(Records::iterator first, Records::iterator last, KvBatch& batch) {

@@ -14,8 +14,11 @@
 
 namespace raft::storage {
 
-/// Which groups have something in the log, ascending. Errors: those of the engine.
+/// Which groups have something in the log, ascending, without the erased ones. Errors: those of the
+/// engine.
 Result<std::vector<GroupId>> find_groups(const KvEngine& engine);
+/// Whether the group's tombstone is all that the log has of it. False also if that cannot be read.
+bool is_erased(const KvEngine& engine, GroupId group);
 
 /// Turns batches of the core into batches of the engine. It writes nothing itself, so that
 /// one sync serves all groups. recover() first, then stage() and stage_compaction() from one thread
@@ -41,6 +44,11 @@ class LogStore {
   /// The log begins behind the new base, which is at most the last index; records with nothing else
   /// are erased. Does nothing if it begins there already, or later. Needs no sync of its own.
   void stage_compaction(const SnapshotMeta& base, KvBatch& batch);
+
+  /// Replaces the log by a tombstone that keeps term and vote; needs no recover(), and the entries
+  /// may be damaged. Adds nothing if the group has never stored anything. Errors: corrupt (the hard
+  /// state is), newer_format, those of the engine.
+  Result<void> stage_erasure(KvBatch& batch) const;
 
   /// Entries from `first` to at most `last`, about `bytes_max` bytes but at least one. Fewer or
   /// none if some were erased or are not written yet; never with a gap. Errors: corrupt names the

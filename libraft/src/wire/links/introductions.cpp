@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "protocol/kinds.hpp"
 #include "util/assert.hpp"
 
 namespace raft::wire {
@@ -84,11 +85,13 @@ void Introductions::hello_received(Connection& connection, const Hello& hello) {
 void Introductions::established(Connection& connection) {
   control_.heard(*connection.peer());
   const auto attempt = attempt_of(connection);
-  if (!attempt->second.request) {
+  const std::optional<ServiceBody>& request = attempt->second.request;
+  const auto since = []<class Body>(const Body&) { return kind_of<Body>.since; };
+  if (!request || std::visit(since, *request) > connection.version()) {
     return finish(attempt, Introduction{*connection.peer(), std::nullopt});
   }
   connection.send(attempt->second.group,
-                  ServiceMessage{environment_.own(), connection.node(), *attempt->second.request});
+                  ServiceMessage{environment_.own(), connection.node(), *request});
   connection.flush();
 }
 

@@ -118,7 +118,8 @@ void Reception::received(Connection& connection, GroupId, Message&&) { connectio
 void Reception::received(Connection& connection, GroupId group, ServiceMessage&& message) {
   const auto newcomer = find(connection);
   const bool may_ask = std::holds_alternative<JoinRequest>(message.body) ||
-                       std::holds_alternative<FoundingRequest>(message.body);
+                       std::holds_alternative<FoundingRequest>(message.body) ||
+                       std::holds_alternative<AdmissionRequest>(message.body);
   if (newcomer->has_asked || !may_ask) {
     log("question" + connection.remote_host(),
         "closed the connection of " + connection.remote() +

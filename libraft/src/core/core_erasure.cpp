@@ -1,0 +1,32 @@
+// A replica that was erased and starts again under the same instance. Its tombstone keeps term and
+// vote, and stands for the erased log in elections. See decision 37.
+#include <algorithm>
+
+#include "core/core.hpp"
+
+namespace raft::core {
+
+/// Whether the leader may count on `lacking`, an entry that this replica acknowledged and erased. A
+/// leader never sends again what a peer has acknowledged, so the replica ends that leader's term.
+/// The next leader finds out what each peer has.
+bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
+  const Erasure& erased = hard_.erased;
+  if (message.term != erased.term || lacking > erased.last.index) return false;
+  become_follower(hard_.term.next(), NodeId{});
+  answer_stale_term(message);
+  return true;
+}
+
+/// The log that an erased replica receives names it and removes it, as in its former life. So it
+/// counts as a member only once it has committed what a leader had when it first reached it: that
+/// includes the entry that adds it again.
+void Core::return_if_caught_up() {
+  const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
+  if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;
+  const LoggedMembership& current = log_.membership_at(hard_.commit);
+  if (!current.membership->names(options_.id, options_.instance)) return;
+  hard_.erased = {};
+  named_by_ = current.index;
+}
+
+}  // namespace raft::core

@@ -1,0 +1,52 @@
+#include "node/group_run.hpp"
+
+#include <utility>
+
+#include "node/index_skip.hpp"
+#include "node/node_impl.hpp"
+#include "replica/options_check.hpp"
+
+namespace raft::node {
+namespace {
+
+// Each run needs another seed: its requests are numbered from there, and answers to those of an
+// earlier run must fit none.
+std::uint64_t seed_of(const storage::Identity& identity, GroupId group,
+                      std::uint64_t earlier_runs) {
+  return identity.instance.low ^ (identity.boot.value << 32) ^ group.value ^ (earlier_runs << 48);
+}
+
+}  // namespace
+
+GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine,
+                   std::uint64_t earlier_runs)
+    : node_(node),
+      machine_(std::move(machine)),
+      store_(node.directory().engine(), options.group),
+      files_(node.directory().snapshots(), options.group),
+      storage_(node.strand(), node.alive(), store_, node.storage_thread()),
+      worker_(node.strand(), node.alive(), node.workers()),
+      engine_(node.directory().engine(), node.storage_thread()),
+      hosted_(node.host(), options,
+              {*machine_, storage_, worker_, store_, engine_, files_,
+               seed_of(*node.directory().identity(), options.group, earlier_runs),
+               [this](const std::string& path) { return take_backup(path); }}) {}
+
+Result<void> GroupRun::open() {
+  if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
+  return hosted_.open();
+}
+
+Result<SnapshotMeta> GroupRun::take_backup(const std::string& path) {
+  return node::import_backup(path, files_);
+}
+
+// Jobs come first, since a founder's job writes to the log.
+void GroupRun::drain(util::UniqueFunction<void()> drained) {
+  storage_.close();
+  worker_.close([this, drained = std::move(drained)]() mutable {
+    storage_.after_writes(std::move(drained));
+  });
+}
+
+}  // namespace raft::node

@@ -1,0 +1,159 @@
+// The groups of a node: they start, stop and are erased while the others run.
+#include <algorithm>
+#include <boost/asio/dispatch.hpp>
+#include <boost/asio/post.hpp>
+#include <utility>
+
+#include "node/node_impl.hpp"
+#include "replica/erasure.hpp"
+
+namespace raft {
+
+/// Returns the number of the group's earlier runs.
+Result<std::uint64_t> Node::Impl::reserve(GroupId id, Use use) {
+  const util::MutexLock lock(slots_mutex_);
+  if (!takes_groups_) return Error{Errc::stopped, "the node is shutting down"};
+  Slot& slot = slots_[id];
+  const std::string group = "group " + to_string(id);
+  if (slot.use == Use::erasing) return Error{Errc::busy, group + " is being erased"};
+  if (slot.use != Use::idle) {
+    return Error{Errc::invalid_argument, group + " runs already: stop it first"};
+  }
+  slot.use = use;
+  return slot.runs;
+}
+
+void Node::Impl::release(GroupId id) {
+  const util::MutexLock lock(slots_mutex_);
+  slots_.at(id).use = Use::idle;
+}
+
+// --- starting ---
+
+// Reads the log and restores the machine on the calling thread: that takes long, and the other
+// groups must not wait for it.
+Result<Group*> Node::Impl::start_group(const GroupOptions& options, node::MachinePtr machine) {
+  const Result<std::uint64_t> earlier_runs = reserve(options.group, Use::starting);
+  if (!earlier_runs) return earlier_runs.error();
+  auto run = std::make_unique<node::GroupRun>(*this, options, std::move(machine), *earlier_runs);
+  const Result<void> opened = run->open();
+  Group* handle = nullptr;
+  {
+    const util::MutexLock lock(slots_mutex_);
+    Slot& slot = slots_.at(options.group);
+    if (!opened || !takes_groups_) {
+      slot.use = Use::idle;
+      return opened ? Error{Errc::stopped, "the node is shutting down"} : opened.error();
+    }
+    if (!slot.group) slot.group = std::make_unique<Group::Impl>(*this, options.group);
+    slot.use = Use::running;
+    ++slot.runs;
+    slot.group->publish(run->hosted().status());
+    arriving_.push_back({slot.group.get(), std::move(run)});
+    handle = &slot.group->handle();
+  }
+  stall_watch_.start();
+  boost::asio::dispatch(strand_, [this, alive = alive_] {
+    if (!alive.expired()) take_in_groups();
+  });
+  return handle;
+}
+
+std::vector<Node::Impl::Arrival> Node::Impl::take_arrivals() {
+  const util::MutexLock lock(slots_mutex_);
+  return std::exchange(arriving_, {});
+}
+
+void Node::Impl::take_in_groups() {
+  for (auto& [group, run] : take_arrivals()) {
+    tick_every_ = std::min(tick_every_, run->hosted().options().timing.tick);
+    group->begin_run(std::move(run));
+    groups_[group->id()] = group;
+    host_.take_in(group->hosted());
+  }
+  publish();
+  if (!groups_.empty() && !std::exchange(is_ticking_, true)) schedule_tick();
+}
+
+// --- stopping ---
+
+/// Also those that are stopped.
+std::vector<Group::Impl*> Node::Impl::all_groups() {
+  const util::MutexLock lock(slots_mutex_);
+  std::vector<Group::Impl*> all;
+  for (const auto& [id, slot] : slots_) {
+    if (slot.group) all.push_back(slot.group.get());
+  }
+  return all;
+}
+
+void Node::Impl::stop_group(GroupId id, Duration grace, node::Call<> call) {
+  if (is_stopped_ || stopping_) return call.complete_later(Errc::stopped);
+  take_in_groups();
+  const auto found = groups_.find(id);
+  if (found == groups_.end() && !endings_.contains(id)) return call.complete_later({});
+  endings_[id].calls.push_back(std::move(call));
+  if (found == groups_.end()) return;
+  found->second->hosted().stop(replica::after(now(), grace));
+  found->second->wind_down();
+}
+
+void Node::Impl::close_stopping_groups() {
+  for (auto& [id, ending] : endings_) {
+    const auto found = groups_.find(id);
+    if (found == groups_.end() || !found->second->hosted().may_close()) continue;
+    ending.draining = found->second->end_run();
+    host_.let_go(id);
+    groups_.erase(found);
+    ending.draining->drain([this, group = id] { drained(group); });
+  }
+}
+
+// A machine may take long to close its store or to free its memory.
+void Node::Impl::drained(GroupId id) {
+  std::unique_ptr<node::GroupRun>& run = endings_.at(id).draining;
+  node::MachinePtr machine = run->take_machine();
+  run.reset();
+  workers_.run([this, id, machine = std::move(machine)]() mutable {
+    machine.reset();
+    boost::asio::post(strand_, [this, id, alive = alive_] {
+      if (alive.expired()) return;
+      release(id);
+      auto ended = endings_.extract(id);
+      for (node::Call<>& call : ended.mapped().calls) call.complete_later({});
+    });
+  });
+}
+
+// --- any thread ---
+
+Result<void> Node::Impl::erase_group(GroupId id) {
+  if (const auto reserved = reserve(id, Use::erasing); !reserved) return reserved.error();
+  node::SharedEngine engine(directory_->engine(), storage_thread_);
+  Result<void> erased = replica::erase_group(id, engine, directory_->snapshots(), *directory_);
+  release(id);
+  if (erased) RAFT_LOG(log_, info, "erased group " + to_string(id));
+  return erased;
+}
+
+Result<std::vector<GroupId>> Node::Impl::stored_groups() {
+  return replica::stored_groups(directory_->engine(), *directory_->identity());
+}
+
+std::vector<GroupId> Node::Impl::running_groups() const {
+  const util::MutexLock lock(slots_mutex_);
+  std::vector<GroupId> running;
+  for (const auto& [id, slot] : slots_) {
+    if (slot.use == Use::running) running.push_back(id);
+  }
+  return running;
+}
+
+Group* Node::Impl::running_group(GroupId id) const {
+  const util::MutexLock lock(slots_mutex_);
+  const auto found = slots_.find(id);
+  const bool runs = found != slots_.end() && found->second.use == Use::running;
+  return runs ? &found->second.group->handle() : nullptr;
+}
+
+}  // namespace raft

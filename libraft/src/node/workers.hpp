@@ -1,0 +1,51 @@
+// The node's threads for work that may block.
+#pragma once
+
+#include <atomic>
+#include <boost/asio/post.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <cstddef>
+#include <cstdint>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include <libraft/types.hpp>
+
+namespace raft::node {
+
+/// A pool that grows while long jobs occupy all of its threads, so that the slow state machines of
+/// some groups do not hold up the others. Added threads stay until the end.
+class Workers {
+ public:
+  explicit Workers(std::size_t threads) : threads_per_group_(threads), pool_(threads) {}
+
+  /// Any thread.
+  template <class Job>
+  void run(Job job) {
+    ++given_;
+    boost::asio::post(pool_, [this, job = std::move(job)]() mutable {
+      job();
+      ++finished_;
+    });
+  }
+  /// On the strand: adds a thread if jobs wait and none has finished for a while. The pool never
+  /// has more than its initial number of threads for each of the `groups`.
+  void tick(Instant now, std::size_t groups);
+  /// Waits for the jobs that run; the others are dropped.
+  void join();
+
+  boost::asio::thread_pool& pool() { return pool_; }
+
+ private:
+  const std::size_t threads_per_group_;
+  std::atomic<std::uint64_t> given_{0};
+  std::atomic<std::uint64_t> finished_{0};
+  boost::asio::thread_pool pool_;
+  std::vector<std::thread> added_;
+
+  std::uint64_t finished_at_tick_ = 0;
+  Instant moved_at_{};  ///< The last tick before which a job finished, or at which none waited.
+};
+
+}  // namespace raft::node

@@ -1,0 +1,29 @@
+// Erases the data of a group that does not run, and lists the groups that have data.
+#pragma once
+
+#include <vector>
+
+#include <libraft/error.hpp>
+#include <libraft/types.hpp>
+#include "replica/ports.hpp"
+#include "storage/file_system.hpp"
+#include "storage/identity.hpp"
+#include "storage/kv_engine.hpp"
+
+namespace raft::replica {
+
+/// One synced batch replaces the log by a tombstone; then the group's snapshot files are removed,
+/// and it stops joining. After a crash the log is whole or erased, and the call may be repeated.
+/// Blocks. Errors: those of LogStore::stage_erasure() and of the disk.
+Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
+                         IdentityKeeper& keeper);
+
+/// Removes the snapshot files that an interrupted erasure has left. For the start of a node.
+Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
+                             const storage::Identity& identity);
+
+/// The groups that have a log or are being joined, ascending. Errors: those of the engine.
+Result<std::vector<GroupId>> stored_groups(const storage::KvEngine& engine,
+                                           const storage::Identity& identity);
+
+}  // namespace raft::replica

@@ -1,0 +1,35 @@
+// Looks for members that are not connected, at the addresses in a group's options.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <libraft/options.hpp>
+#include "core/core.hpp"
+
+namespace raft::replica {
+
+/// The nodes that are connected, with the instance of each.
+using Directories = std::map<NodeId, InstanceId>;
+
+/// Members may have moved while this node was down. An introduction tells both nodes each other's
+/// address. The search goes on when there is a leader, since the missing member may only know old
+/// addresses.
+class MemberSearch {
+ public:
+  MemberSearch(const Founding& founding, const std::string& own_address);
+
+  /// The address to introduce this node to now, if any. To be called on each tick.
+  std::optional<std::string> next(const core::Core& core, const Directories& connected,
+                                  Instant now);
+
+ private:
+  std::vector<std::string> seeds_;
+  std::size_t turn_ = 0;
+  Instant not_before_{};
+};
+
+}  // namespace raft::replica

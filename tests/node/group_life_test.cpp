@@ -1,0 +1,312 @@
+// Groups stop, start again and are erased while their nodes and the other groups run.
+#include <catch2/catch.hpp>
+#include <filesystem>
+
+#include "node/group_nodes.hpp"
+
+using boost::system::error_code;
+using Catch::Contains;
+using raft::Errc;
+using test::GroupNodes;
+using Ids = std::vector<raft::GroupId>;
+using Strings = std::vector<std::string>;
+
+namespace {
+
+const raft::Founding waiting{.wait_to_be_added = true};
+
+/// Groups 1 and 2 on the nodes 1 to 3, each with the word "first".
+void form_shards(GroupNodes& nodes) {
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes.open(id);
+  for (std::uint64_t group = 1; group <= 2; ++group) {
+    for (std::uint64_t id = 1; id <= 3; ++id) nodes.start(id, group, nodes.list({1, 2, 3}));
+    nodes.propose(1, group, "first");
+    for (std::uint64_t id = 1; id <= 3; ++id) REQUIRE(nodes.read(id, group) == 1);
+  }
+}
+
+error_code propose_once(GroupNodes& nodes, raft::Group& group) {
+  return nodes.outcome([&](auto done) {
+    group.async_propose("once", [done](error_code error, const raft::Applied&) { done(error); });
+  });
+}
+
+void take_snapshot(GroupNodes& nodes, std::uint64_t id, std::uint64_t group) {
+  REQUIRE_FALSE(
+      nodes.outcome([&](auto done) { nodes.group(id, group).async_take_snapshot(done); }));
+}
+
+}  // namespace
+
+TEST_CASE("a group stops and starts again while the other one serves", "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  raft::Group& handle = nodes.group(1, 2);
+  CHECK(nodes.node(1).groups() == Ids{{1}, {2}});
+  CHECK(nodes.node(1).group({2}) == &handle);
+  CHECK(nodes.node(1).erase_group({2}).code() == Errc::invalid_argument);
+
+  nodes.stop_group(1, 2);
+  CHECK(nodes.node(1).groups() == Ids{{1}});
+  CHECK(nodes.node(1).group({2}) == nullptr);
+  CHECK(nodes.node(1).stored_groups().value() == Ids{{1}, {2}});
+  CHECK(propose_once(nodes, handle) == Errc::stopped);
+  CHECK(handle.status().role == raft::RoleNow::follower);
+  CHECK_FALSE(handle.status().leader);
+  nodes.stop_group(1, 2);
+  nodes.propose(1, 1, "meanwhile");
+  nodes.propose(2, 2, "meanwhile");
+
+  nodes.start(1, 2);
+  CHECK(&nodes.group(1, 2) == &handle);
+  CHECK(nodes.read(1, 2) == 2);
+  CHECK(nodes.failures(1).empty());
+}
+
+TEST_CASE("a group whose machine has failed claims no leadership and starts again",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  const std::uint64_t leader = nodes.group(1, 2).status().leader.value;
+  const std::uint64_t other = leader % 3 + 1;
+  nodes.machine(leader, 2).before_apply = [] { throw std::runtime_error("a hiccup"); };
+  nodes.propose(other, 2, "second");
+  nodes.run_until([&] { return nodes.failures(leader).contains(2); });
+  CHECK(nodes.group(leader, 2).status().role == raft::RoleNow::follower);
+  CHECK_FALSE(nodes.group(leader, 2).status().leader);
+  nodes.stop_group(leader, 2);
+  nodes.start(leader, 2);
+  nodes.propose(leader, 2, "third");
+  CHECK(nodes.read(leader, 2) == 3);
+}
+
+// The caller may destroy its machine once the stop has completed.
+TEST_CASE("the stop of a group waits for its machine, and answers what is pending",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  test::Gate gate;
+  nodes.open(1);
+  nodes.start(1, 1, test::bootstrap(), true);
+  nodes.start(1, 2, test::bootstrap(), true);
+  nodes.machine(1, 2).before_apply = gate.pass();
+  std::optional<error_code> proposed;
+  nodes.group(1, 2).async_propose("held", [&](error_code error, auto) { proposed = error; });
+  nodes.run_until([&] { return gate.arrived() == 1; });
+  std::optional<error_code> stopped;
+  nodes.node(1).async_stop_group({2}, {}, [&](error_code error) { stopped = error; });
+  nodes.run_until([&] { return proposed.has_value(); });
+  CHECK(*proposed == Errc::unknown_outcome);
+  nodes.propose(1, 1, "meanwhile");
+  CHECK_FALSE(stopped);
+  CHECK(nodes.node(1).erase_group({2}).code() == Errc::invalid_argument);
+
+  SECTION("until the machine returns") {
+    gate.open();
+    nodes.run_until([&] { return stopped.has_value(); });
+    CHECK_FALSE(*stopped);
+    nodes.start(1, 2);
+    CHECK(nodes.read(1, 2) == 1);
+  }
+  SECTION("or the node stops") {
+    CHECK_FALSE(nodes.outcome([&](auto done) { nodes.node(1).async_stop({}, done); }));
+    CHECK(stopped == error_code(Errc::stopped));
+  }
+}
+
+TEST_CASE("slow machines do not hold up that of another group", "[node][group-life]") {
+  GroupNodes nodes;
+  test::Gate gate;
+  nodes.open(1);
+  for (std::uint64_t group = 1; group <= 5; ++group) nodes.start(1, group, test::bootstrap(), true);
+  for (std::uint64_t group = 1; group <= 4; ++group) {
+    nodes.machine(1, group).before_apply = gate.pass();
+    nodes.group(1, group).async_propose("held", [](error_code, const raft::Applied&) {});
+  }
+  nodes.run_until([&] { return gate.arrived() == 4; });
+  nodes.propose(1, 5, "quick");
+  CHECK(nodes.read(1, 5) == 1);
+}
+
+// The returning replica reads its own removal in the log, with and without having had it before.
+TEST_CASE("a shard moves to another node and back without a restart", "[node][group-life]") {
+  GroupNodes nodes;
+  nodes.options.limits.append_bytes_max = 1;
+  form_shards(nodes);
+  nodes.open(4);
+  nodes.start(4, 2, waiting);
+  REQUIRE(nodes.add(1, 2, 4).empty());
+  nodes.run_until_voters(1, 2, {1, 2, 3, 4});
+  const bool hears_of_removal = GENERATE(true, false);
+  if (!hears_of_removal) nodes.stop_group(3, 2);
+  nodes.remove(1, 2, 3);
+  if (hears_of_removal) nodes.run_until([&] { return nodes.failures(3).contains(2); });
+  nodes.erase(3, 2);
+  CHECK(nodes.node(3).stored_groups().value() == Ids{{1}});
+  nodes.propose(4, 2, "away");
+
+  if (GENERATE(true, false)) {
+    nodes.start(3, 2, waiting);
+    REQUIRE(nodes.add(1, 2, 3).empty());
+  } else {
+    nodes.start(3, 2, test::join(nodes.address(1)));
+  }
+  nodes.run_until_voters(1, 2, {1, 2, 3, 4});
+  nodes.remove(1, 2, 4);
+  nodes.stop(1);
+  nodes.propose(3, 2, "back");
+  CHECK(nodes.read(3, 2) == 3);
+  CHECK(nodes.words(3, 2) == Strings{"first", "away", "back"});
+  nodes.propose(3, 1, "all the time");
+  CHECK(nodes.failures(3).empty());
+}
+
+TEST_CASE("a removed node comes back across restarts", "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  nodes.remove(1, 2, 3);
+  nodes.run_until([&] { return nodes.failures(3).contains(2); });
+  nodes.stop(3);
+  REQUIRE(nodes.open(3).stored_groups().value() == Ids{{1}, {2}});
+  REQUIRE(nodes.node(3).erase_group({2}));
+  nodes.start(3, 1);
+  nodes.start(3, 2, test::join(nodes.address(1)));
+  nodes.run_until_voters(1, 2, {1, 2, 3});
+  nodes.propose(3, 2, "back");
+  nodes.stop(3);
+  nodes.open(3);
+  for (const raft::GroupId group : nodes.node(3).stored_groups().value())
+    nodes.start(3, group.value);
+  CHECK(nodes.read(3, 2) == 2);
+  CHECK(nodes.failures(3).empty());
+}
+
+// Its leader counts on the erased entries, and could take the node for an old copy of itself.
+TEST_CASE("a member that erases its replica is filled again", "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  const std::uint64_t id = nodes.group(1, 2).status().leader.value % 3 + 1;
+  nodes.erase(id, 2);
+  if (GENERATE(false, true)) {
+    nodes.stop(id);
+    nodes.open(id);
+    nodes.start(id, 1);
+  }
+  nodes.start(id, 2, waiting);
+  nodes.run_until([&] { return nodes.words(id, 2) == Strings{"first"}; });
+  CHECK(nodes.read(id, 1) == 1);
+  CHECK(nodes.failures(id).empty());
+}
+
+TEST_CASE("adding a node whose replica cannot serve is refused with the reason",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  nodes.remove(1, 2, 3);
+  nodes.run_until([&] { return nodes.failures(3).contains(2); });
+  CHECK_THAT(nodes.add(1, 2, 3),
+             Contains("on node 3 has failed") && Contains("removed from group 2"));
+
+  nodes.erase(3, 2);
+  nodes.start(3, 2, test::bootstrap());
+  nodes.propose(3, 2, "another history");
+  CHECK_THAT(nodes.add(1, 2, 3), Contains("node 3 runs another group of this id"));
+  CHECK(nodes.group(1, 2).status().membership.membership->find({3}) == nullptr);
+}
+
+// The founder's term is the lowest: it was stopped before the others elected a leader.
+TEST_CASE("a dropped group leaves no files, and a new one of its id is empty",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  for (std::uint64_t id = 1; id <= 3; ++id) take_snapshot(nodes, id, 2);
+  nodes.erase(1, 2);
+  for (const std::uint64_t id : {2U, 3U, 2U}) {
+    nodes.propose(id, 2, "old");
+    nodes.outcome([&](auto done) { nodes.group(id, 2).async_transfer_leadership({id}, done); });
+  }
+  nodes.start(1, 2, nodes.list({1, 2, 3}));
+  nodes.run_until([&] { return !nodes.group(1, 2).status().waiting_for.empty(); });
+  CHECK_THAT(nodes.group(1, 2).status().waiting_for, Contains("node 2 still has the group"));
+
+  for (std::uint64_t id = 2; id <= 3; ++id) nodes.erase(id, 2);
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    CHECK(std::filesystem::is_empty(nodes.directory(id) + "/snapshots"));
+    CHECK(nodes.node(id).stored_groups().value() == Ids{{1}});
+  }
+  for (std::uint64_t id = 2; id <= 3; ++id) nodes.start(id, 2, nodes.list({1, 2, 3}));
+  nodes.propose(2, 2, "new");
+  for (std::uint64_t id = 1; id <= 3; ++id) CHECK(nodes.read(id, 2) == 1);
+  CHECK(nodes.words(3, 2) == Strings{"new"});
+}
+
+TEST_CASE("shards in a ring are founded whatever the order of their starts", "[node][group-life]") {
+  const std::map<std::uint64_t, std::set<std::uint64_t>> places{
+      {1, {1, 2, 3}}, {2, {2, 3, 4}}, {3, {1, 3, 4}}, {4, {1, 2, 4}}};
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
+  const auto start_shards_of = [&](std::uint64_t id) {
+    for (const auto& [group, ids] : places) {
+      if (ids.contains(id)) nodes.start(id, group, nodes.list(ids));
+    }
+  };
+  for (std::uint64_t id = 2; id <= 4; ++id) start_shards_of(id);
+  const bool is_first_late = GENERATE(true, false);
+  if (is_first_late) nodes.propose(2, 2, "without node 1");
+  start_shards_of(1);
+  for (const auto& [group, ids] : places) nodes.propose(*ids.rbegin(), group, "founded");
+  for (std::uint64_t id = 1; id <= 4; ++id) {
+    CHECK(nodes.failures(id).empty());
+    CHECK(nodes.node(id).identity().cluster == nodes.node(1).identity().cluster);
+  }
+}
+
+TEST_CASE("groups that share no node are founded in the cluster that they name",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
+  const auto found = [&](std::uint64_t group, const std::set<std::uint64_t>& ids) {
+    raft::Founding how = nodes.list(ids);
+    how.cluster = {7, 7};
+    for (const std::uint64_t id : ids) nodes.start(id, group, how);
+    nodes.propose(*ids.rbegin(), group, "founded");
+  };
+  found(1, {1, 2});
+  found(2, {3, 4});
+  found(3, {2, 3});
+  CHECK(nodes.node(4).identity().cluster == raft::ClusterId{7, 7});
+}
+
+TEST_CASE("a group that could not begin tells why", "[node][group-life]") {
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes.open(id);
+  raft::Founding how = nodes.list({1, 2, 3});
+  Errc code = Errc::conflict;
+  std::string detail = "the lists of members differ";
+  if (GENERATE(true, false)) {
+    nodes.start(2, 1, nodes.list({2, 3}));
+  } else {
+    how = {.join = {nodes.address(2)}, .join_timeout = std::chrono::milliseconds(1)};
+    code = Errc::timed_out;
+    detail = "nobody took this node in";
+  }
+  nodes.start(1, 1, how);
+  CHECK(propose_once(nodes, nodes.group(1, 1)) == code);
+  CHECK(propose_once(nodes, nodes.group(1, 1)) == code);
+  const raft::Status status = nodes.group(1, 1).status();
+  REQUIRE(status.failure);
+  CHECK_THAT(status.failure->detail, Contains(detail));
+}
+
+TEST_CASE("a log sink that throws stops no group", "[node][group-life]") {
+  GroupNodes nodes;
+  std::atomic<int> thrown{0};
+  nodes.log = [&](raft::LogLevel, std::string_view, std::string_view) {
+    throw std::runtime_error("line " + std::to_string(++thrown));
+  };
+  form_shards(nodes);
+  nodes.stop(1);
+  nodes.propose(2, 1, "after an election");
+  CHECK(thrown > 0);
+  nodes.stop(2);
+  nodes.stop(3);
+}

@@ -1,0 +1,200 @@
+// What an erased replica still owes the others, and what a crash leaves of an erasure.
+#include "replica/erasure.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "core/core.hpp"
+#include "core/random.hpp"
+#include "replica/hand_ports.hpp"
+#include "storage/keys.hpp"
+#include "storage/snapshot_format.hpp"
+
+namespace raft::replica {
+namespace {
+
+constexpr GroupId erased_group{2};
+constexpr NodeId erased_node{3};
+constexpr InstanceId erased_instance{3, 3};
+
+EntryPtr entry_naming(std::uint64_t index, const std::vector<std::uint64_t>& ids) {
+  auto membership = std::make_shared<Membership>();
+  for (const std::uint64_t id : ids) membership->members.push_back({NodeId{id}, {id, id}, "host"});
+  return std::make_shared<const Entry>(Entry{Term{4}, Index{index}, {}, MembershipPtr(membership)});
+}
+
+/// Node 3. In each of the groups 1 to 3 it has voted for node 1 in term 5, and has two entries of
+/// term 4 and a snapshot file.
+struct ErasingNode final : IdentityKeeper {
+  ErasingNode() {
+    open_identity();
+    for (const GroupId group : {GroupId{1}, GroupId{2}, GroupId{3}}) {
+      storage::LogStore store(disk.engine(), group);
+      REQUIRE(store.recover());
+      write(store, {0,
+                    HardState{Term{5}, NodeId{1}, Index{1}},
+                    {},
+                    {entry_naming(1, {3}), entry_naming(2, {1, 2, 3})}});
+      REQUIRE(
+          disk.files().create(storage::snapshot_name(group, {Term{4}, Index{1}})).value()->sync());
+    }
+    REQUIRE(disk.files().sync_folder());
+  }
+
+  void open_identity() {
+    file = storage::IdentityFile::open(disk.root(), erased_node, erased_instance, false).value();
+  }
+  std::shared_ptr<const storage::Identity> identity() const override { return file->identity(); }
+  Result<void> change_identity(const std::function<void(storage::Identity&)>& change) override {
+    storage::Identity changed = *identity();
+    change(changed);
+    return file->change(changed);
+  }
+  std::optional<Error> final_error() const override { return file->final_error(); }
+
+  void write(storage::LogStore& store, const PersistWork& work) {
+    storage::KvBatch batch;
+    store.stage(work, batch);
+    REQUIRE(disk.engine().write(batch, true));
+  }
+  Result<void> erase() { return erase_group(erased_group, disk.engine(), disk.files(), *this); }
+  void start() {
+    core::Options options;
+    options.id = erased_node;
+    options.instance = erased_instance;
+    core.emplace(options, core::Recovered{log.recover().value(), {}}, now);
+  }
+  /// What the core sends, once its disk has confirmed all.
+  std::vector<Message> sent() {
+    std::vector<Message> all;
+    while (core->has_ready()) {
+      const core::Ready ready = core->take_ready(now);
+      all.insert(all.end(), ready.send.begin(), ready.send.end());
+      if (!ready.persist) continue;
+      write(log, *ready.persist);
+      core->persisted(ready.persist->number, now);
+    }
+    return all;
+  }
+  std::vector<Message> receive(std::uint64_t from, std::uint64_t term, MessageBody body) {
+    core->receive({NodeId{from}, erased_node, Term{term}, std::move(body)}, now);
+    return sent();
+  }
+  bool votes_for(std::uint64_t candidate, std::uint64_t term, EntryId last) {
+    const auto replies = receive(candidate, term, VoteRequest{last, false, erased_instance});
+    return std::get<VoteReply>(replies.at(0).body).granted;
+  }
+  /// From node 1 in term 6; it is committed at once.
+  void append(const EntryPtr& entry) {
+    const Index before = entry->index.prev();
+    receive(1, 6,
+            AppendRequest{
+                {{}, {}, entry->index}, {before.value > 0 ? Term{4} : Term{}, before}, {entry}});
+  }
+
+  sim::Disk disk;
+  std::optional<storage::IdentityFile> file;
+  storage::LogStore log{disk.engine(), erased_group};
+  std::optional<core::Core> core;
+  Instant now{std::chrono::hours(1)};
+};
+
+}  // namespace
+
+TEST_CASE("an erased replica does not vote twice in a term", "[replica][erasure]") {
+  ErasingNode node;
+  REQUIRE(node.erase());
+  node.start();
+  CHECK(node.core->log().last_index() == Index{});
+  CHECK_FALSE(node.votes_for(2, 5, {Term{4}, Index{2}}));
+  CHECK(node.votes_for(1, 5, {Term{4}, Index{2}}));
+}
+
+TEST_CASE("an erased replica elects no leader that lacks what it had", "[replica][erasure]") {
+  ErasingNode node;
+  REQUIRE(node.erase());
+  if (GENERATE(false, true)) REQUIRE(node.erase());
+  node.start();
+  CHECK_FALSE(node.votes_for(2, 6, {Term{4}, Index{1}}));
+  CHECK(node.votes_for(1, 6, {Term{4}, Index{2}}));
+
+  node.append(entry_naming(1, {3}));  // By this entry it is the only voter.
+  node.now += std::chrono::minutes(1);
+  node.core->tick(node.now);
+  CHECK(node.sent().empty());
+  CHECK(node.core->role() == RoleNow::follower);
+}
+
+TEST_CASE("a damaged log is erased, unless its vote is lost", "[replica][erasure]") {
+  ErasingNode node;
+  SECTION("entries") {
+    node.disk.engine().rot(storage::entry_key(erased_group, Index{1}), 100);
+    REQUIRE(node.erase());
+    node.start();
+    CHECK_FALSE(node.votes_for(2, 6, {Term{5}, Index{1000}}));
+    CHECK(node.votes_for(2, 7, {Term{6}, Index{3}}));
+  }
+  SECTION("hard state") {
+    node.disk.engine().rot(storage::hard_state_key(erased_group), 100);
+    CHECK(node.erase().code() == Errc::corrupt);
+    CHECK(node.disk.files().list().value().size() == 3);
+  }
+}
+
+TEST_CASE("an erased replica does not take its former removal for a new one",
+          "[replica][erasure]") {
+  ErasingNode node;
+  REQUIRE(node.erase());
+  node.start();
+  node.receive(1, 6, AppendRequest{{}, {Term{4}, Index{4}}, {}});
+  for (const EntryPtr& entry :
+       {entry_naming(1, {3}), entry_naming(2, {1, 2, 3}), entry_naming(3, {1, 2})}) {
+    node.start();
+    node.append(entry);
+    CHECK_FALSE(node.core->was_named());
+    CHECK_FALSE(node.core->removed());
+  }
+  node.append(entry_naming(4, {1, 2, 3}));
+  CHECK(node.core->was_named());
+  CHECK_FALSE(node.log.recover().value().hard_state.erased);
+  node.append(entry_naming(5, {1, 2}));
+  CHECK(node.core->removed());
+}
+
+TEST_CASE("a power cut leaves a group whole or erased, and the others whole",
+          "[replica][erasure][crash]") {
+  core::Random random(GENERATE(1U, 2U, 3U, 4U));
+  std::set<bool> outcomes;
+  for (std::uint64_t cut = 0; cut < 30; ++cut) {
+    INFO("cut after " << cut << " changes");
+    ErasingNode node;
+    const bool joins = cut % 2 == 1;
+    if (joins) REQUIRE(node.change_identity([](auto& own) { own.joining[erased_group] = {"a"}; }));
+    node.disk.faults().power_off_after(cut / 2);
+    const bool is_confirmed = node.erase().has_value();
+    node.disk.faults().power_off();
+    node.disk.power_on(random);
+    node.open_identity();
+    REQUIRE(finish_erasures(node.disk.engine(), node.disk.files(), *node.identity()));
+
+    const RecoveredLog left = node.log.recover().value();
+    const bool is_erased = left.last == Index{};
+    outcomes.insert(is_erased);
+    CHECK(left.hard_state.term == Term{5});
+    CHECK(left.hard_state.vote == NodeId{1});
+    CHECK((is_erased ? left.hard_state.erased.last.index : left.last) == Index{2});
+    const std::size_t files = node.disk.files().list().value().size();
+    const std::size_t listed = stored_groups(node.disk.engine(), *node.identity()).value().size();
+    CHECK((is_erased || files == 3));
+    CHECK((listed == 3 || (is_erased && files == 2)));
+    CHECK((listed == 2 || !is_confirmed));
+    CHECK((is_confirmed || cut < 28));
+
+    REQUIRE(node.erase());
+    CHECK(node.disk.files().list().value().size() == 2);
+    CHECK(stored_groups(node.disk.engine(), *node.identity()).value() ==
+          std::vector<GroupId>{{1}, {3}});
+  }
+  CHECK(outcomes.size() == 2);
+}
+
+}  // namespace raft::replica
