@@ -149,6 +149,7 @@ class RocksEngine::Impl {
     is_waiting_ = !opened && opened.code() == Errc::storage_full;
     if (!opened) return opened;
     warnings->unmute();
+    compacts_at_once_ = false;
     return {};
   }
 
@@ -161,6 +162,7 @@ class RocksEngine::Impl {
     rocksdb::Status added = out.PutLogData(to_slice(mark_));
     for (const KvBatch::Operation& operation : batch.operations) {
       if (added.ok()) added = add_to(out, operation);
+      has_erased_ = has_erased_ || operation.kind != KvBatch::Kind::put;
     }
     if (added.ok()) added = collect_garbage_if_due(out.GetDataSize());
     if (!added.ok()) return written(added);
@@ -218,7 +220,29 @@ class RocksEngine::Impl {
     return opened;
   }
 
+  // The files of erased entries go when their tombstones are flushed and compacted. Further writes
+  // usually cause both, but a short disk refuses those. Both run in the background, and the next
+  // write reports a failure.
+  void set_space_short(bool is_short) {
+    if (failed_ || !db_ || (!is_short && !compacts_at_once_)) return;
+    if (is_short && !has_space_to_flush()) return;
+    if (std::exchange(compacts_at_once_, is_short) != is_short) {
+      const std::string files = std::to_string(is_short ? 1 : files_merged);
+      db_->SetOptions({{"level0_file_num_compaction_trigger", files}}).PermitUncheckedError();
+    }
+    if (!is_short || !std::exchange(has_erased_, false)) return;
+    rocksdb::FlushOptions options;
+    options.wait = false;
+    options.allow_write_stall = true;  // Else this call would wait for earlier flushes.
+    db_->Flush(options).PermitUncheckedError();
+  }
+
  private:
+  bool has_space_to_flush() const {
+    std::uint64_t free = 0;
+    return env_->GetFreeSpace(folder_, &free).ok() && free >= 2 * count_bytes_to_open();
+  }
+
   /// A few entries of a quiet group keep a whole blob file. RocksDB's garbage collection copies the
   /// entries of the oldest files, needed or not, so it is on only while most of all bytes are
   /// erased.
@@ -334,6 +358,8 @@ class RocksEngine::Impl {
   bool is_waiting_ = false;              ///< The last try to open it found no space.
   std::string shortage_;                 ///< What the last write lacked.
   std::size_t since_garbage_check_ = 0;  ///< Bytes written.
+  bool has_erased_ = true;               ///< Since the last flush for want of space.
+  bool compacts_at_once_ = false;        ///< Each new table is compacted, for want of space.
   std::atomic<bool> failed_{false};
 };
 
@@ -356,5 +382,7 @@ Result<void> RocksEngine::scan(const KeyRange& range, const Visit& visit) const 
 }
 
 Result<void> RocksEngine::resume() { return impl_->resume(); }
+
+void RocksEngine::set_space_short(bool is_short) { impl_->set_space_short(is_short); }
 
 }  // namespace raft::storage

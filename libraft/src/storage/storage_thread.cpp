@@ -208,6 +208,7 @@ void StorageThread::Impl::look_at_space(Clock::time_point now) {
   looked_at_space_ = now;
   space_.restore_reserve();
   low_on_space_ = space_.free_bytes() < options_.low_bytes;
+  engine_.set_space_short(low_on_space_);
 }
 
 StorageThread::StorageThread(KvEngine& engine, std::string folder, StorageThreadOptions options)
