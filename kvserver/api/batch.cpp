@@ -67,6 +67,7 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
     throw bad_request("touch needs the new ttl; 0: for ever");
   } else if (content) {
     operation.ttl = cache.ttl_of(std::nullopt);
+    operation.has_default_ttl = true;
   }
   if (object.contains("cas")) {
     const auto cas = whole_number(object, "cas");

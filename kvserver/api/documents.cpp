@@ -222,7 +222,7 @@ Response status_document(const Facts& facts) {
   body["bytes"] = facts.state.bytes;
   body["bytes_max"] = facts.state.limit;
   body["max_data"] = facts.data_bytes_max;
-  body["full"] = facts.state.full != 0;
+  body["full"] = facts.is_full();
   body["keys_with_ttl"] = facts.state.expiring;
   json::array peers;
   for (const auto& peer : status.peers) peers.push_back(peer_object(peer, status.last_index));

@@ -64,8 +64,9 @@ Answer put(Service& service, Call& call, BytesView value) {
   const Bytes key = call.key();
   const Condition condition = call.condition();
   call.check_value(value);
-  const raft::Duration ttl = service.cache().ttl_of(call.ttl());
-  const Command command{{Kind::put, key, value, condition, ttl}};
+  const std::optional<raft::Duration> asked = call.ttl();
+  const raft::Duration ttl = service.cache().ttl_of(asked);
+  const Command command{{Kind::put, key, value, condition, ttl, !asked}};
   const Replies replies = co_await service.write(call, command);
   Response response;
   if (call.style == Style::text) {
@@ -142,7 +143,7 @@ Answer update_value(Service& service, Call& call) {
   }
   const Command command{{counts ? Kind::increment : Kind::touch, key,
                          counts ? BytesView(amount) : BytesView(), call.condition(),
-                         service.cache().ttl_of(call.ttl())}};
+                         service.cache().ttl_of(call.ttl()), !call.ttl()}};
   Replies replies = co_await service.write(call, command);
   Reply& reply = replies.front();
   if (reply.outcome == Outcome::not_found) throw no_such_key();

@@ -224,7 +224,7 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
              facts.state.limit);
   page.gauge("kv_own_data_limit_bytes", "This node's --max-data, in force while it leads.",
              facts.data_bytes_max);
-  page.gauge("kv_full", "1 while writes that add data are refused.", facts.state.full);
+  page.gauge("kv_full", "1 while writes that add data are refused.", facts.is_full());
   page.gauge("kv_keys_with_ttl", "Keys that expire.", facts.state.expiring);
   // Prometheus would take a fall for a reset, and count all since the founding again.
   page.family("kv_expired_total", "counter", "Keys that have expired, in the whole cluster.");
@@ -234,6 +234,9 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   if (!facts.is_replaying) page.sample(facts.state.evicted);
   page.counter("kv_hits_total", "Keys read here that were there.", facts.hits);
   page.counter("kv_misses_total", "Keys read here that were not there.", facts.misses);
+  page.family("kv_oldest_session_seconds", "gauge",
+              "How long the least recently active client with a session has been remembered.");
+  page.sample(std::chrono::duration<double>(facts.status.oldest_session).count());
   page.gauge("kv_watchers", "Open watches and long polls.", facts.watchers);
   page.counter("kv_watch_overflows_total", "Watches dropped because they fell behind.",
                facts.watch_overflows);

@@ -53,7 +53,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
       return {ProblemCode::removed, "this node was removed from the cluster"};
     case Errc::storage_full:
       return {ProblemCode::storage_full,
-              attempt.is_write ? "writes go on by themselves; the node's log names the limit"
+              attempt.is_write ? "writes resume once there is space, which deleting keys can free"
                                : "without space this node cannot follow the leader; "
                                  "ask another one, or with consistency=stale"};
     case Errc::corrupt:
@@ -130,6 +130,16 @@ Problem problem_from(const Refusal& refusal, const Backend& backend) {
       break;
     case Refusal::Cause::draining:
       problem.code = ProblemCode::draining;
+      break;
+    case Refusal::Cause::reused:
+      problem.code = ProblemCode::key_reused;
+      break;
+    case Refusal::Cause::reply_gone:
+      problem.code = ProblemCode::reply_gone;
+      problem.applied = Effect::yes;
+      break;
+    case Refusal::Cause::overdue:
+      problem.code = ProblemCode::storage_full;
       break;
   }
   if (refusal.may_have_written) problem.applied = Effect::unknown;

@@ -45,6 +45,7 @@ Facts Cache::facts() const {
   facts.free_bytes = backend_.free_bytes();
   facts.uptime = Access::Clock::now() - started_;
   facts.draining = draining();
+  facts.lacks_room = lacks_room();
   if (!first_commit_ && facts.status.leader) first_commit_ = facts.status.commit;
   facts.is_replaying = !first_commit_ || facts.status.applied < *first_commit_;
   return facts;

@@ -11,6 +11,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kvserver/cache/access.hpp"
@@ -60,6 +61,7 @@ struct Listing {
   std::uint64_t bytes = 0;                 ///< Of a page: the sum of all sizes,
   std::size_t expiring = 0;                ///< and the number of keys with a time to live.
   std::optional<Bytes> next;               ///< There are more keys after this one.
+  LogTime first_deadline{};                ///< Of a page; 0: no key expires.
 };
 
 /// All data as the bytes of a file. Reading them may block.
@@ -110,6 +112,10 @@ class Cache {
   /// In several entries, so that none takes long to apply. Returns the number of keys erased.
   Awaitable<std::int64_t> erase_prefix(Access& access, BytesView prefix);
 
+  /// Whether this node has lately refused an evictable key that did not fit beside the keys that
+  /// may not be evicted, and the data has not shrunk since.
+  bool lacks_room() const;
+
   // The node and its cluster: cache.cpp.
 
   /// The members, with every change that was complete before.
@@ -139,6 +145,26 @@ class Cache {
     std::uint32_t version = 1;
     std::size_t operations = 0;
     std::bitset<operations_max> increments;
+    std::vector<std::pair<std::size_t, Bytes>> reads;  ///< Place and key of each get and touch.
+    bool is_evictable = false;                         ///< It writes a key that may be evicted.
+    bool frees_space = false;
+    Fingerprint fingerprint;  ///< If the client has named a session.
+    bool sends_fingerprint = false;
+  };
+
+  /// A lower bound of the room that eviction can make, so that few writes have to measure it.
+  struct Room {
+    std::uint64_t bytes = 0;
+    std::uint64_t limit = 0;          ///< At the measurement,
+    std::uint64_t pinned_growth = 0;  ///< as is Store::pinned_growth().
+    Access::Clock::time_point valid_until{};
+  };
+
+  /// The state in which an evictable key was last refused.
+  struct Shortfall {
+    std::uint64_t bytes = 0;
+    std::uint64_t limit = 0;
+    Access::Clock::time_point shown_until{};
   };
 
   void count_lookup(const Bytes& key, const std::optional<Item>& item);
@@ -147,11 +173,15 @@ class Cache {
   void admit_watcher(const Access& access, Index from) const;
   bool is_foreign(const Access& access, Index index) const;
   void refuse_if_draining() const;
+  void refuse_if_overdue(LogTime expires) const;
 
   Awaitable<Replies> propose(Access& access, Bytes command, Shape shape,
                              std::span<const Index> any_of);
-  Awaitable<> choose_condition(Access& access, Bytes& command, std::span<const Index> any_of);
-  Awaitable<> refuse_if_growing(Access& access, BytesView command);
+  Awaitable<> choose_condition(Access& access, Bytes& command, Fingerprint fingerprint,
+                               std::span<const Index> any_of);
+  bool is_known_to_fit(std::uint64_t growth, const State& state) const;
+  Awaitable<> refuse_if_growing(Access& access, BytesView command, const Shape& shape);
+  Awaitable<> read_values_again(Access& access, const Shape& shape, Replies& replies);
 
   Backend& backend_;
   Store& store_;
@@ -164,6 +194,8 @@ class Cache {
   ReadMarks read_marks_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
+  Room room_;
+  Shortfall shortfall_;
   mutable std::optional<Index> first_commit_;  // That facts() has seen with a leader.
 };
 

@@ -26,6 +26,10 @@ struct Facts {
   bool draining = false;
   bool is_replaying = false;  ///< After a start the store's totals are lower than they were before.
   bool is_current = false;    ///< It has just applied what the leader had committed.
+  bool lacks_room = false;    ///< See Cache::lacks_room().
+
+  /// Whether writes are refused for want of room below the limit.
+  bool is_full() const { return state.full != 0 || lacks_room; }
 };
 
 /// On the leader: the members that do not answer, also where their connections stand.

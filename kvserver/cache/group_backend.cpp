@@ -150,9 +150,10 @@ asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(
   co_return std::move(backup);
 }
 
-// A store on disk flushes instead, and RocksDB then compacts a file that is mostly deletions. After
-// a failure the files stay as they are until the next snapshot.
+// A store in memory is written as a snapshot, one on disk is compacted; either lets the log be
+// compacted too. After a failure the files stay as they are.
 asio::awaitable<void> GroupBackend::rewrite_files() {
+  store_.request_compaction();
   co_await group_->async_take_snapshot(as_results);
 }
 

@@ -23,17 +23,21 @@ constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
 // Less dead space is not worth a rewrite.
 constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
+// With so much free space, a shortage is one of descriptors.
+constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // While the data still shrinks, a rewrite waits for so many looks.
 constexpr unsigned shrinking_looks_max = 10;
 
 }  // namespace
 
-bool DeadSpace::look(std::uint64_t bytes) {
+bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
   const bool is_shrinking = bytes < std::exchange(last_, bytes);
   note_peak(bytes);
-  const bool is_mostly_dead = bytes < peak_ / 2 && peak_ - bytes >= dead_bytes_min;
-  looks_dead_ = is_mostly_dead ? looks_dead_ + 1 : 0;
-  if (looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
+  const bool is_worth_it = (is_short || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
+  looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
+  // Overwritten values are dead too, which the size of the data does not show.
+  const bool has_become_short = !std::exchange(was_short_, is_short) && is_short;
+  if (!has_become_short && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
   peak_ = bytes;
   return true;
 }
@@ -56,6 +60,8 @@ asio::awaitable<void> Housekeeper::rest(raft::Duration pause) {
 // the leader adds empty ones. They take a tenth of the time as a rule, however many keys are due.
 asio::awaitable<void> Housekeeper::tick() {
   const Store& store = backend_.store();
+  raft::ProposeOptions options(proposal_deadline);
+  options.frees_space = true;
   raft::Term led;
   raft::Duration pause = look_interval;
   for (;;) {
@@ -70,7 +76,7 @@ asio::awaitable<void> Housekeeper::tick() {
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
-    const auto applied = co_await backend_.propose(*std::move(command), proposal_deadline);
+    const auto applied = co_await backend_.propose(*std::move(command), options);
     if (applied) pause = std::min(9 * (std::chrono::steady_clock::now() - begun), pause_max);
   }
 }
@@ -108,8 +114,16 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
     co_await rest(std::chrono::seconds(1));
     if (has_stopped_) co_return;
     dead_space_.note_peak(backend_.store().take_peak_bytes());
-    if (dead_space_.look(backend_.store().state().bytes)) co_await backend_.rewrite_files();
+    const std::uint64_t bytes = backend_.store().state().bytes;
+    if (dead_space_.look(bytes, needs_space(bytes))) co_await backend_.rewrite_files();
   }
+}
+
+// Whether the disk is short and has room for a rewrite: a store in memory writes all its data.
+bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
+  const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
+  if (free >= ample_bytes || !backend_.status().shortage) return false;
+  return backend_.store().machine().may_block() || live_bytes < free / 2;
 }
 
 }  // namespace kv

@@ -19,13 +19,14 @@ class DeadSpace {
 
   /// The data has had this size at some time since the last look.
   void note_peak(std::uint64_t bytes) { peak_ = std::max(peak_, bytes); }
-  /// True: rewrite the files now.
-  bool look(std::uint64_t bytes);
+  /// True: rewrite the files now. On a disk that `is_short`, any dead space is worth it.
+  bool look(std::uint64_t bytes, bool is_short = false);
 
  private:
   std::uint64_t peak_;  // Since the files were last rewritten.
   std::uint64_t last_ = 0;
   unsigned looks_dead_ = 0;  // In a row.
+  bool was_short_ = false;
 };
 
 /// Used on the backend's executor only, which runs no handler after this is destroyed.
@@ -41,6 +42,7 @@ class Housekeeper {
   boost::asio::awaitable<void> tick();
   boost::asio::awaitable<void> propose_marks();
   boost::asio::awaitable<void> reclaim_space();
+  bool needs_space(std::uint64_t live_bytes) const;
   boost::asio::awaitable<void> rest(raft::Duration pause);
 
   Cache& cache_;

@@ -15,6 +15,8 @@ namespace asio = boost::asio;
 
 constexpr std::size_t page_bytes = std::size_t{1} << 20;
 constexpr long backups_max = 4;
+// The leader's entries let a key expire within this time, if the log can be written.
+constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
 
 raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
                         Listing& listing) {
@@ -30,7 +32,9 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
     const bool expires = item.expires != LogTime{};
     const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
     listing.bytes += cost;
-    if (expires) ++listing.expiring;
+    if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
+      listing.first_deadline = item.expires;
+    }
     if (listing.shown == Listing::Shown::count) return true;
     listing.keys.emplace_back(key);
     listing.sizes.push_back({cost, item.expires});
@@ -62,6 +66,7 @@ Cache::Awaitable<> Cache::get(Lookup& lookup) {
   Access& access = lookup.access;
   return backend_.read(access.level, access.time_left(), [this, &lookup](const Store& store) {
     auto found = look_up(store, lookup);
+    if (found && lookup.item) refuse_if_overdue(lookup.item->expires);
     if (found) count_lookup(lookup.key, lookup.item);
     return found;
   });
@@ -76,7 +81,11 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
   };
   co_await backend_.read(access.level, access.time_left(), look);
   const std::optional<Item>& item = lookup.item;
-  if (!is_foreign(access, poll.after) && !(item && item->change_index > poll.after)) {
+  // The client may have seen a change of a former cluster that this one has never had.
+  const bool may_be_lost =
+      item && item->change_index < poll.after && poll.after < store_.state().founded_at;
+  if (!may_be_lost && !is_foreign(access, poll.after) &&
+      !(item && item->change_index > poll.after)) {
     // A key that is there tells its last change itself. Of one that is not, only the history knows
     // whether it was deleted since.
     const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
@@ -86,6 +95,7 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
     access.restart();
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   }
+  if (item) refuse_if_overdue(item->expires);
   count_lookup(lookup.key, item);
 }
 
@@ -126,10 +136,22 @@ Cache::Awaitable<Listing> Cache::get(Access& access, std::vector<Bytes> keys) {
   };
   co_await backend_.read(access.level, access.time_left(), look);
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
+    if (const auto& item = listing.items[at]) refuse_if_overdue(item->expires);
     count_lookup(listing.keys[at], listing.items[at]);
     if (listing.items[at]) ++listing.count;
   }
   co_return listing;
+}
+
+// Without disk space the log's clock stands still. To hide the key instead would let it reappear,
+// since only an entry can remove it on all nodes.
+void Cache::refuse_if_overdue(LogTime expires) const {
+  if (expires == LogTime{}) return;
+  const raft::Duration late = store_.now().since_founding - expires.since_founding;
+  if (late <= expiry_delay_max || !backend_.status().shortage) return;
+  throw Refusal(Refusal::Cause::overdue,
+                "a key's time is over, and this node has no space for the entry that removes it; "
+                "ask another one");
 }
 
 // Lists do not come here: they are no sign that a key is wanted.
@@ -147,6 +169,7 @@ Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listin
     return fill(store, range, limit, listing);
   };
   co_await scan(access, look);
+  refuse_if_overdue(listing.first_deadline);
   co_return listing;
 }
 

@@ -21,14 +21,17 @@ struct Attempt {
 /// Thrown by the operations of Cache and by the reads of Backend.
 struct Refusal : std::exception {
   enum class Cause : std::uint8_t {
-    cluster,    ///< libraft or the store reported `error`.
-    condition,  ///< The condition of `operation` does not hold, or its value is no number.
-    too_large,  ///< With `operation` the values read exceed values_read_max.
-    malformed,  ///< The store could not apply the command.
-    full,       ///< The data is above its limit, and no key may be evicted.
-    crowded,    ///< Too many watchers or backups are open.
-    forgotten,  ///< The history no longer has the changes that were asked for.
-    draining,   ///< This node is shutting down.
+    cluster,     ///< libraft or the store reported `error`.
+    condition,   ///< The condition of `operation` does not hold, or its value is no number.
+    too_large,   ///< With `operation` the values read exceed values_read_max.
+    malformed,   ///< The store could not apply the command.
+    full,        ///< The data is above its limit, and no key may be evicted.
+    crowded,     ///< Too many watchers or backups are open.
+    forgotten,   ///< The history no longer has the changes that were asked for.
+    draining,    ///< This node is shutting down.
+    reused,      ///< Another request was carried out under this session number.
+    reply_gone,  ///< The request was carried out before, and a value that it has read is gone.
+    overdue,     ///< A key's time is over, but a full disk keeps this node from learning its fate.
   };
 
   Refusal(Cause why, std::string text) : cause(why), detail(std::move(text)) {}

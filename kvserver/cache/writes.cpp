@@ -1,13 +1,24 @@
 // Writes of the cache: what is admitted, and what their replies mean.
+#include <openssl/sha.h>
+
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
+#include <libraft/bytes.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/cache/cache.hpp"
 
 namespace kv {
 namespace {
+
+// A measurement of the room covers so much more than its write, for the writes after it. It ages,
+// since keys come into their last minute.
+constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
+constexpr auto room_lifetime = std::chrono::milliseconds(100);
+// Longer than the usual interval of scrapes, and too short for one refusal to raise the alert.
+constexpr auto shortfall_shown = std::chrono::seconds(45);
 
 // The last reply says why nothing has changed.
 Refusal refusal_of(const Replies& replies) {
@@ -49,9 +60,65 @@ raft::Result<std::uint64_t> growth_of(const Command& command, const Store& store
   return added - std::min(added, removed);
 }
 
-// Whether so many more bytes would pass the limit while no key could make room for them.
-bool cannot_fit(std::uint64_t bytes, const State& state) {
-  return state.limit != 0 && state.expiring == 0 && state.bytes + bytes > state.limit;
+// The same at most, from the size of the encoded command.
+std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
+  return 2 * (command.size() + operations * State::key_overhead);
+}
+
+// How much may be added to the data if every key that may be evicted goes, but for those of the
+// command. It stops counting at `wanted`.
+raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
+                                     const Store& store, const State& state) {
+  const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
+  // Far above a limit that was lowered, a count of all that has to go would take too long.
+  const std::uint64_t needed = std::min(minus(state.bytes + wanted, state.limit), 2 * wanted);
+  const auto evictable = store.evictable_bytes(needed, command);
+  if (!evictable) return evictable.error();
+  return *evictable >= needed ? wanted : minus(state.limit + *evictable, state.bytes);
+}
+
+// Of what the client has asked for, so that it is the same on every node and in every attempt.
+std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
+  for (Operation& operation : command) {
+    if (operation.has_default_ttl) operation.ttl = raft::Duration(-1);
+  }
+  Bytes bytes = encode(command);
+  for (const Index index : any_of.subspan(std::min<std::size_t>(any_of.size(), 1))) {
+    raft::util::Writer(bytes).u64(index.value);
+  }
+  Bytes hash(SHA256_DIGEST_LENGTH, '\0');
+  ::SHA256(reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size(),
+           reinterpret_cast<unsigned char*>(hash.data()));
+  return raft::util::Reader(hash).u64();
+}
+
+// It deletes, and stores nothing.
+bool frees_space(const Command& command) {
+  const auto erases = [](const Operation& operation) {
+    return operation.kind == Kind::erase || operation.kind == Kind::erase_prefix;
+  };
+  const auto stores_nothing = [&](const Operation& operation) {
+    return erases(operation) || operation.kind == Kind::get;
+  };
+  return std::ranges::any_of(command, erases) && std::ranges::all_of(command, stores_nothing);
+}
+
+// The value that the entry at `index` gave to a key, if the store or its history still has it.
+raft::Result<std::optional<Bytes>> value_at(const Bytes& key, Index index, const Store& store,
+                                            const ChangeHistory& history) {
+  auto present = store.get(key);
+  if (!present) return present.error();
+  if (std::optional<Item>& item = *present; item && item->change_index == index) {
+    return std::optional(std::move(item->value));
+  }
+  const auto page = history.read(index, KeyFilter{key}, 1);
+  if (page && !page->entries.empty() && page->entries.front()->index == index) {
+    for (const Change& change : page->entries.front()->changes) {
+      const bool is_it = change.event == Event::put && change.key == key;
+      if (is_it) return std::optional(Bytes(read_item(change.item).value));
+    }
+  }
+  return std::optional<Bytes>();
 }
 
 }  // namespace
@@ -61,24 +128,45 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
   Shape shape;
   shape.version = version_of(command);
   shape.operations = command.size();
+  shape.frees_space = frees_space(command);
   for (std::size_t at = 0; at < std::min(command.size(), operations_max); ++at) {
-    shape.increments[at] = command[at].kind == Kind::increment;
+    const Operation& operation = command[at];
+    shape.increments[at] = operation.kind == Kind::increment;
+    shape.is_evictable = shape.is_evictable || operation.ttl > protected_time;
+    if (operation.kind == Kind::get || operation.kind == Kind::touch) {
+      shape.reads.emplace_back(at, operation.key);
+    }
   }
-  return propose(access, encode(command), shape, any_of);
+  if (!access.session.client.empty()) {
+    shape.fingerprint = fingerprint_of(command, any_of);
+    // Both versions are committed ones, so the leader need not check the command's.
+    shape.sends_fingerprint = store_.state().version >= 2 || backend_.status().version.machine >= 2;
+  }
+  Bytes bytes = encode(command, shape.sends_fingerprint ? shape.fingerprint : Fingerprint());
+  return propose(access, std::move(bytes), std::move(shape), any_of);
 }
 
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
-  if (any_of.size() > 1) co_await choose_condition(access, command, any_of);
+  if (any_of.size() > 1) {
+    const Fingerprint sent = shape.sends_fingerprint ? shape.fingerprint : Fingerprint();
+    co_await choose_condition(access, command, sent, any_of);
+  }
   const State state = store_.state();
-  const std::uint64_t growth_max = 2 * (command.size() + shape.operations * State::key_overhead);
-  if (state.full != 0 || cannot_fit(growth_max, state)) {
-    co_await refuse_if_growing(access, command);
+  if (state.full != 0 ||
+      (shape.is_evictable && !is_known_to_fit(growth_max_of(command, shape.operations), state))) {
+    co_await refuse_if_growing(access, command, shape);
   }
   raft::ProposeOptions options(access.session, access.time_left());
   options.machine_version = shape.version;
+  options.frees_space = shape.frees_space;
   const auto applied = co_await backend_.propose(std::move(command), std::move(options));
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
+  if (const Fingerprint first = fingerprint_in(applied->reply);
+      first && first != shape.fingerprint) {
+    throw Refusal(Refusal::Cause::reused,
+                  "another request was sent with this Idempotency-Key; give each write its own");
+  }
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
@@ -93,11 +181,14 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
       access.entry = raft::EntryId{applied->id.term, reply.change_index};
     }
   }
+  if (std::ranges::any_of(*replies, &Reply::lacks_value)) {
+    co_await read_values_again(access, shape, *replies);
+  }
   co_return *std::move(replies);
 }
 
 // The present value tells which of several changes the condition can name.
-Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command,
+Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, Fingerprint fingerprint,
                                            std::span<const Index> any_of) {
   Command decoded = decode_command(command).value();
   const Look look = [&](const Store& store) -> raft::Result<void> {
@@ -110,34 +201,81 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command,
     return {};
   };
   co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
-  command = encode(decoded);
+  command = encode(decoded, fingerprint);
+}
+
+bool Cache::is_known_to_fit(std::uint64_t growth, const State& state) const {
+  if (state.limit == 0 || state.bytes + growth <= state.limit) return true;
+  return state.limit == room_.limit && Access::Clock::now() < room_.valid_until &&
+         growth + (store_.pinned_growth() - room_.pinned_growth) <= room_.bytes;
 }
 
 // Above the limit, what adds data is refused before it costs an entry. So is an evictable key that
-// would be the only one and does not fit: the next entry would evict it.
-Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command) {
+// does not fit beside the keys that may not be evicted: the next entry would evict it.
+Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
-  std::uint64_t growth = 0;
+  const std::uint64_t wanted = growth_max_of(command, shape.operations) + room_margin;
+  State state;
+  Room room;
+  bool fits = true;
   const Look look = [&](const Store& store) -> raft::Result<void> {
-    const auto added = growth_of(decoded, store);
-    if (!added) return added.error();
-    growth = *added;
+    room = {0, 0, store.pinned_growth(), Access::Clock::now() + room_lifetime};
+    state = store.state();
+    const auto growth = growth_of(decoded, store);
+    if (!growth) return growth.error();
+    fits = *growth == 0 || state.full == 0;
+    if (state.full != 0 || state.limit == 0 || !shape.is_evictable) return {};
+    const auto bytes = room_for(decoded, wanted, store, state);
+    if (!bytes) return bytes.error();
+    room.bytes = *bytes;
+    room.limit = state.limit;
+    fits = *growth <= room.bytes;
     return {};
   };
+  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   // Below the limit, a node that lags must not refuse what an acknowledged deletion made room for.
-  const auto level =
-      store_.state().full != 0 ? raft::ReadLevel::stale : raft::ReadLevel::linearizable;
-  co_await backend_.read(level, access.time_left(), look);
-  const State state = store_.state();
-  const auto is_evictable = [](const Operation& operation) {
-    return operation.ttl > protected_time;
-  };
-  const bool is_futile = cannot_fit(growth, state) && std::ranges::any_of(decoded, is_evictable);
-  if (growth == 0 || (state.full == 0 && !is_futile)) co_return;
+  if (!fits && state.full == 0) {
+    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
+  }
+  room_ = room;
+  if (fits) co_return;
+  if (state.full == 0)
+    shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
   Refusal refusal(Refusal::Cause::full, why_full(state));
   // Only the log knows whether an earlier attempt with this number was applied.
   refusal.may_have_written = !access.session.client.empty();
   throw std::move(refusal);
+}
+
+bool Cache::lacks_room() const {
+  const State state = store_.state();
+  return Access::Clock::now() < shortfall_.shown_until && state.limit == shortfall_.limit &&
+         state.bytes >= shortfall_.bytes;
+}
+
+// Sessions remember no values that were read, but the index of each names it.
+Cache::Awaitable<> Cache::read_values_again(Access& access, const Shape& shape, Replies& replies) {
+  const Look look = [&](const Store& store) -> raft::Result<void> {
+    for (const auto& [at, key] : shape.reads) {
+      Reply& reply = replies[at];
+      if (!reply.lacks_value) continue;
+      auto found = value_at(key, reply.change_index, store, watchers_.history());
+      if (!found) return found.error();
+      std::optional<Bytes>& value = *found;
+      reply.lacks_value = !value;
+      if (value) reply.value = *std::move(value);
+    }
+    return {};
+  };
+  try {
+    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
+  } catch (Refusal& refusal) {
+    refusal.may_have_written = true;
+    throw;
+  }
+  if (std::ranges::none_of(replies, &Reply::lacks_value)) co_return;
+  throw Refusal(Refusal::Cause::reply_gone,
+                "an earlier attempt was carried out, and a value that it read has changed since");
 }
 
 Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, BytesView prefix) {

@@ -16,7 +16,7 @@ struct Row {
 };
 
 // In the order of ProblemCode.
-constexpr std::array<Row, 27> rows{{
+constexpr std::array<Row, 29> rows{{
     {"bad_request", 400, "The request is malformed", false, 0},
     {"unauthorized", 401, "A token is needed", false, 0},
     {"forbidden", 403, "Not allowed", false, 0},
@@ -44,6 +44,8 @@ constexpr std::array<Row, 27> rows{{
     {"storage_full", 507, "Space or descriptors are short", true, 5000},
     {"memory_full", 507, "The data has reached its bound", true, 5000},
     {"version_too_old", 409, "The cluster runs an older version", true, 5000},
+    {"key_reused", 422, "The Idempotency-Key belongs to another request", false, 0},
+    {"reply_gone", 410, "The request was carried out, but its response is gone", false, 0},
 }};
 
 const Row& row(ProblemCode code) { return rows[static_cast<std::size_t>(code)]; }
@@ -96,7 +98,7 @@ Response to_response(const Problem& problem, Style style) {
   } else {
     response.content_type = text_plain;
     response.body = std::string(kind.code) + ": " + problem.detail;
-    // Below 500 the code itself says that nothing has happened.
+    // Below 500 the code itself says what has happened.
     if (status >= 500) response.body.append("; applied=").append(to_string(problem.applied));
     response.body.push_back('\n');
   }

@@ -39,6 +39,8 @@ enum class ProblemCode : std::uint8_t {
   storage_full,
   memory_full,
   version_too_old,
+  key_reused,
+  reply_gone,
 };
 
 /// The name on the wire: "no_leader".

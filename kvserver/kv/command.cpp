@@ -1,9 +1,11 @@
-// command   := format:u8=1 operation*
+// command   := format:u8=1 request? operation*
+// request   := 0x80 fingerprint:u64                                  (from version 2 on)
 // operation := kind:u8 condition ttl:u64 key_length:u16 value_length:u32 key value
 // condition := 0 | 1 since:u64 | 2
 // marks     := ( expires:u64 key_length:u16 key )*                   (the value of mark_read)
-// replies   := reply*
+// replies   := request? reply*                                       (request: if remembered)
 // reply     := outcome:u8 change_index:u64 ( ttl:u64 value_length:u32 value )?     (if it is found)
+//            | 0x81 change_index:u64 ttl:u64                         (found, and remembered)
 //
 // Numbers are little-endian, and nothing follows. A replica stops at a format or kind that it does
 // not know, and answers all other nonsense with `malformed`. So any new meaning, a new condition
@@ -23,6 +25,19 @@ using raft::util::Reader;
 using raft::util::Writer;
 
 constexpr std::uint8_t command_format = 1;
+constexpr std::uint8_t request_mark = 0x80;
+constexpr std::uint8_t found_without_value = 0x81;
+constexpr std::size_t request_bytes = 1 + 8;
+
+void write_request(Writer& out, Fingerprint fingerprint) {
+  if (!fingerprint) return;
+  out.u8(request_mark);
+  out.u64(*fingerprint);
+}
+
+bool begins_with_request(BytesView bytes) {
+  return bytes.starts_with(static_cast<char>(request_mark));
+}
 
 // Of an operation, beside its key and value, at its longest.
 constexpr std::size_t overhead_max = 1 + 9 + 8 + 2 + 4;
@@ -82,9 +97,9 @@ raft::Error newer_command(const std::string& part, std::uint8_t number, std::uin
 
 }  // namespace
 
-Bytes encode(const Command& command) {
-  std::size_t size = 1;
-  for (const auto& [kind, key, value, condition, ttl] : command) {
+Bytes encode(const Command& command, Fingerprint fingerprint) {
+  std::size_t size = 1 + (fingerprint ? request_bytes : 0);
+  for (const auto& [kind, key, value, condition, ttl, has_default_ttl] : command) {
     size += overhead_max + key.size() + value.size();
     // A wrapped length would name another key.
     if (key.size() > key_bytes_max || value.size() > std::numeric_limits<std::uint32_t>::max()) {
@@ -95,7 +110,8 @@ Bytes encode(const Command& command) {
   bytes.reserve(size);
   Writer out(bytes);
   out.u8(command_format);
-  for (const auto& [kind, key, value, condition, ttl] : command) {
+  write_request(out, fingerprint);
+  for (const auto& [kind, key, value, condition, ttl, has_default_ttl] : command) {
     out.u8(static_cast<std::uint8_t>(kind));
     out.u8(static_cast<std::uint8_t>(condition.index()));
     if (const auto* unchanged = std::get_if<Unchanged>(&condition)) {
@@ -113,6 +129,7 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
   if (in.ok() && format != command_format) return newer_command("format", format, version);
+  if (in.ok() && version >= 2 && begins_with_request(bytes.substr(1))) in.take(request_bytes);
   Command command;
   while (in.ok() && !in.done()) {
     if (command.size() == operations_max)
@@ -158,29 +175,52 @@ Bytes encode(const Replies& replies) {
   Bytes bytes;
   Writer out(bytes);
   for (const Reply& reply : replies) {
-    out.u8(static_cast<std::uint8_t>(reply.outcome));
+    out.u8(reply.lacks_value ? found_without_value : static_cast<std::uint8_t>(reply.outcome));
     out.u64(reply.change_index.value);
     if (reply.outcome != Outcome::found) continue;
     out.u64(static_cast<std::uint64_t>(reply.ttl.count()));
-    out.bytes(reply.value);
+    if (!reply.lacks_value) out.bytes(reply.value);
   }
   return bytes;
 }
 
 raft::Result<Replies> decode_replies(BytesView bytes) {
   Reader in(bytes);
+  if (begins_with_request(bytes)) in.take(request_bytes);
   Replies replies;
   while (in.ok() && !in.done()) {
     Reply reply{Outcome{in.u8()}, {in.u64()}};
+    reply.lacks_value = reply.outcome == Outcome{found_without_value};
+    if (reply.lacks_value) reply.outcome = Outcome::found;
     if (reply.outcome < Outcome::created || reply.outcome > Outcome::malformed) in.fail();
     if (reply.outcome == Outcome::found) {
       reply.ttl = raft::Duration(static_cast<std::int64_t>(in.u64()));
-      reply.value = in.bytes();
+      if (!reply.lacks_value) reply.value = in.bytes();
     }
     replies.push_back(std::move(reply));
   }
   if (!in.ok()) return unfit_command("a malformed reply");
   return replies;
+}
+
+Bytes abridge(BytesView command, BytesView replies) {
+  const auto operations = decode_command(command);
+  auto kept = decode_replies(replies);
+  if (!operations || !kept) return Bytes(replies);
+  for (std::size_t at = 0; at < std::min(operations->size(), kept->size()); ++at) {
+    const Kind kind = (*operations)[at].kind;
+    Reply& reply = (*kept)[at];
+    reply.lacks_value = (kind == Kind::get || kind == Kind::touch) && !reply.value.empty();
+  }
+  Bytes bytes;
+  Writer out(bytes);
+  write_request(out, fingerprint_in(command.substr(1)));
+  return bytes + encode(*kept);
+}
+
+Fingerprint fingerprint_in(BytesView replies) {
+  if (!begins_with_request(replies)) return std::nullopt;
+  return Reader(replies.substr(1)).u64();
 }
 
 std::optional<std::int64_t> parse_integer(BytesView text) {

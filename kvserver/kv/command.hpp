@@ -68,7 +68,8 @@ struct Operation {
   BytesView key{};
   BytesView value{};
   Condition condition = Always{};
-  raft::Duration ttl{0};  ///< From the entry's time on; 0: none.
+  raft::Duration ttl{0};         ///< From the entry's time on; 0: none.
+  bool has_default_ttl = false;  ///< The node has chosen `ttl`, not the client. Not encoded.
   bool operator==(const Operation&) const = default;
 };
 
@@ -76,9 +77,13 @@ struct Operation {
 /// removes keys that are due.
 using Command = std::vector<Operation>;
 
+/// A hash of a client's request. From version 2 on a command may carry one, and its remembered
+/// replies then do, so that another request under the same session number can be told from a retry.
+using Fingerprint = std::optional<std::uint64_t>;
+
 /// The bytes to propose. What the format cannot hold comes out as a command that is malformed
 /// everywhere, so callers check `key_bytes_max` first and need not check again.
-Bytes encode(const Command& command);
+Bytes encode(const Command& command, Fingerprint fingerprint = {});
 
 /// The views point into `bytes`. Never reads outside them. Errors: newer_format for a format or a
 /// kind of operation that `version` does not have; else corrupt, with what is wrong.
@@ -120,7 +125,8 @@ struct Reply {
   /// the key's last change, 0 if it is absent; of erase_prefix 0 if no such key is left. Else 0.
   Index change_index{};
   Bytes value{};
-  raft::Duration ttl{0};  ///< found: what is left of it; 0: none.
+  raft::Duration ttl{0};     ///< found: what is left of it; 0: none.
+  bool lacks_value = false;  ///< found: the reply is a remembered one; see abridge().
   bool operator==(const Reply&) const = default;
 };
 
@@ -132,6 +138,13 @@ Bytes encode(const Replies& replies);
 /// Errors: corrupt. The store could not apply the command if there are no bytes and `command` is
 /// not empty.
 raft::Result<Replies> decode_replies(BytesView bytes);
+
+/// What a session remembers of encoded replies from version 2 on: the command's fingerprint, and
+/// the replies without the values of get and touch, which may be large and must not outlive their
+/// keys. decode_replies() reads the result.
+Bytes abridge(BytesView command, BytesView replies);
+/// Of the command that earned these replies, if they are remembered ones.
+Fingerprint fingerprint_in(BytesView replies);
 
 /// Digits with or without a minus sign, as an increment and its result are written. Absent: it is
 /// no such number of 64 bits.

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include <libraft/offline.hpp>
+
 namespace kv {
 namespace {
 
@@ -64,10 +66,19 @@ Result<void> Machine::load(std::optional<Index> applied) {
   if (!read) return read;
   if (!state) return state.error();
   state_ = *state;
+  if (applied) note_restored(*applied);
   state_.applied = applied.value_or(state_.applied);
   publish_state();
   history_.begin(state_.applied);
   return {};
+}
+
+void Machine::note_restored(Index last) {
+  if (last.value < state_.applied.value + raft::skipped_indexes_min) return;
+  state_.applied = last;
+  if (state_.version >= 2) state_.founded_at = last;
+  publish_state();
+  history_.begin(last);
 }
 
 void Machine::expect(std::span<const BytesView> commands) {
@@ -350,6 +361,11 @@ Reply Machine::write(BytesView key, const Found& old, BytesView value, LogTime e
 
 // The key was found last.
 void Machine::store(BytesView key, const Found& old, const ItemView& item, BytesView bytes) {
+  const auto pinned = [&](const ItemView& of) {
+    const bool expires = of.expires != LogTime{};
+    return is_evictable(of.expires) ? 0 : State::cost_of(key, of.value.size(), expires);
+  };
+  pinned_growth_ += pinned(item) - std::min(pinned(item), old ? pinned(*old) : 0);
   map_.put(bytes);
   if (old) {
     state_.bytes -= old->value.size();
@@ -430,6 +446,7 @@ void Machine::publish_state() {
     published_at_ = time_since_boot();
   }
   published_ = state_;
+  published_pinned_growth_ = pinned_growth_;
   peak_bytes_ = std::max(peak_bytes_, state_.bytes);
 }
 
@@ -446,6 +463,11 @@ State Machine::state() const {
 std::uint64_t Machine::take_peak_bytes() {
   const std::lock_guard lock(mutex_);
   return std::exchange(peak_bytes_, published_.bytes);
+}
+
+std::uint64_t Machine::pinned_growth() const {
+  const std::lock_guard lock(mutex_);
+  return published_pinned_growth_;
 }
 
 LogTime Machine::now() const {

@@ -38,6 +38,10 @@ class Machine {
   /// last entry in it, if that is known from elsewhere. Errors: corrupt, newer_format, a disk's.
   Result<void> load(std::optional<Index> applied = {});
 
+  /// The state has come from a snapshot that ends at `last`. If a new cluster has skipped indexes
+  /// up to there, all earlier ones are the former cluster's, and no watcher may resume at them.
+  void note_restored(Index last);
+
   /// As of a state machine.
   void expect(std::span<const BytesView> commands);
   /// Executes a command and encodes its replies. Throws raft::NewerFormat, and changes nothing, for
@@ -54,6 +58,9 @@ class Machine {
   State state() const;
   /// The highest State::bytes that was published since the last call. Any thread.
   std::uint64_t take_peak_bytes();
+  /// Counts the bytes by which writes in this process have increased the data that may not be
+  /// evicted. As of the last publish(). Any thread.
+  std::uint64_t pinned_growth() const;
   /// The log's time: that of the last entry, and what has passed since by this node's clock. A
   /// hint, on which nothing that is replicated may depend. Any thread.
   LogTime now() const;
@@ -96,9 +103,11 @@ class Machine {
   // What the present entry may still remove: so many bytes, and then so many keys.
   std::uint64_t bytes_owed_ = 0;
   std::size_t removals_left_ = 0;
+  std::uint64_t pinned_growth_ = 0;
 
   mutable std::mutex mutex_;
   State published_;
+  std::uint64_t published_pinned_growth_ = 0;
   std::uint64_t peak_bytes_ = 0;
   raft::Duration published_at_{0};  // When its time was new, since the computer was booted.
 };

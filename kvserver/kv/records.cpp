@@ -1,6 +1,7 @@
 // record   := "d" key -> item | "e" deadline:u64 key -> "" | "s" -> state
 // item     := create_index:u64 change_index:u64 version:u64 expires:u64 value
-// state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18}       (see for_each_number)
+// state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18} founded_at:u64?
+//                                              (see for_each_number; founded_at unless it is 0)
 //
 // The state's format is the version of the machine. Version 2 has further records, and gives a
 // deadline a value: eviction_order.cpp.
@@ -69,6 +70,7 @@ Bytes encode(const State& state) {
   Writer out(bytes);
   out.u8(static_cast<std::uint8_t>(state.version));
   for_each_number(state, [&out](std::uint64_t number) { out.u64(number); });
+  if (state.founded_at != Index{}) out.u64(state.founded_at.value);
   return bytes;
 }
 
@@ -80,6 +82,7 @@ Result<State> decode_state(BytesView bytes) {
     return raft::Error{raft::Errc::newer_format, "the data was written by a newer version"};
   }
   for_each_number(state, [&in](std::uint64_t& number) { number = in.u64(); });
+  if (state.version >= 2 && !in.done()) state.founded_at = {in.u64()};
   if (state.version == 0 || !in.done()) {
     return raft::Error{raft::Errc::corrupt, "malformed state record"};
   }

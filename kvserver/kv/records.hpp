@@ -75,6 +75,9 @@ struct State {
   std::uint64_t full = 0;      ///< 1: above the limit, and no key may be evicted.
   std::uint32_t version = 1;   ///< Of the machine, at the last command.
   OrderState order{};
+  /// From version 2 on: the index at which a restore or recovery last began a new cluster with this
+  /// data. Lower ones were given out by a former cluster. 0: there was none.
+  Index founded_at{};
   bool operator==(const State&) const = default;
 
   /// What a key adds to `bytes`. One that expires has a second record, that of its deadline.

@@ -1,5 +1,8 @@
 #include "kvserver/kv/store.hpp"
 
+#include <malloc.h>
+
+#include <algorithm>
 #include <span>
 #include <utility>
 #include <vector>
@@ -46,6 +49,10 @@ std::unique_ptr<raft::SnapshotReader> comparable_bytes(raft::OrderedMap& map) {
   return raft::OrderedMap::capture(std::make_unique<ComparableView>(map), count_records);
 }
 
+Bytes remembered_part(const raft::AppliedEntry& entry, BytesView replies) {
+  return entry.version.machine >= 2 ? abridge(entry.command, replies) : Bytes(replies);
+}
+
 // The machine's two faces to libraft. They differ only in who keeps the state over a restart.
 
 class VolatileMachine final : public raft::StateMachine {
@@ -70,6 +77,16 @@ class VolatileMachine final : public raft::StateMachine {
     auto restored = map_.restore(snapshot, {}, {}, count_records);
     return restored ? machine_.load() : restored;
   }
+  void on_restored(Index last) override {
+    machine_.note_restored(last);
+#ifdef __GLIBC__
+    // Each thread has its own heap, so the next restore might not reuse the replaced map's memory.
+    ::malloc_trim(0);
+#endif
+  }
+  Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
+    return remembered_part(entry, reply);
+  }
   bool may_block() const override { return false; }
 
  private:
@@ -82,6 +99,9 @@ class DurableMachine final : public raft::DurableStateMachine {
   DurableMachine(Machine& machine, raft::DurableMap& map) : machine_(machine), map_(map) {}
 
   Bytes apply(const raft::AppliedEntry& entry) override { return machine_.apply(entry); }
+  Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
+    return remembered_part(entry, reply);
+  }
 
   // As of the last commit: what is only staged has no meta yet that would fit it.
   std::unique_ptr<raft::SnapshotReader> capture() override { return map_.capture(count_records); }
@@ -192,6 +212,37 @@ Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit) 
   if (!scanned) return scanned.error();
   if (!known) return known.error();
   return go_on_behind;
+}
+
+// From the latest deadline down, since keys leave at the other end and a disk would have to step
+// over their tombstones. Values are read only if the keys alone are not enough.
+Result<std::uint64_t> Store::evictable_bytes(std::uint64_t enough, const Command& command) const {
+  const State known = state();
+  // Keys that are due go first, and they are not counted here.
+  if (enough == 0 || known.next_deadline <= known.time) return enough;
+  const std::uint64_t protected_until = known.time + nanoseconds({protected_time});
+  std::uint64_t bytes = 0;
+  std::vector<Bytes> records;
+  const auto scanned = map_->scan({deadline_prefix, {}, true}, [&](BytesView record, BytesView) {
+    const Deadline deadline = read_deadline(record);
+    if (nanoseconds(deadline.at) <= protected_until) return false;
+    if (std::ranges::find(command, deadline.key, &Operation::key) != command.end()) return true;
+    set_data_key(deadline.key, records.emplace_back());
+    bytes += State::cost_of(deadline.key, 0, true);
+    return bytes < enough;
+  });
+  if (!scanned) return scanned.error();
+  if (bytes >= enough) return bytes;
+  const auto read = map_->get(records, [&](BytesView, BytesView item) {
+    bytes += read_item(item).value.size();
+    return bytes < enough;
+  });
+  if (!read) return read.error();
+  return bytes;
+}
+
+void Store::request_compaction() {
+  if (auto* on_disk = dynamic_cast<raft::DurableMap*>(map_.get())) on_disk->request_compaction();
 }
 
 /// On disk the state is read with the keys, as of the same moment: entries are applied meanwhile.

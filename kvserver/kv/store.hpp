@@ -57,6 +57,15 @@ class Store {
   /// them the scan ends, for others wait: then it returns the key to go on behind. Errors as get().
   Result<std::optional<Bytes>> scan(Range range, const ItemVisitor& visit) const;
 
+  /// How much of State::bytes eviction could free, without the keys that `command` names. It stops
+  /// counting at `enough`. Errors as get().
+  Result<std::uint64_t> evictable_bytes(std::uint64_t enough, const Command& command) const;
+  /// See Machine::pinned_growth().
+  std::uint64_t pinned_growth() const { return machine_.pinned_growth(); }
+
+  /// A store on disk begins to free the space of the keys that are gone. Any thread.
+  void request_compaction();
+
   /// As reads see it.
   State state() const { return machine_.state(); }
   /// The last entry that they see.

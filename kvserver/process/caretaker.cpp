@@ -40,7 +40,8 @@ SpaceWatch::News SpaceWatch::look(bool is_full) {
 }
 
 Caretaker::Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log)
-    : backend_(cache.backend()),
+    : cache_(cache),
+      backend_(cache.backend()),
       own_limit_(cache.limits().data_bytes_max),
       http_(http),
       log_(log),
@@ -107,7 +108,7 @@ void Caretaker::tell_space(const raft::Status& status) {
 }
 
 void Caretaker::tell_full(const State& state) {
-  const SpaceWatch::News news = fullness_.look(state.full != 0);
+  const SpaceWatch::News news = fullness_.look(state.full != 0 || cache_.lacks_room());
   if (news == SpaceWatch::News::recovered) log_.info("the cache has room again");
   if (news == SpaceWatch::News::short_of_space) {
     log_.warning("the cache is full, and writes that add data are refused: " + why_full(state));

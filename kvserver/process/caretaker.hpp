@@ -49,6 +49,7 @@ class Caretaker {
   void tell_limit(const State& state);
   void tell_certificate();
 
+  const Cache& cache_;
   Backend& backend_;
   const std::uint64_t own_limit_;
   const HttpCounters& http_;

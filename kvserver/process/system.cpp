@@ -48,6 +48,13 @@ std::uint64_t usable_memory() {
   return usable;
 }
 
+std::uint64_t default_data_limit(std::uint64_t memory_bytes) {
+  constexpr std::uint64_t mebibyte = std::uint64_t{1} << 20;
+  constexpr std::uint64_t process_bytes = 128 * mebibyte;
+  const std::uint64_t third = (memory_bytes - std::min(memory_bytes, process_bytes)) / 3;
+  return std::max(third / mebibyte, std::uint64_t{16}) * mebibyte;
+}
+
 std::uint64_t bytes_below(const std::string& folder) {
   std::uint64_t bytes = 0;
   std::error_code error;

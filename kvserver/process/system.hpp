@@ -11,6 +11,10 @@ namespace kv {
 /// The machine's memory, or what the process's control groups allow, if that is less. In bytes.
 std::uint64_t usable_memory();
 
+/// The limit on a store in so much memory. A node that installs a snapshot holds the new data
+/// beside the old, and a backup or snapshot keeps what is overwritten while it is read.
+std::uint64_t default_data_limit(std::uint64_t memory_bytes);
+
 /// The size of the files in a folder and below it; 0 if there is none.
 std::uint64_t bytes_below(const std::string& folder);
 

@@ -15,7 +15,9 @@ raft_test(http_test APART
     options_test.cpp
     problem_test.cpp
     raw_client.cpp
+    repetition_test.cpp
     request_reader_test.cpp
+    room_test.cpp
     routes_test.cpp
     server_fixture.cpp
     service_test.cpp

@@ -62,7 +62,10 @@ kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
   const bool is_repeated = remembers_sessions && known != replies_.end();
   if (is_repeated) state.applied = where.applied = where.applied.next();
   applied.reply = is_repeated ? known->second : apply_bytes(command);
-  replies_[session] = applied.reply;
+  if (!is_repeated) {
+    const raft::AppliedEntry entry{where.applied, where.term, {time}, command, state.version};
+    replies_[session] = store_->machine().reply_to_remember(entry, applied.reply);
+  }
   applied.id = {where.term, where.applied};
   co_return applied;
 }

@@ -58,6 +58,9 @@ class FakeBackend final : public kv::Backend {
   /// As a node that has got so far by a snapshot.
   void jump(std::uint64_t index);
 
+  /// What the only session remembers.
+  raft::Bytes remembered() const { return replies_.begin()->second; }
+
   void set_members(const std::vector<raft::NodeId>& voters);
   /// Lets the oldest operation that is held back go on.
   void release_one();

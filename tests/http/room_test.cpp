@@ -1,0 +1,116 @@
+// What the cache admits near its limit and on a short disk, over a fake cluster.
+#include <catch2/catch.hpp>
+#include <chrono>
+
+#include "http/service_fixture.hpp"
+#include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/process/system.hpp"
+
+namespace http_test {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct Limited : Fixture {
+  Limited() {
+    backend.state.version = {2, 2};
+    backend.apply({{Kind::set_limit, {}, "1000000"}});
+  }
+
+  void store(const std::string& key, std::size_t bytes, raft::Duration ttl = {}) {
+    backend.apply({{Kind::put, key, std::string(bytes, 'v'), Always{}, ttl}});
+  }
+  unsigned put(const std::string& key, std::size_t bytes) {
+    return serve(Method::put, "/v1/kv/" + key + "?ttl=1h", std::string(bytes, 'v')).status;
+  }
+  bool shows_full() {
+    const bool in_status = serve(Method::get, "/v1/status").body.find(R"("full":true)") != npos;
+    CHECK(in_status == (serve(Method::get, "/metrics").body.find("\nkv_full 1") != npos));
+    return in_status;
+  }
+
+  static constexpr std::size_t npos = std::string::npos;
+};
+
+}  // namespace
+
+// Catches a write that is acknowledged, and evicted by the next entry.
+TEST_CASE("an evictable key that cannot fit beside too few evictable keys is refused",
+          "[http][cache][evict]") {
+  Limited f;
+  f.store("pinned", 900'000, GENERATE(0s, 30s));
+  for (const char* key : {"a", "b", "c"}) f.store(key, 20'000, 1h);
+  CHECK_FALSE(f.shows_full());
+  const std::string key = GENERATE("new", "a");
+  CHECK(f.put(key, 110'000) == 507);
+  CHECK(f.backend.store().state().keys == 4);
+  CHECK(f.shows_full());
+
+  SECTION("but one that fits once they have gone is kept") {
+    CHECK(f.put(key, 95'000) / 100 == 2);
+    f.backend.apply({});
+    CHECK(f.backend.value(key).size() == 95'000);
+  }
+  SECTION("until there is room") {
+    f.backend.apply({{Kind::erase, "pinned"}});
+    CHECK_FALSE(f.shows_full());
+    CHECK(f.put(key, 110'000) / 100 == 2);
+  }
+}
+
+TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
+  Limited f;
+  f.store("pinned", 900'000);
+  f.store("a", 1000, 1h);
+  const std::string rest = R"(","ttl":3600,"value":")" + std::string(60'000, 'v') + R"("})";
+  const std::string batch = R"([{"op":"put","key":"x)" + rest + R"(,{"op":"put","key":"y)" + rest;
+  CHECK(f.serve(Method::post, "/v1/batch", batch + "]").status == 507);
+}
+
+TEST_CASE("room that was measured is not counted on once permanent keys have taken it",
+          "[http][cache][evict]") {
+  Limited f;
+  for (int key = 0; key < 100; ++key) f.store(std::to_string(key), 10'000, 1h);
+  CHECK(f.put("first", 20'000) == 201);
+  CHECK(f.backend.barriers == 0);  // A cache at its limit asks the leader no more than before.
+  f.store("pinned", 990'000);
+  f.backend.apply({});
+  REQUIRE(f.backend.store().state().full == 0);
+  CHECK(f.put("second", 20'000) == 507);
+}
+
+TEST_CASE("only what deletes and stores nothing may use a short disk", "[http][cache]") {
+  Fixture f;
+  const auto frees = [&](Method method, std::string_view target, std::string_view body = {}) {
+    f.backend.options.clear();
+    f.serve(method, target, body);
+    return f.backend.options.at(0).frees_space;
+  };
+  CHECK(frees(Method::delete_, "/v1/kv/a"));
+  CHECK(frees(Method::get, "/del?key=a"));
+  CHECK(frees(Method::delete_, "/v1/kv?prefix=a"));
+  CHECK(frees(Method::post, "/v1/batch", R"([{"op":"delete","key":"a"},{"op":"get","key":"b"}])"));
+  CHECK_FALSE(frees(Method::put, "/v1/kv/a"));
+  CHECK_FALSE(frees(Method::post, "/v1/kv/a?op=touch&ttl=1"));
+  CHECK_FALSE(
+      frees(Method::post, "/v1/batch", R"([{"op":"delete","key":"a"},{"op":"incr","key":"b"}])"));
+}
+
+TEST_CASE("on a short disk files are rewritten at once, and for any dead data", "[http][cache]") {
+  DeadSpace space(0);
+  std::string looks;
+  for (const std::uint64_t mebibytes : {90U, 90U, 80U, 80U, 80U, 79U, 79U}) {
+    looks += space.look(mebibytes << 20, true) ? 'x' : '.';
+  }
+  CHECK(looks == "x..x...");
+}
+
+// A node that installs a snapshot holds its old data, the new data, and what a backup still reads.
+TEST_CASE("the default limit leaves memory for three copies of the data", "[http][cache]") {
+  constexpr std::uint64_t mebibyte = 1 << 20;
+  CHECK(default_data_limit(512 * mebibyte) == 128 * mebibyte);
+  CHECK(default_data_limit(3200 * mebibyte) == 1024 * mebibyte);
+  CHECK(default_data_limit(GENERATE(0U, 128U, 150U) * mebibyte) == 16 * mebibyte);
+}
+
+}  // namespace http_test
