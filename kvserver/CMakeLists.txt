@@ -17,7 +17,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   input/lines.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
-  process/joining.cpp process/shutdown.cpp process/system.cpp
+  process/joining.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
   ui/dashboard.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http

@@ -29,6 +29,7 @@
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/joining.hpp"
+#include "kvserver/process/replacing.hpp"
 #include "kvserver/process/shutdown.hpp"
 #include "kvserver/process/system.hpp"
 
@@ -53,8 +54,9 @@ const std::string conflict_advice =
 
 class App {
  public:
-  explicit App(const Configuration& configuration)
+  App(const Configuration& configuration, const Launch& launch)
       : options_(configuration.options),
+        launch_(launch),
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
@@ -71,7 +73,10 @@ class App {
 
   int run() {
     watch_hangups();
-    if (Failure failure = open()) return end(failure);
+    if (Failure failure = open()) {
+      failure.text += advice(failure.exit_code);
+      return end(failure);
+    }
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
@@ -82,7 +87,7 @@ class App {
   // What may fail before anything runs, the cheapest first: nothing is written to a data directory
   // while a port is in use.
   Failure open() {
-    if (Failure failure = refuse_to_guess(options_)) return failure;
+    if (Failure failure = launch_.replaces ? Failure{} : refuse_to_guess(options_)) return failure;
     auto listener = HttpListener::open(options_.http);
     if (!listener) {
       return {
@@ -93,6 +98,9 @@ class App {
     listening_ = listener_->address();
     if (Failure failure = read_secrets()) return failure;
     if (Failure failure = open_folder()) return failure;
+    if (launch_.replaces) {
+      if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
+    }
 
     auto node = raft::Node::open(context_, node_options(), &legacy::converter());
     if (!node) return {exit_code_of(node.code()), node.error().detail};
@@ -160,8 +168,8 @@ class App {
       const bool is_usage = kind.code() == raft::Errc::invalid_argument;
       return {is_usage ? exit_code::usage : exit_code::storage, kind.error().detail};
     }
-    // A snapshot that is under way may hold as much again of what has been replaced.
-    const std::uint64_t usual = *kind == StoreKind::memory ? usable_memory() / 2 : 0;
+    const std::uint64_t usual =
+        *kind == StoreKind::memory ? default_data_limit(usable_memory()) : 0;
     data_bytes_max_ = options_.data_bytes_max.value_or(usual);
     if (*kind == StoreKind::memory) {
       store_ = Store::in_memory(options_.watch_history_bytes);
@@ -213,6 +221,7 @@ class App {
     greet();
     co_await joining_->wait_until_accepted();
     if (!shutdown_.has_begun()) notify("READY=1");
+    if (launch_.exits_once_joined) shutdown_.begin();
   }
 
   // To read the log and restore the store may take minutes, in which clients and signals are heard.
@@ -228,9 +237,9 @@ class App {
     shutdown_.set_recovering(false);
     if (!group) {
       const bool is_usage = group.code() == raft::Errc::invalid_argument;
-      const std::string advice = group.code() == raft::Errc::conflict ? conflict_advice : "";
-      shutdown_.fail(is_usage ? exit_code::usage : exit_code_of(group.code()),
-                     group.error().detail + advice);
+      const int code = is_usage ? exit_code::usage : exit_code_of(group.code());
+      const bool is_conflict = group.code() == raft::Errc::conflict;
+      shutdown_.fail(code, group.error().detail + (is_conflict ? conflict_advice : advice(code)));
       co_return false;
     }
     group_ = *group;
@@ -325,7 +334,17 @@ class App {
   void fail(const raft::Error& error) {
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
-    shutdown_.fail(exit_code_of(error.code), why + joining_->advice(error.code));
+    const int code = exit_code_of(error.code);
+    shutdown_.fail(code, why + joining_->advice(error.code) +
+                             advice(code, /*is_refused=*/error.code == raft::Errc::id_taken));
+  }
+
+  // For a node that ends because its files are damaged, or are not those of its member.
+  std::string advice(int code, bool is_refused = false) const {
+    const bool is_damaged = code == exit_code::storage || code == exit_code::data_missing;
+    const bool has_files = !options_.dev && content_of(options_.data) == FolderContent::data;
+    if (!has_files || !(is_damaged || is_refused)) return {};
+    return replacement_advice(launch_.words, options_.node);
   }
 
   int end(const Failure& failure) {
@@ -348,7 +367,8 @@ class App {
 
   std::string log_folder() const { return data_ + "/log"; }
 
-  const Options options_;
+  Options options_;  // A replacement changes how the node begins.
+  const Launch launch_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const raft::LogWriter log_;
   // Connections count here until the context has dropped the last of them.
@@ -381,12 +401,12 @@ class App {
 
 }  // namespace
 
-int run(const Configuration& configuration) {
+int run(const Configuration& configuration, const Launch& launch) {
   // A client or peer that goes away is an error of its connection, not the end of the process.
   std::signal(SIGPIPE, SIG_IGN);
   // What clients keep here is nobody else's business, and RocksDB leaves modes to the process.
   ::umask(S_IRWXG | S_IRWXO);
-  App app(configuration);
+  App app(configuration, launch);
   return configuration.only_checks ? app.check() : app.run();
 }
 

@@ -1,12 +1,15 @@
 #include "kvserver/process/data_folder.hpp"
 
+#include <fcntl.h>
 #include <pwd.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
@@ -115,6 +118,24 @@ Failure refuse_foreign_folder(const std::string& path) {
                                      ", who could not use the files that this command writes; "
                                      "run it after: runuser -u " +
                                      owner + " --"};
+}
+
+Failure move_node_files(const std::string& path, const std::string& to) {
+  // libraft's lock, which stays in place. A node may have been started since it was last free.
+  const std::string lock = path + "/LOCK";
+  const int file = ::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+  if (file < 0) return cannot("use", lock, errno);
+  Failure failure;
+  if (::flock(file, LOCK_EX | LOCK_NB) != 0) failure = cannot("lock", lock, errno);
+  if (!failure && ::mkdir(to.c_str(), S_IRWXU) != 0) failure = cannot("create", to, errno);
+  for (const char* name : our_names) {
+    const std::string from = path + "/" + name;
+    if (failure || from == lock) continue;
+    const bool is_moved = std::rename(from.c_str(), (to + "/" + name).c_str()) == 0;
+    if (!is_moved && errno != ENOENT) failure = cannot("move", from, errno);
+  }
+  ::close(file);
+  return failure;
 }
 
 std::optional<std::uint64_t> free_bytes(const std::string& folder) {

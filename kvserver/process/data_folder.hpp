@@ -29,6 +29,9 @@ Failure prepare_data_folder(const std::string& path);
 /// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
 Failure refuse_foreign_folder(const std::string& path);
 
+/// Moves what a node keeps in `path` into the new folder `to` on the same file system.
+Failure move_node_files(const std::string& path, const std::string& to);
+
 /// What may still be written to the file system around a folder. Absent: it cannot be told.
 std::optional<std::uint64_t> free_bytes(const std::string& folder);
 

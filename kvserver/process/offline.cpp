@@ -1,5 +1,6 @@
 #include "kvserver/process/commands.hpp"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -107,6 +108,14 @@ int inspect_backup(const std::string& file) {
   return exit_code::success;
 }
 
+// The lost nodes may have given out indexes after this node's last one.
+Result<Index> skip_indexes(const std::string& data, raft::MachineKind machine) {
+  const bool is_on_disk = machine == raft::MachineKind::is_durable;
+  const auto store = is_on_disk ? Store::on_disk(data + "/kv") : Store::in_memory();
+  if (!store) return store.error();
+  return raft::skip_indexes(data, (*store)->machine());
+}
+
 bool confirm() {
   if (::isatty(STDIN_FILENO) == 0) return false;
   std::cout << "Type yes to go on: " << std::flush;
@@ -169,10 +178,18 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   if (given.count("yes") == 0 && !confirm()) {
     return fail(exit_code::usage, "nothing was changed; to confirm, add --yes");
   }
+  ::umask(S_IRWXG | S_IRWXO);  // As a node: RocksDB leaves modes to the process.
   if (const auto done = convert_if_old(data, *found); !done) return fail(done.error());
   const auto cluster = raft::recover(data, keep, machine);
   if (!cluster) return fail(cluster.error());
-  std::cout << "founded cluster " << raft::to_string(*cluster)
+  const auto skipped = kv::skip_indexes(data, machine);
+  if (!skipped) {
+    return fail(exit_code_of(skipped.code()),
+                skipped.error().detail +
+                    "; repeat this command before you start the node, or it gives out ETags again");
+  }
+  std::cout << "founded cluster " << raft::to_string(*cluster) << " at index "
+            << raft::to_string(*skipped)
             << "; start the node without --join, and others with empty directories\n";
   return exit_code::success;
 }

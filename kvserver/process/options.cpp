@@ -223,8 +223,9 @@ constexpr Flag flags[] = {
     {"max-value", "1MiB", read_size<&Options::value_bytes_max, 1, std::size_t{4} << 20>,
      "largest value"},
     {"max-data", "", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,
-     "bound on keys and values, above which keys with a ttl are evicted; 0: none; empty: half of "
-     "the memory, none with --store=rocksdb"},
+     "bound on keys and values, above which keys with a ttl are evicted; 0: none; empty: a third "
+     "of "
+     "the memory beyond 128MiB, none with --store=rocksdb"},
     {"default-ttl", "0", read_default_ttl,
      "time to live for writes that name none, which makes them evictable; 0: for ever"},
     {"snapshot-log-bytes", "64MiB",
@@ -503,6 +504,7 @@ EarlyExit help(const po::options_description& description) {
        << "           --join=127.0.0.1:6000                                       another one\n"
        << "  kvserver --dev                                                       just to try\n"
        << "  kvserver inspect --data=DIR              what a stopped node has, and what is wrong\n"
+       << "  kvserver replace [--then-exit] FLAGS     a damaged node joins anew under its id\n"
        << "  kvserver bench HOST:PORT                 how long running nodes take to answer\n"
        << "  kvserver recover --data=DIR --keep=ID    a new cluster from one node, if most are "
           "lost\n\n"

@@ -37,6 +37,8 @@ class Shutdown {
 
   /// Called once, before the context runs. The shutdown ends by stopping the context.
   void watch(const Parts& parts);
+  /// Begins the shutdown, as SIGTERM does.
+  void begin();
   /// Logs the reason and begins the shutdown. The first exit code counts.
   void fail(int code, const std::string& reason);
   /// A recovery cannot be interrupted: a shutdown during one ends the process at once.
@@ -46,7 +48,6 @@ class Shutdown {
   int exit_code() const { return exit_code_; }
 
  private:
-  void begin();
   boost::asio::awaitable<void> stop_in_order();
   boost::asio::awaitable<void> wait_until(const std::function<bool()>& condition,
                                           raft::Duration limit);

@@ -24,15 +24,17 @@ set(CPACK_DEBIAN_LIBRAFT_PACKAGE_RECOMMENDS "g++, pkgconf | cmake")
 if(TARGET kvserver)
   list(APPEND CPACK_COMPONENTS_ALL kvserver)
   set(ops ${PROJECT_SOURCE_DIR}/kvserver/ops)
-  # The unit in the sources is for a server that is copied by hand.
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${ops}/kvserver@.service)
-  file(READ ${ops}/kvserver@.service unit)
-  string(REPLACE /usr/local/bin/ /usr/bin/ unit "${unit}")
-  file(WRITE ${PROJECT_BINARY_DIR}/kvserver@.service "${unit}")
   # A plain `cmake --install` installs the library alone.
   set(in_package COMPONENT kvserver EXCLUDE_FROM_ALL)
   install(TARGETS kvserver RUNTIME DESTINATION bin ${in_package})
-  install(FILES ${PROJECT_BINARY_DIR}/kvserver@.service DESTINATION lib/systemd/system ${in_package})
+  # The units in the sources are for a server that is copied by hand.
+  foreach(name kvserver@.service kvserver-replace@.service)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${ops}/${name})
+    file(READ ${ops}/${name} unit)
+    string(REPLACE /usr/local/bin/ /usr/bin/ unit "${unit}")
+    file(WRITE ${PROJECT_BINARY_DIR}/${name} "${unit}")
+    install(FILES ${PROJECT_BINARY_DIR}/${name} DESTINATION lib/systemd/system ${in_package})
+  endforeach()
   install(FILES ${ops}/alerts.yaml ${ops}/dashboard.json DESTINATION share/kvserver ${in_package})
 
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)

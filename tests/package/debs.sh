@@ -34,6 +34,7 @@ done
 unit=usr/lib/systemd/system/kvserver@.service
 grep -q '^ExecStart=/usr/bin/kvserver ' $unit
 grep -qx 'User=kvserver' $unit
+grep -q '^ExecStart=/usr/bin/kvserver replace ' usr/lib/systemd/system/kvserver-replace@.service
 # A node starts again once a passing cause has gone, and never on damaged or newer data.
 sed '/^\[Service\]/q' $unit | grep -x 'StartLimitIntervalSec=0'
 grep -q '^RestartPreventExitStatus=.* 74 76 ' $unit

@@ -32,6 +32,7 @@ class Promise:
 DURABLE = Promise("An acknowledged write is on the disks of a majority")
 NOT_APPLIED = Promise("`applied: no` never takes effect")
 ONCE = Promise("is executed once")
+Promise("under a used `Idempotency-Key` is refused", unreachable="clients reuse no key")
 ATOMIC = Promise("A command or batch is atomic")
 AVAILABLE = Promise("Writes continue while a majority is up")
 DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
@@ -52,6 +53,7 @@ USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
 BOUNDED = Promise("the data exceeds its limit only by")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
+Promise("On a short disk keys expire", unreachable="no disk is made short")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
@@ -63,6 +65,7 @@ LONG_POLL = Promise("A long poll answers")
 ONE_LEADER = Promise("two leaders can never both commit")
 WIPED = Promise("A node that has lost its data cannot return")
 RESUMES = Promise("resumes when it is restarted")
+Promise("no index is given out again", unreachable="no cluster is recovered")
 
 # Upgrades
 VERSION = Promise("rises only when every member can run it")

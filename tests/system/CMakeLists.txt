@@ -17,6 +17,7 @@ raft_test_program(system_test APART
     disk_full_test.cpp
     document.cpp
     documents_test.cpp
+    former_cluster_test.cpp
     http_client.cpp
     membership_test.cpp
     moving_test.cpp
@@ -26,9 +27,12 @@ raft_test_program(system_test APART
     probe_test.cpp
     process.cpp
     raft_port_test.cpp
+    repetition_test.cpp
+    replace_test.cpp
     retry_test.cpp
     session_test.cpp
     snapshot_crash_test.cpp
+    space_test.cpp
     start_test.cpp
     stop_test.cpp
     store_test.cpp
@@ -91,8 +95,8 @@ endforeach()
 # A sanitizer's runtime does not go with a preloaded library; and the demo is a script around the
 # same server.
 if(NOT LIBRAFT_SANITIZE)
-  list(PREPEND kinds beginning moving sync documents disk-full)
-  list(APPEND kinds ui clients offline snapshot-crash power-cut demo three-nodes)
+  list(PREPEND kinds beginning moving sync documents disk-full space)
+  list(APPEND kinds ui clients offline replace snapshot-crash power-cut demo three-nodes)
 endif()
 foreach(kind ${kinds})
   register_kind("" ${kind} $<TARGET_FILE:kvserver> 10)

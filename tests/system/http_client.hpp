@@ -36,12 +36,11 @@ class HttpClient {
                 const std::map<std::string, std::string>& headers = {});
   HttpReply post(const std::string& target, const std::string& body);
   HttpReply erase(const std::string& target);
+  HttpReply request(const std::string& method, const std::string& target, const std::string& body,
+                    const std::map<std::string, std::string>& headers = {});
 
  private:
   class Connection;
-
-  HttpReply request(const std::string& method, const std::string& target, const std::string& body,
-                    const std::map<std::string, std::string>& headers = {});
 
   std::string address_;
   std::chrono::milliseconds deadline_;

@@ -17,6 +17,13 @@ declare -A process_of  # unit -> process
 # systemctl VERB... kvserver@N does it with the command of the real unit.
 systemctl() {
   local unit=${!#} command
+  if [[ $unit = kvserver-replace@* ]]; then
+    command=$(sed -n 's/^ExecStart=[^ ]* //p' "$REPOSITORY/kvserver/ops/kvserver-replace@.service")
+    command=${command//%i/${unit#*@}}
+    # shellcheck disable=SC2086
+    "$SERVER" ${command//=\//=$PWD/} >>servers.log 2>&1
+    unit=kvserver@${unit#*@}  # OnSuccess
+  fi
   case $1 in
     stop | restart)
       kill "${process_of[$unit]}"

@@ -24,11 +24,13 @@ done <nodes
 diff <(sed 's/.*--advertise-http=\([^ ]*\).*/\1/' nodes) <(sed -n 's/^ *ports: \["\(.*\):6000"\]/\1/p' "$ops/compose.yaml")
 
 # With the real program in the place where it is not installed.
-sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/kvserver@.service" >kvserver@.service
-if command -v systemd-analyze; then
-  systemd-analyze verify "$PWD/kvserver@.service"
-  systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/kvserver@.service" >security
-fi
+for unit in kvserver@.service kvserver-replace@.service; do
+  sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/$unit" >$unit
+  if command -v systemd-analyze; then
+    systemd-analyze verify "$PWD/$unit"
+    systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/$unit" >security
+  fi
+done
 if command -v promtool; then promtool check rules "$ops/alerts.yaml"; fi
 if docker compose version; then docker compose -f "$ops/compose.yaml" config -q; fi
 if python3 -c 'import yaml'; then

@@ -3,21 +3,26 @@
 // file `stall` lies there none of them ends; while the
 // file `fail` lies there they fail; while the file `full` lies there no file finds room to grow;
 // while the file `die` lies there, with a number N in it, the process kills itself in place of its
-// N-th sync; while the file `mute` lies there the name server does not answer. To kill a process
-// proves nothing about syncs, because the kernel keeps what was written; this shows whether
-// anything is acknowledged before its sync is done, and what a start finds between any two steps of
-// the one before.
+// N-th sync; while the file `mute` lies there the name server does not answer; while the file
+// `small` or `tiny` lies there the node's disk seems to have a fixed size. To kill a process proves
+// nothing about syncs, because the kernel keeps what was written; this shows whether anything is
+// acknowledged before its sync is done, and what a start finds between any two steps of the one
+// before.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <cstdint>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <string>
 
@@ -74,7 +79,41 @@ Result write_through(const char* function, int file, Args... args) {
   return reinterpret_cast<Write>(dlsym(RTLD_NEXT, function))(file, args...);
 }
 
+// The folder "switches-N" belongs to the node whose data is in "data/node-N".
+std::uintmax_t bytes_of_node() {
+  const std::string switches = path_of("");
+  std::uintmax_t bytes = 0;
+  std::error_code gone;
+  std::filesystem::recursive_directory_iterator at(
+      "data/node" + switches.substr(switches.rfind('-')), gone);
+  for (; at != std::filesystem::end(at); at.increment(gone)) {
+    const std::uintmax_t size = at->file_size(gone);
+    if (!gone) bytes += size;
+  }
+  return bytes;
+}
+
+// A node leaves 256 MiB free and has a reserve of 64 MiB. A small disk has 80 MiB more, a tiny one
+// 20 MiB.
+template <class Space>
+int space_through(const char* function, const char* path, Space* space) {
+  using Look = int (*)(const char*, Space*);
+  const int result = reinterpret_cast<Look>(dlsym(RTLD_NEXT, function))(path, space);
+  const std::uintmax_t more = is_switched_on("tiny") ? 20 : is_switched_on("small") ? 80 : 0;
+  if (result != 0 || more == 0) return result;
+  const std::uintmax_t size = (256 + 64 + more) << 20;
+  space->f_bavail = (size - std::min(size, bytes_of_node())) / space->f_frsize;
+  return result;
+}
+
 }  // namespace
+
+extern "C" int statvfs(const char* path, struct statvfs* space) noexcept {
+  return space_through("statvfs", path, space);
+}
+extern "C" int statvfs64(const char* path, struct statvfs64* space) noexcept {
+  return space_through("statvfs64", path, space);
+}
 
 extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo* hints,
                            addrinfo** found) {

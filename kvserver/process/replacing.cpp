@@ -1,0 +1,220 @@
+#include "kvserver/process/replacing.hpp"
+
+#include <algorithm>
+#include <array>
+#include <boost/algorithm/string/replace.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/json/parse.hpp>
+#include <boost/json/value.hpp>
+#include <cctype>
+#include <chrono>
+#include <cstdlib>
+#include <ctime>
+#include <exception>
+#include <filesystem>
+#include <thread>
+
+#include <libraft/offline.hpp>
+#include "kvserver/http/client.hpp"
+#include "kvserver/kv/command.hpp"
+#include "kvserver/process/exit_code.hpp"
+
+namespace kv {
+namespace {
+
+/// Has one node of a cluster remove a member.
+class Removal {
+ public:
+  /// `own`: the cluster that the member's files name, if they still do.
+  Removal(const Contacts& contacts, raft::Address asked, raft::NodeId member, raft::ClusterId own)
+      : client_(context_.get_executor(), asked, contacts.tls, contacts.token),
+        asked_(std::move(asked)),
+        member_(member),
+        own_(own) {}
+
+  /// A failure with exit_code::unreachable may pass, or another node may do better.
+  Failure run(std::chrono::steady_clock::time_point until) {
+    const auto converse = [this]() -> boost::asio::awaitable<void> { result_ = co_await remove(); };
+    boost::asio::co_spawn(context_, converse, boost::asio::detached);
+    context_.run_until(until);
+    if (result_) result_.text.insert(0, to_string(asked_) + ": ");
+    return result_;
+  }
+
+ private:
+  boost::asio::awaitable<Failure> remove() {
+    const auto status = co_await client_.ask("GET", "/v1/status");
+    if (!status || status->status != 200) co_return failure_of(status);
+    if (Failure failure = judge(status->body)) co_return failure;
+    const std::string target = "/v1/cluster/members/" + raft::to_string(member_);
+    const auto removed = co_await client_.ask("DELETE", target);
+    // 404: an earlier attempt or the operator has removed it.
+    if (removed && (removed->status == 204 || removed->status == 404)) co_return Failure();
+    co_return failure_of(removed);
+  }
+
+  static Failure failure_of(const raft::Result<HttpAnswer>& answer) {
+    if (!answer) return {exit_code::unreachable, answer.error().detail};
+    if (answer->status == 401 || answer->status == 403) {
+      return {exit_code::usage, "give a token with the right admin by --join-token-file"};
+    }
+    return {exit_code::unreachable, "it answers with status " + std::to_string(answer->status)};
+  }
+
+  // A wrong --join or --node must not remove a member that is sound.
+  Failure judge(const std::string& body) const {
+    try {
+      const boost::json::value status = boost::json::parse(body);
+      const auto number = [](const boost::json::value& object, const char* name) {
+        return object.at(name).to_number<std::uint64_t>();
+      };
+      const std::string cluster = status.at("cluster").as_string().c_str();
+      if (number(status, "leader") == 0 ||
+          number(status, "voters_reached") < number(status, "voters_needed")) {
+        return {exit_code::unreachable, "it has no leader or no majority"};
+      }
+      if (own_ && cluster != raft::to_string(own_)) {
+        return {exit_code::identity,
+                "it belongs to cluster " + cluster + ", but this node to " + raft::to_string(own_)};
+      }
+      const bool has_version = status.as_object().contains("cluster_version");
+      if (has_version && number(status, "cluster_version") > machine_version) {
+        return {exit_code::newer_format, "its cluster needs a newer release than this one"};
+      }
+      const auto is_running = [&](const boost::json::value& peer) {
+        return number(peer, "id") == member_.value && peer.at("connected").as_bool();
+      };
+      if (number(status, "id") == member_.value ||
+          std::ranges::any_of(status.at("connections").as_array(), is_running)) {
+        return {exit_code::unreachable,
+                "node " + raft::to_string(member_) + " is running; stop it, or correct --node"};
+      }
+      return {};
+    } catch (const std::exception&) {
+      return {exit_code::unreachable, "it is not a kvserver"};
+    }
+  }
+
+  boost::asio::io_context context_{1};
+  HttpClient client_;
+  const raft::Address asked_;
+  const raft::NodeId member_;
+  const raft::ClusterId own_;
+  Failure result_{exit_code::unreachable, "no answer in time"};
+};
+
+// Asks the contacts in turn, and keeps only the one that has done it.
+Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::ClusterId own) {
+  constexpr auto attempt_time = std::chrono::seconds(5);
+  const auto until = std::chrono::steady_clock::now() + options.join_timeout;
+  for (;;) {
+    std::string reasons;
+    for (const raft::Address& address : contacts.addresses) {
+      Failure failure = Removal(contacts, address, options.node, own)
+                            .run(std::chrono::steady_clock::now() + attempt_time);
+      if (!failure) contacts.addresses = {address};
+      if (failure.exit_code != exit_code::unreachable) return failure;
+      reasons += (reasons.empty() ? "" : "; ") + failure.text;
+    }
+    if (std::chrono::steady_clock::now() >= until) return {exit_code::unreachable, reasons};
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  }
+}
+
+// The other members, as far as the log can still be read.
+void add_members(const raft::Inspection& found, raft::NodeId self,
+                 std::vector<raft::Address>& addresses) {
+  for (const auto& [id, group] : found.groups) {
+    if (group.memberships.empty()) continue;
+    for (const raft::Member& member : group.memberships.back().membership->members) {
+      const auto address = raft::parse_address(member.attributes);
+      if (member.id == self || !address || std::ranges::count(addresses, *address) != 0) continue;
+      addresses.push_back(*address);
+    }
+  }
+}
+
+std::string folder_for_old_files(const std::string& data) {
+  const std::time_t now = std::time(nullptr);
+  std::tm parts{};
+  std::array<char, 32> text{};
+  static_cast<void>(
+      std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", ::gmtime_r(&now, &parts)));
+  std::string folder = data + "/replaced-" + text.data();
+  std::error_code ignored;
+  while (std::filesystem::exists(folder, ignored)) folder += '+';
+  return folder;
+}
+
+std::string quoted_for_shell(const std::string& word) {
+  const bool is_plain = !word.empty() && std::ranges::all_of(word, [](unsigned char byte) {
+    return std::isalnum(byte) != 0 ||
+           std::string_view("-_=/.,:@+%").find(static_cast<char>(byte)) != std::string_view::npos;
+  });
+  return is_plain ? word : "'" + boost::replace_all_copy(word, "'", "'\\''") + "'";
+}
+
+}  // namespace
+
+Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log) {
+  const std::string node = "node " + raft::to_string(options.node);
+  if (options.dev) return {exit_code::usage, "a node with --dev has no cluster to return to"};
+  if (Failure failure = refuse_foreign_folder(options.data)) return failure;
+  raft::ClusterId own;
+  const auto found = raft::inspect(options.data, raft::MachineKind::is_durable);
+  if (!found && found.code() != raft::Errc::data_missing) {
+    return {exit_code_of(found.code()), found.error().detail};
+  }
+  if (found) {
+    if (const auto& identity = found->identity) {
+      if (identity->id != options.node) {
+        return {exit_code::identity,
+                options.data + " is of node " + raft::to_string(identity->id) + ", not of " + node};
+      }
+      own = identity->cluster;
+    }
+    add_members(*found, options.node, contacts.addresses);
+  }
+  if (contacts.addresses.empty()) {
+    return {exit_code::usage, options.data +
+                                  " names no other member; add --join=HOST:PORT with the --http "
+                                  "address of one, in place of any --bootstrap"};
+  }
+  if (Failure failure = remove_from_cluster(options, contacts, own)) {
+    failure.text = node + " is not replaced, and its files stay in place: " + failure.text;
+    return failure;
+  }
+  log.warning("replacing " + node + ": the cluster has removed the former member");
+
+  std::error_code ignored;
+  if (!options.store && std::filesystem::exists(options.data + "/kv", ignored)) {
+    options.store = StoreKind::rocksdb;
+  }
+  if (content_of(options.data) == FolderContent::data) {
+    const std::string kept = folder_for_old_files(options.data);
+    if (Failure failure = move_node_files(options.data, kept)) return failure;
+    log.warning("its files are kept in " + kept + "; delete them when you no longer need them");
+  }
+  options.bootstrap = false;
+  options.restore.clear();
+  options.join_wait = false;
+  options.join = contacts.addresses;
+  return {};
+}
+
+std::string replacement_advice(const std::vector<std::string>& words, raft::NodeId node) {
+  std::string text =
+      "; while the other members have a majority, one command replaces this node under its id and "
+      "keeps its files: ";
+  if (std::getenv("NOTIFY_SOCKET") != nullptr) {
+    text += "systemctl start kvserver-replace@" + raft::to_string(node) + ", or by hand: ";
+  }
+  for (std::size_t at = 0; at < words.size(); ++at) {
+    text += at == 0 ? quoted_for_shell(words[at]) + " replace" : " " + quoted_for_shell(words[at]);
+  }
+  return text;
+}
+
+}  // namespace kv

@@ -1,0 +1,25 @@
+// `kvserver replace`: a node whose files are damaged or lost comes back under its id as a new
+// member.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include <libraft/log_writer.hpp>
+#include "kvserver/process/data_folder.hpp"
+#include "kvserver/process/find_cluster.hpp"
+#include "kvserver/process/options.hpp"
+
+namespace kv {
+
+/// Removes the member with this node's id from its cluster, moves the node's files into a new
+/// subfolder of its data directory, and changes `options` and `contacts` so that a start joins that
+/// cluster. The files stay in place unless the member is removed, and the call may be repeated
+/// after any failure. Blocks for up to --join-timeout.
+Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log);
+
+/// A clause for the last message of a node that cannot go on with its files: the command that
+/// replaces it. `words`: the program's name and the flags that the node was started with.
+std::string replacement_advice(const std::vector<std::string>& words, raft::NodeId node);
+
+}  // namespace kv

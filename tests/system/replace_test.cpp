@@ -1,0 +1,123 @@
+// `kvserver replace`: a node with damaged or lost files comes back under its id.
+#include <catch2/catch.hpp>
+#include <fstream>
+
+#include "system/cluster.hpp"
+#include "system/document.hpp"
+
+namespace system_test {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+/// The command with which the node's last message ends.
+std::string advised_command(const Cluster& cluster, int id) {
+  const std::string log = cluster.log(id);
+  const std::string lead = "and keeps its files: ";
+  const std::size_t at = log.rfind(lead);
+  INFO(log);
+  REQUIRE(at != std::string::npos);
+  return log.substr(at + lead.size(), log.find('\n', at) - at - lead.size());
+}
+
+/// As an operator pastes it, in the folder where the nodes run.
+Command in_shell(const Cluster& cluster, int id, const std::string& line) {
+  Command command;
+  command.words = {"/bin/sh", "-c", "exec " + line};
+  command.folder = cluster.data(id).parent_path().parent_path();
+  command.log = command.folder / "replace.log";
+  return command;
+}
+
+void damage(const fs::path& file) {
+  std::fstream(file, std::ios::in | std::ios::out).seekp(20) << "damage";
+}
+
+std::vector<fs::path> kept_folders(const Cluster& cluster, int id) {
+  std::vector<fs::path> folders;
+  for (const auto& entry : fs::directory_iterator(cluster.data(id))) {
+    if (entry.path().filename().native().starts_with("replaced-")) folders.push_back(entry);
+  }
+  return folders;
+}
+
+Run replace(const Cluster& cluster, int id, const fs::path& data, const Words& more = {}) {
+  const TemporaryFolder folder;
+  Words words{"replace",
+              "--node=" + std::to_string(id),
+              "--data=" + data.native(),
+              "--http=127.0.0.1:0",
+              "--raft=127.0.0.1:0",
+              "--join-timeout=300ms",
+              "--then-exit"};
+  words.insert(words.end(), more.begin(), more.end());
+  Run run = run_server(folder, words);
+  UNSCOPED_INFO(run.log << cluster.log(1));
+  return run;
+}
+
+}  // namespace
+
+TEST_CASE("the command that a damaged node names replaces it", "[system][replace]") {
+  const std::string store = any_store();
+  Cluster cluster(store);
+  cluster.found();
+  REQUIRE(cluster.client(1).put("/v1/kv/kept", "x").status == 201);
+
+  // The founder, still with its flag. It finds the others in its log, and goes on as the node.
+  cluster.kill(1);
+  damage(cluster.data(1) / "identity");
+  const std::string identity = read_all(cluster.data(1) / "identity");
+  cluster.start_again(1, "--bootstrap");
+  REQUIRE(cluster.wait_end(1) == Ended{74, 0});
+  const Process first(in_shell(cluster, 1, advised_command(cluster, 1)));
+  wait_for("node 1 is ready", [&] { return cluster.client(1).get("/readyz").status == 200; });
+  CHECK(cluster.client(1).get("/v1/kv/kept?consistency=stale").body == "x");
+  CHECK(read_all(kept_folders(cluster, 1).at(0) / "identity") == identity);
+  CHECK(fs::exists(cluster.data(1) / "kv") == (store == "rocksdb"));
+
+  // Without its log it needs --join. It exits, and is started as usual.
+  cluster.kill(2);
+  const bool is_lost = store == "memory";
+  if (is_lost) cluster.forget_data(2);
+  if (!is_lost) std::ofstream(cluster.data(2) / "log" / "CURRENT") << "MANIFEST-999999\n";
+  cluster.start_again(2, "--join=" + cluster.http(3));
+  CHECK(cluster.wait_end(2).code > 2);
+  Process second(in_shell(cluster, 2, advised_command(cluster, 2) + " --then-exit"));
+  REQUIRE(second.wait(2 * patience()) == Ended{0, 0});
+  cluster.bring_back(2);
+  CHECK(cluster.client(2).get("/v1/kv/kept?consistency=stale").body == "x");
+  CHECK(kept_folders(cluster, 2).size() == 1);
+  CHECK(cluster.client(3).get("/v1/cluster").json().at("members").as_array().size() == 3);
+}
+
+// Catches a typing error that removes a sound member, or moves the only copy of the data.
+TEST_CASE("replace changes nothing where it would do harm", "[system][replace]") {
+  Cluster cluster("memory");
+  cluster.found();
+  Cluster other("memory");
+  other.found(1);
+  const TemporaryFolder empty;
+  const std::string join = "--join=" + cluster.http(1);
+  const auto refuses = [](const Run& run, int code, const std::string& words) {
+    return run.ended == Ended{code, 0} && run.log.find(words) != std::string::npos;
+  };
+  CHECK(refuses(replace(cluster, 3, cluster.data(3)), 1, "is in use"));
+  CHECK(refuses(replace(cluster, 3, empty.path()), 2, "add --join"));
+  CHECK(refuses(replace(cluster, 3, empty.path(), {join}), 69, "node 3 is running"));
+  CHECK(refuses(replace(cluster, 1, empty.path(), {join}), 69, "node 1 is running"));
+  cluster.kill(3);
+  CHECK(refuses(replace(cluster, 2, cluster.data(3)), 78, "is of node 3"));
+  CHECK(refuses(replace(cluster, 3, cluster.data(3), {"--join=" + other.http(1)}), 78,
+                "belongs to cluster"));
+  cluster.kill(2);
+  wait_for("the majority is missed",
+           [&] { return cluster.client(1).get("/v1/status").json().at("voters_reached") == 1; });
+  CHECK(refuses(replace(cluster, 3, cluster.data(3)), 69, "no majority"));
+  CHECK(kept_folders(cluster, 3).empty());
+  cluster.bring_back(3);
+  CHECK(cluster.client(3).get("/v1/cluster").json().at("members").as_array().size() == 3);
+}
+
+}  // namespace system_test
