@@ -5,3 +5,11 @@ raft_test(node_test
   USES libraft::raft)
 # The liars speak the protocol of the nodes by hand, whose archive has all that they need.
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
+
+add_executable(shards EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/shards.cpp)
+target_link_libraries(shards PRIVATE libraft::raft libraft_flags)
+target_compile_options(shards PRIVATE ${test_options})
+add_dependencies(raft_tests shards)
+find_program(python python3 REQUIRED)
+raft_register(shards_example
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards_example.py $<TARGET_FILE:shards>)
