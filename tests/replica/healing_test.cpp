@@ -169,6 +169,16 @@ TEST_CASE("a replica that differs does not serve its state after a restart", "[h
   t.text[t.follower].content[3] = '?';
   for (int times = 0; times < 12; ++times) t.write("so that a snapshot has the wrong state");
   t.group.run_for(1s);
+  if (t.is_durable) {  // It has a file only while it lends one.
+    const ServiceMessage request{t.third, t.follower,
+                                 HealRequest{t.status(t.follower).applied, {}}};
+    const std::string wrong = std::exchange(t.text[t.follower].content, t.expected);
+    t.compare(t.follower);
+    t.text[t.follower].content = wrong;
+    t.group.replica(t.follower).receive(request, {});
+    t.group.run_for(200ms);
+    REQUIRE(t.files(t.follower, ".snap").size() == 1);
+  }
   t.group.replica(t.leader).compare([](const Result<void>&) {});
   t.await_damage(t.follower);
   t.restart(t.follower);
@@ -233,6 +243,74 @@ TEST_CASE("without a majority nothing is overwritten, and all nodes say so", "[h
     CHECK(t.text[id].quarantined.empty());
     CHECK(t.status(id).counters.healings == 0);
   }
+}
+
+TEST_CASE("a state is not copied before the other voters have confirmed it", "[healing]") {
+  Texts t(true);
+  t.compare(t.leader);
+  t.group.run_for(1s);
+  t.group.isolate(t.third);
+  for (const NodeId id : {t.leader, t.follower}) t.group.replica(id).peer_lost(t.third);
+  t.text[t.follower] = {};
+  t.restart(t.follower);
+  t.group.run_for(40s);
+  CHECK_THAT(t.status(t.follower).damage.value_or(Error{}).detail, Contains("too few voters"));
+  t.group.heal();
+  t.restart(t.third);
+  t.await_healing(t.follower);
+}
+
+TEST_CASE("a replica heals from the only other one, also if that is a learner", "[healing]") {
+  Texts t(true, checked(), 2);
+  if (GENERATE(false, true)) {
+    MembershipChange change;
+    change.demote = {t.follower};
+    t.group.replica(t.leader).change_membership(change, [](const Result<void>&) {});
+    t.group.run_for(1s);
+  }
+  t.text[t.leader] = {};
+  t.restart(t.leader);
+  t.await_healing(t.leader);
+}
+
+TEST_CASE("a replica that has lost most of its data waits for the digests of the others",
+          "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.compare_bytes_per_second = 20'000;
+  Texts t(true, options);
+  t.write(std::string(1'000'000, 'x'));
+  t.group.run_for(1s);
+  t.text[t.follower].content = "little";
+  t.compare(t.leader);
+  t.await_damage(t.follower);
+}
+
+TEST_CASE("a replica that is removed while it heals ends", "[healing]") {
+  Texts t(true);
+  t.group.hold_jobs(t.follower);
+  t.text[t.follower].damage = Error{Errc::corrupt, "a rotten block"};
+  t.await_damage(t.follower);
+  MembershipChange change;
+  change.remove = {t.follower};
+  t.group.replica(t.leader).change_membership(change, [](const Result<void>&) {});
+  t.group.run_for(2s);
+  CHECK(t.status(t.follower).is_removed);
+  CHECK(t.status(t.follower).failure);
+}
+
+TEST_CASE("a sound store that does not fit the log is refused, not overwritten", "[healing]") {
+  Texts t(true);
+  const Text older = t.text[t.follower];
+  for (int times = 0; times < 12; ++times) t.write("more");
+  t.group.run_for(1s);
+  t.text[t.follower] = older;
+  HandNode& node = t.group.node(t.follower);
+  GroupOptions options = t.options;
+  options.group = history_group;
+  const auto opened = replica::Replica::open(
+      {node.id, node.instance, BootNumber{2}}, options, node.storage.store.recover().value(),
+      *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
+  CHECK(opened.code() == Errc::data_missing);
 }
 
 TEST_CASE("a member that does not answer does not hold up a comparison for ever", "[healing]") {

@@ -67,9 +67,12 @@ TEST_CASE("the bytes of service messages in version 2", "[wire][golden]") {
         "0f00000000000000000a000000000000000200000004000000020000000300000007000000");
   CHECK(payload_of(CompareRequest{{9}}) == "100900000000000000");
   CHECK(payload_of(DigestRequest{{9}}) == "110900000000000000");
-  CHECK(payload_of(DigestReply{{9}, {0, 10}, 11}) ==
-        "12090000000000000000000000000000000a00000000000000010b00000000000000");
-  CHECK(payload_of(HealRequest{{9}}) == "130900000000000000");
+  CHECK(payload_of(DigestReply{{9}, {0, 10}, DigestReply::State::known, 11}) ==
+        "12090000000000000000000000000000000a00000000000000020b00000000000000");
+  CHECK(payload_of(NodeHeartbeat{Duration{9}}) == "160900000000000000");
+  CHECK(payload_of(SleepRequest{{8}, {9}}) == "1708000000000000000900000000000000");
+  CHECK(payload_of(WakeRequest{}) == "18");
+  CHECK(payload_of(HealRequest{{9}, {10}}) == "1309000000000000000a00000000000000");
   CHECK(payload_of(HealReply{"no", {}}) == "14020000006e6f00");
 }
 

@@ -70,6 +70,8 @@ enum class Fault : std::uint8_t {
                  ///< right.
   move,          ///< Nodes come back at other addresses, alone, together or in each other's place.
   upgrade,       ///< Nodes run two releases, and are upgraded and downgraded one by one.
+  damage,        ///< A replica's state differs or cannot be read; it is found and heals.
+  priorities,    ///< Nodes have different priorities, and leadership follows them.
   count_         ///< Not a fault.
 };
 

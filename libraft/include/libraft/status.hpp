@@ -136,6 +136,8 @@ struct Status {
   std::optional<StateComparison> comparison{};  ///< The last one that ended in this process.
   /// While the replica heals: what is wrong with its state, and what it waits for.
   std::optional<Error> damage{};
+  /// The group is idle, and its timers and the times since contacts stand still.
+  bool is_asleep = false;
 };
 
 /// The identity of a node, from its data directory.

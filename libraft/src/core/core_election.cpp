@@ -91,7 +91,8 @@ void Core::election_timeout() {
   }
   // A machine that is being restored answers no request, perhaps for minutes. So another node has
   // to lead, unless this log is needed for that.
-  if (restoring_ && !has_refused_stale_log_) return forget_leader();
+  if (restoring_ && !has_refused_stale_log_ && !(lacks_machine() && is_only_voter()))
+    return forget_leader();
   const bool defers = options_.campaign_delay > Duration{0} && !has_refused_stale_log_ &&
                       !is_only_voter() && !has_just_founded();
   if (defers && now_ < last_leader_contact_ + options_.campaign_delay) return forget_leader();

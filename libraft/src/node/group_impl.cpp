@@ -9,6 +9,8 @@ namespace {
 
 // See Group::status(). A copy costs a microsecond, and a process may run thousands of groups.
 constexpr Duration status_age_max = std::chrono::milliseconds(100);
+// Only durations change while a group sleeps.
+constexpr Duration sleeping_status_age_max = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -53,7 +55,10 @@ void Group::Impl::opened() {
 void Group::Impl::tick(Instant now) {
   if (!early_.empty()) end_early(Errc::no_leader, now);
   if (now < publish_again_) return;
+  const bool is_asleep = replica() != nullptr && replica()->is_asleep();
   publish_again_ = now + status_age_max;
+  if (std::exchange(was_asleep_, is_asleep) && is_asleep && now < publish_asleep_again_) return;
+  publish_asleep_again_ = now + sleeping_status_age_max;
   publish_status();
 }
 

@@ -93,6 +93,8 @@ class Group::Impl final {
   bool is_winding_down_ = false;
 
   Instant publish_again_{};
+  Instant publish_asleep_again_{};
+  bool was_asleep_ = false;
   mutable util::Mutex status_mutex_;
   /// For callers off the strand.
   Status published_ RAFT_GUARDED_BY(status_mutex_);

@@ -36,7 +36,7 @@ auto fields(Is<EntryId> auto& of) { return std::tie(of.term, of.index); }
 auto fields(Is<LogTime> auto& of) { return std::tie(of.since_founding); }
 auto fields(Is<ClusterVersion> auto& of) { return std::tie(of.library, of.machine); }
 
-auto fields(Is<Noop, Compare, TimeoutNow, SnapshotTurn, VersionRequest> auto&) {
+auto fields(Is<Noop, Compare, WakeRequest, TimeoutNow, SnapshotTurn, VersionRequest> auto&) {
   return std::tie();
 }
 auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.bytes); }
@@ -102,8 +102,12 @@ auto fields(Is<VersionReply> auto& of) {
 }
 auto fields(Is<CompareRequest> auto& of) { return std::tie(of.after); }
 auto fields(Is<DigestRequest> auto& of) { return std::tie(of.index); }
-auto fields(Is<DigestReply> auto& of) { return std::tie(of.index, of.instance, of.digest); }
-auto fields(Is<HealRequest> auto& of) { return std::tie(of.minimum); }
+auto fields(Is<DigestReply> auto& of) {
+  return std::tie(of.index, of.instance, of.state, of.value);
+}
+auto fields(Is<NodeHeartbeat> auto& of) { return std::tie(of.clock); }
+auto fields(Is<SleepRequest> auto& of) { return std::tie(of.term, of.last); }
+auto fields(Is<HealRequest> auto& of) { return std::tie(of.minimum, of.confirmed_after); }
 auto fields(Is<HealReply> auto& of) { return std::tie(of.refusal, of.snapshot); }
 
 auto fields(Is<Hello> auto& of) {  // Behind them `dial`, unless it is 0.
@@ -237,6 +241,10 @@ static bool is_valid(const Is<ChunkRequest, Chunk> auto& chunk) {
 
 static bool is_valid(const Place& place) {
   return place.node && place.address.size() <= address_bytes_max;
+}
+
+static bool is_valid(DigestReply::State state) {
+  return state >= DigestReply::State::hashing && state <= DigestReply::State::healing;
 }
 
 static bool is_valid(Purpose purpose) {

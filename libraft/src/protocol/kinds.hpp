@@ -60,6 +60,9 @@ template <> inline constexpr Kind kind_of<DigestReply>{18, 2};
 template <> inline constexpr Kind kind_of<HealRequest>{19, 2};
 template <> inline constexpr Kind kind_of<HealReply>{20, 2};
 template <> inline constexpr Kind kind_of<AdmissionRequest>{21, 2};
+template <> inline constexpr Kind kind_of<NodeHeartbeat>{22, 2};
+template <> inline constexpr Kind kind_of<SleepRequest>{23, 2};
+template <> inline constexpr Kind kind_of<WakeRequest>{24, 2};
 // clang-format on
 
 }  // namespace raft

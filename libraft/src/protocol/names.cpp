@@ -45,6 +45,9 @@ const char* name(const DigestRequest&) { return "digest request"; }
 const char* name(const DigestReply&) { return "digest reply"; }
 const char* name(const HealRequest&) { return "heal request"; }
 const char* name(const HealReply&) { return "heal reply"; }
+const char* name(const NodeHeartbeat&) { return "node heartbeat"; }
+const char* name(const SleepRequest&) { return "sleep request"; }
+const char* name(const WakeRequest&) { return "wake request"; }
 
 }  // namespace
 

@@ -213,11 +213,19 @@ struct DigestRequest {
   bool operator==(const DigestRequest&) const = default;
 };
 
-/// Sent once the digest is computed, or known never to be. Since version 2.
+/// Not sent before the sender has applied the entry. Since version 2.
 struct DigestReply {
+  enum class State : std::uint8_t {
+    hashing = 1,  ///< `value` is the number of bytes so far.
+    known,        ///< `value` is the digest.
+    absent,       ///< The sender has passed the entry without one.
+    healing,      ///< The sender has no state.
+  };
+
   Index index;
   InstanceId instance;  ///< Of the sender.
-  std::optional<std::uint64_t> digest;
+  State state = State::absent;
+  std::uint64_t value = 0;
 
   bool operator==(const DigestReply&) const = default;
 };
@@ -225,6 +233,7 @@ struct DigestReply {
 /// A damaged replica asks a member for a snapshot that reaches `minimum`. Since version 2.
 struct HealRequest {
   Index minimum;
+  Index confirmed_after;  ///< A comparison above this index must have confirmed the member's state.
 
   bool operator==(const HealRequest&) const = default;
 };
@@ -244,11 +253,33 @@ struct HealReply {
   }
 };
 
+/// Between two nodes, for all their groups that sleep. Since version 2.
+struct NodeHeartbeat {
+  Duration clock{0};  ///< The sender's, as in Message.
+
+  bool operator==(const NodeHeartbeat&) const = default;
+};
+
+/// The leader of `term` stops its heartbeats; all entries up to `last` are committed. Since version
+/// 2.
+struct SleepRequest {
+  Term term;
+  Index last;
+
+  bool operator==(const SleepRequest&) const = default;
+};
+
+/// The sender does not sleep, so the receiver must not either. Since version 2.
+struct WakeRequest {
+  bool operator==(const WakeRequest&) const = default;
+};
+
 using ServiceBody =
     std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest, ServiceReply,
                  JoinRequest, ChunkRequest, Chunk, ReadRequest, ReadReply, FoundingRequest,
                  PlacesKnown, SnapshotTurn, VersionRequest, VersionReply, CompareRequest,
-                 DigestRequest, DigestReply, HealRequest, HealReply, AdmissionRequest>;
+                 DigestRequest, DigestReply, HealRequest, HealReply, AdmissionRequest,
+                 NodeHeartbeat, SleepRequest, WakeRequest>;
 
 struct ServiceMessage {
   NodeId from;

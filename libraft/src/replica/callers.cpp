@@ -11,6 +11,7 @@ bool is_write(const Request& request) {
 Ticket Callers::add(Caller&& caller) {
   if (std::holds_alternative<Read>(caller.request)) ++reads_;
   if (is_write(caller.request)) ++writes_;
+  if (std::holds_alternative<Wait>(caller.request)) ++waits_;
   count_bytes(caller);
   const Ticket ticket = ++last_ticket_;
   // Hints of where most belong.
@@ -32,6 +33,7 @@ void Callers::remove(Ticket ticket) {
   by_deadline_.erase(row.by_deadline);
   if (std::holds_alternative<Read>(row.caller.request)) --reads_;
   if (is_write(row.caller.request)) --writes_;
+  if (std::holds_alternative<Wait>(row.caller.request)) --waits_;
   unlogged_bytes_ -= row.caller.bytes;
   callers_.erase(found);
 }

@@ -145,6 +145,7 @@ class Callers {
   std::optional<Ticket> due(Instant now) const;
 
   bool empty() const { return callers_.empty(); }
+  bool only_wait() const { return callers_.size() == waits_; }
   std::size_t reads() const { return reads_; }
   std::size_t writes() const { return writes_; }
   /// Whether a command of this size may wait for a leader. The largest may if it is alone.
@@ -174,6 +175,7 @@ class Callers {
   ByDeadline by_deadline_{&memory_};
   std::size_t reads_ = 0;
   std::size_t writes_ = 0;
+  std::size_t waits_ = 0;
   std::size_t unlogged_bytes_ = 0;
   Ticket last_ticket_ = 0;
 };

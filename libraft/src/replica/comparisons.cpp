@@ -10,9 +10,11 @@
 namespace raft::replica {
 namespace {
 
+using State = DigestReply::State;
 using Verdict = StateComparison::Verdict;
 
 constexpr std::size_t own_digests_max = 8;
+constexpr int doubts_counted_max = 10;
 
 std::optional<std::uint64_t> digest_of(const Digests& digests, NodeId member) {
   const auto found = digests.find(member);
@@ -116,18 +118,28 @@ void Comparisons::received(const CompareRequest& request) {
 }
 
 /// Periods are counted by the log's clock, so that neither restarts nor elections put one off.
+std::int64_t Comparisons::period_at(Instant now) const {
+  const core::Leader& leader = *parts_.core.leader_state();
+  const Duration every = parts_.options.integrity.compare_every;
+  const Duration time = leader.time_at_start.since_founding + (now - leader.clock_at_start);
+  return every > Duration{0} ? time / every : 0;
+}
+
+bool Comparisons::is_idle(Instant now) const {
+  if (round_) return false;
+  if (!parts_.options.integrity.compare || !parts_.core.is_leader()) return true;
+  return !wanted_after_ && period_at(now) == period_;
+}
+
 void Comparisons::lead(Instant now) {
   core::Core& core = parts_.core;
   const core::Leader& leader = *core.leader_state();
-  const Duration every = parts_.options.integrity.compare_every;
-  const auto period_of = [&](Duration time) { return every > Duration{0} ? time / every : 0; };
-  const Duration at_start = leader.time_at_start.since_founding;
   if (std::exchange(led_, core.term()) != core.term()) {
-    period_ = period_of(at_start);
+    period_ = period_at(leader.clock_at_start);
     appended_ = {};
   }
   if (wanted_after_ < appended_) wanted_after_.reset();
-  const std::int64_t period = period_of(at_start + (now - leader.clock_at_start));
+  const std::int64_t period = period_at(now);
   if (period == period_ && !wanted_after_) return;
   const bool is_under_way = round_ || appended_ > core.commit();
   if (is_under_way || leader.transfer || !core.has_space()) return;
@@ -164,10 +176,9 @@ std::optional<Comparisons::Finding> Comparisons::tick(Instant now) {
       {Errc::corrupt, "the state differs from the majority's at index " + to_string(index)}, true};
 }
 
-/// The others get four times as long as this replica has needed.
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   const Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  round.give_up_at = now + 3 * (now - round.begun) + parts_.options.timing.snapshot_patience;
+  round.progress_at = now;
   round.digests[parts_.core.id()] = own ? std::optional(*own) : std::nullopt;
   if (own) {
     own_digests_[round.index] = *own;
@@ -190,41 +201,58 @@ bool Comparisons::ask_others(Round& round, Instant now) {
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  return awaits && now < round.give_up_at;
+  return awaits && now - round.progress_at < parts_.options.timing.snapshot_patience;
 }
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
   const core::Core& core = parts_.core;
-  DigestReply reply{request.index, core.options().instance, std::nullopt};
+  const auto answer = [&](State state, std::uint64_t value) {
+    send(from, DigestReply{request.index, core.options().instance, state, value});
+  };
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    reply.digest = own->second;
-  } else if (round_ && round_->index == request.index) {
-    if (!round_->digests.contains(core.id())) return;
-  } else if (request.index > core.applied_index() && !core.is_restoring()) {
-    return;
+    answer(State::known, own->second);
+  } else if (round_ && round_->index == request.index && !round_->digests.contains(core.id())) {
+    answer(State::hashing, round_->own.bytes());
+  } else if (core.lacks_machine()) {
+    answer(State::healing, 0);
+  } else if (request.index <= core.applied_index() || core.is_restoring()) {
+    answer(State::absent, 0);
   }
-  send(from, reply);
 }
 
 void Comparisons::received(NodeId from, const DigestReply& reply) {
   if (!round_ || round_->index != reply.index) return;
-  const bool is_member = round_->members->names(from, reply.instance);
-  round_->digests.emplace(from, is_member ? reply.digest : std::nullopt);
+  const State state = round_->members->names(from, reply.instance) ? reply.state : State::absent;
+  if (state == State::hashing) {
+    const bool is_further = std::exchange(round_->hashed[from], reply.value) < reply.value;
+    if (is_further) round_->progress_at = parts_.driver.now();
+    return;
+  }
+  if (state == State::healing) round_->healing.insert(from);
+  round_->digests.emplace(from, state == State::known ? std::optional(reply.value) : std::nullopt);
+}
+
+/// Without a majority, a state is confirmed only if no voter can have another one.
+const char* Comparisons::doubt_after(const Round& round, const StateComparison& result) const {
+  const NodeId self = parts_.core.id();
+  if (result.verdict == Verdict::split) return "the states differ and no majority agrees";
+  if (!digest_of(round.digests, self)) return "it cannot hash its state";
+  if (std::ranges::count(result.differing, self) > 0) return "its state differs";
+  const auto may_object = [&](NodeId member) {
+    return round.members->is_voter(member) && !round.healing.contains(member);
+  };
+  const bool is_open =
+      result.verdict == Verdict::incomplete && std::ranges::any_of(result.absent, may_object);
+  return is_open ? "too few voters confirm its state" : nullptr;
 }
 
 void Comparisons::end(const Round& round, StateComparison result, Instant now) {
   result.index = round.index;
   result.bytes = round.own.bytes();
-  const bool is_decided = result.verdict == Verdict::equal || result.verdict == Verdict::outvoted;
-  const auto own = digest_of(round.digests, parts_.core.id());
-  if (own) {
-    verified_ = round.index;
-    for (const auto& [member, digest] : round.digests) {
-      if (digest == own) disputed_by_.erase(member);
-      if (digest && digest != own) disputed_by_.insert(member);
-    }
-    if (is_decided) disputed_by_.clear();
-  }
+  doubt_ = doubt_after(round, result);
+  doubts_in_a_row_ = doubt_ == nullptr ? 0 : std::min(doubts_in_a_row_ + 1, doubts_counted_max);
+  doubt_rests_until_ =
+      now + doubts_in_a_row_ * (now - round.begun + 4 * parts_.options.timing.election_timeout);
   if (result.differing.empty()) {
     RAFT_LOG(parts_.log, info, in_words(result));
   } else {
@@ -241,11 +269,6 @@ std::optional<StateComparison> Comparisons::last(Instant now) const {
   std::optional<StateComparison> last = last_;
   if (last) last->age = now - last_ended_at_;
   return last;
-}
-
-bool Comparisons::is_disputed() const {
-  const Membership& members = *parts_.core.membership().membership;
-  return std::ranges::any_of(disputed_by_, [&](NodeId by) { return members.find(by) != nullptr; });
 }
 
 void Comparisons::send(NodeId to, ServiceBody body) {

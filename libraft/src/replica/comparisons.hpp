@@ -56,14 +56,16 @@ class Comparisons {
   void received(NodeId from, const DigestRequest& request);
   void received(NodeId from, const DigestReply& reply);
 
+  /// None is under way or due.
+  bool is_idle(Instant now) const;
   /// Of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
   std::optional<StateComparison> last(Instant now) const;
   std::uint64_t count() const { return count_; }
-  /// Of the last one that has ended with a digest of this replica.
-  Index verified() const { return verified_; }
-  /// Whether a member has another state than this replica, and no majority has decided.
-  bool is_disputed() const;
+  /// Why the last comparison has not confirmed this replica's state. Null: it has.
+  const char* doubt() const { return doubt_; }
+  /// Not before this instant is a comparison repeated because of a doubt.
+  Instant doubt_rests_until() const { return doubt_rests_until_; }
 
  private:
   struct Round {
@@ -72,13 +74,17 @@ class Comparisons {
     Digest own;
     Instant begun;
     Digests digests{};
+    std::set<NodeId> healing{};
+    std::map<NodeId, std::uint64_t> hashed{};  ///< Bytes, of the members that are not done.
     Instant ask_at{};
-    Instant give_up_at{};  ///< On the members that have not answered; set with the own digest.
+    Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
 
+  std::int64_t period_at(Instant now) const;
   void lead(Instant now);
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
+  const char* doubt_after(const Round& round, const StateComparison& result) const;
   void end(const Round& round, StateComparison result, Instant now);
   void send(NodeId to, ServiceBody body);
 
@@ -90,8 +96,9 @@ class Comparisons {
   std::optional<StateComparison> last_;
   Instant last_ended_at_{};
   std::uint64_t count_ = 0;
-  Index verified_;
-  std::set<NodeId> disputed_by_;
+  const char* doubt_ = nullptr;
+  int doubts_in_a_row_ = 0;
+  Instant doubt_rests_until_{};
 
   // As the leader of `led_`.
   Term led_;

@@ -16,6 +16,12 @@ std::uint8_t error_in(const Result<Applied>& result) {
 
 void Replica::receive(ServiceMessage message, Reply reply) {
   const NodeId from = message.from;
+  if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
+    if (from == core_.leader()) sleep_asked_ = *sleep;
+    return wake();
+  }
+  wake_up(from);
+  if (std::holds_alternative<WakeRequest>(message.body)) return sleep_asked_.reset();
   // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
   // it a snapshot or ask for its versions. The reply to that may come after a removal.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
@@ -64,8 +70,7 @@ void Replica::receive(ServiceMessage message, Reply reply) {
   } else if (const auto* digest = std::get_if<DigestReply>(&message.body)) {
     comparisons_.received(from, *digest);
   } else if (const auto* damaged = std::get_if<HealRequest>(&message.body)) {
-    ports_.transport.send(group(),
-                          ServiceMessage{self_.id, from, help_to_heal(from, damaged->minimum)});
+    ports_.transport.send(group(), ServiceMessage{self_.id, from, help_to_heal(from, *damaged)});
   } else if (const auto* help = std::get_if<HealReply>(&message.body); help != nullptr && healer_) {
     healer_->received(from, *help, now());
   }

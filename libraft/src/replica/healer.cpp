@@ -18,7 +18,8 @@ Healer::Healer(Error why, const GroupOptions& options, const core::Core& core, T
       options_(options),
       core_(core),
       transport_(transport),
-      receiver_(receiver) {}
+      receiver_(receiver),
+      last_at_damage_(core.log().last_index()) {}
 
 std::optional<SnapshotInfo> Healer::tick(Instant now) {
   if (!core_.lacks_machine()) return std::nullopt;
@@ -46,8 +47,9 @@ void Healer::ask(Instant now) {
     heard_ = now;
   }
   if (!source_) return;
-  transport_.send(options_.group,
-                  ServiceMessage{core_.id(), source_, HealRequest{core_.handed_out()}});
+  const HealRequest request{core_.handed_out(),
+                            std::min(last_at_damage_, core_.log().last_index())};
+  transport_.send(options_.group, ServiceMessage{core_.id(), source_, request});
 }
 
 void Healer::received(NodeId from, const HealReply& reply, Instant now) {

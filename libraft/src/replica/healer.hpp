@@ -38,6 +38,7 @@ class Healer {
   const core::Core& core_;
   Transport& transport_;
   SnapshotReceiver& receiver_;
+  const Index last_at_damage_;
 
   NodeId source_;
   bool wants_other_source_ = true;

@@ -32,12 +32,14 @@ void Replica::condemn(const Comparisons::Finding& finding) {
     if (!*kept && kept->code() != Errc::storage_full) fail(kept->error());
   };
   machine_queue_.run([this, why = finding.why] { machine_->condemn(why); }, [] {});
-  if (!machine_->is_durable()) {
-    files_queue_.run(
-        [this, kept, upto = core_.handed_out()] { *kept = ports_.files.quarantine(upto); }, check);
-  } else if (finding.differs) {
-    machine_queue_.run_on_worker([this, kept] { *kept = machine_->quarantine(); }, check);
-  }
+  // The snapshots go first: a start would restore an empty store from them.
+  files_queue_.run(
+      [this, kept, upto = core_.handed_out()] { *kept = ports_.files.quarantine(upto); },
+      [this, kept, check, differs = finding.differs] {
+        check();
+        if (!*kept || !differs || !core_.lacks_machine()) return;
+        machine_queue_.run_on_worker([this, kept] { *kept = machine_->quarantine(); }, check);
+      });
 }
 
 /// Begins to heal, or fails.
@@ -46,6 +48,7 @@ void Replica::state_is_bad(const Error& why) {
   if (healer_ || failure_) return;
   lose_state(why);
   release_callers_of_machine();
+  fail_if_removed();
   wake();
 }
 
@@ -92,18 +95,21 @@ void Replica::healed() {
 
 /// A replica lends its state only after a comparison that began after the peer's damage was found.
 /// Otherwise the two could form a majority for a wrong state.
-HealReply Replica::help_to_heal(NodeId peer, Index minimum) {
+HealReply Replica::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (healer_ || core_.is_restoring()) return refuse("its own state is being replaced");
   if (machine_shortage_) return refuse("its state machine waits for disk space");
-  const bool is_verified = !options_.integrity.compare || comparisons_.verified() > minimum;
-  if (!is_verified || reached_ < minimum) {
+  const bool compares = options_.integrity.compare;
+  if (reached_ < request.minimum || (compares && comparisons_.ended() <= request.confirmed_after)) {
     if (!core_.leader_at_hand()) return refuse("it knows no leader");
-    comparisons_.want(minimum);
+    if (compares) comparisons_.want(request.confirmed_after);
     return {};
   }
-  if (comparisons_.is_disputed()) return refuse("the states differ and no majority agrees");
-  std::optional<SnapshotInfo> file = sender_.lend(peer, minimum);
+  if (const char* const doubt = comparisons_.doubt()) {
+    if (now() >= comparisons_.doubt_rests_until()) comparisons_.want(comparisons_.ended());
+    return refuse(doubt);
+  }
+  std::optional<SnapshotInfo> file = sender_.lend(peer, request.minimum);
   if (file) return {{}, std::move(file)};
   if (now() < no_snapshot_before_) return refuse("it cannot write one");
   start_snapshot();

@@ -179,6 +179,7 @@ Replica* Host::replica(GroupId group) const {
 
 void Host::take_in(HostedGroup& group) {
   groups_[group.id()] = &group;
+  heartbeats_.serve(group.options().timing);
   if (group.replica() != nullptr) opened(group);
 }
 
@@ -262,7 +263,26 @@ void Host::run_completions() {
 }
 
 void Host::tick() {
-  for (const auto& [id, group] : groups_) group->tick();
+  if (groups_.empty()) return;
+  const Instant now = this->now();
+  if (heartbeats_.has_peer_fallen_silent(now)) {
+    for_each_replica([](Replica& replica) { replica.wake_up(); });
+  }
+  if (shares_heartbeats() && heartbeats_.is_due(now)) send_heartbeats(now);
+  const bool ticks_sleepers = now >= tick_sleepers_at_;
+  if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
+  for (const auto& [id, group] : groups_) {
+    if (ticks_sleepers || !group->is_asleep()) group->tick();
+  }
+}
+
+void Host::send_heartbeats(Instant now) {
+  const NodeId own = identity_.identity()->node;
+  for (const auto& [peer, directory] : connected_) {
+    if (driver_.transport().version_with(peer) < 2) continue;
+    driver_.transport().send({}, ServiceMessage{own, peer, NodeHeartbeat{now.time_since_epoch()}});
+  }
+  driver_.wake();
 }
 
 // --- peers ---
@@ -410,11 +430,13 @@ void Host::refused(NodeId peer, const std::string& address, const Refused& why) 
 void Host::connected(NodeId peer, const Hello& hello) {
   connected_.insert_or_assign(peer, hello.instance);
   for_each_replica([&](Replica& replica) { replica.peer_connected(peer); });
+  heartbeats_.forget(peer);
 }
 
 void Host::lost(NodeId peer) {
   connected_.erase(peer);
   for_each_replica([&](Replica& replica) { replica.peer_lost(peer); });
+  heartbeats_.forget(peer);
 }
 
 // --- messages ---
@@ -425,6 +447,11 @@ void Host::received(GroupId group, Message message) {
 
 // Adds the cluster to the answer: a joining node learns from it where it belongs.
 void Host::received(GroupId group, ServiceMessage message, Reply reply) {
+  if (const auto* heartbeat = std::get_if<NodeHeartbeat>(&message.body)) {
+    if (connected_.contains(message.from))
+      heartbeats_.received(message.from, heartbeat->clock, now());
+    return;
+  }
   const auto found = groups_.find(group);
   if (found == groups_.end()) {
     auto answer = not_begun(message, identity_.identity()->node);

@@ -15,6 +15,7 @@
 #include "protocol/transport.hpp"
 #include "replica/beginning.hpp"
 #include "replica/gatekeeper.hpp"
+#include "replica/node_heartbeats.hpp"
 #include "replica/ports.hpp"
 #include "replica/replica.hpp"
 #include "util/log.hpp"
@@ -51,6 +52,7 @@ class HostedGroup final {
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
   Status status() const;
+  bool is_asleep() const { return replica_ && replica_->is_asleep(); }
   const std::optional<Error>& failure() const {
     return replica_ ? replica_->failure() : beginning_.failure();
   }
@@ -128,6 +130,10 @@ class Host : public TransportHandler, public Driver {
   // --- Driver, for its groups ---
   Instant now() override { return driver_.now(); }
   void wake(GroupId group) override;
+  bool shares_heartbeats() const override { return groups_.size() > 1; }
+  std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
+    return heartbeats_.last(peer, now());
+  }
   void membership_changed() override { peers_changed_ = true; }
   void leader_changed(GroupId group, NodeId leader, Term term) override;
   bool is_needed_beside(GroupId group, NodeId peer) const override;
@@ -147,6 +153,7 @@ class Host : public TransportHandler, public Driver {
   Replica* replica(GroupId group) const;
   std::vector<const Replica*> working_replicas() const;
   std::optional<Refused> go_with(const Hello& hello);
+  void send_heartbeats(Instant now);
   void update_peers();
   void disconnect_replaced();
   void collect_peers(const core::Core& core, std::map<NodeId, std::string>& peers);
@@ -162,6 +169,8 @@ class Host : public TransportHandler, public Driver {
   std::set<GroupId> stopped_;  ///< Have run in this process before.
   FounderChoice founder_choice_;
   Gatekeeper gatekeeper_;
+  NodeHeartbeats heartbeats_;
+  Instant tick_sleepers_at_{};
   Directories connected_;
   std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.
   bool peers_changed_ = false;

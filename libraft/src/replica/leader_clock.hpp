@@ -15,10 +15,11 @@ namespace raft::replica {
 class LeaderClock {
  public:
   /// A message of the present leader has arrived.
-  void heard(const Message& message, Instant now) {
-    if (message.clock == Duration{0} || (message.term == term_ && message.clock < clock_)) return;
-    term_ = message.term;
-    clock_ = message.clock;
+  void heard(const Message& message, Instant now) { heard(message.term, message.clock, now); }
+  void heard(Term term, Duration clock, Instant now) {
+    if (clock == Duration{0} || (term == term_ && clock < clock_)) return;
+    term_ = term;
+    clock_ = clock;
     heard_at_ = now;
   }
 

@@ -63,6 +63,14 @@ class IdentityKeeper {
   virtual std::optional<Error> final_error() const = 0;
 };
 
+/// A heartbeat of another node.
+struct LastHeartbeat {
+  Duration clock{0};  ///< The sender's.
+  Instant at{};
+  Instant silent_since{};  ///< Later than `at` by the time for which this process stood still.
+  bool is_silent = false;  ///< For an election timeout.
+};
+
 /// Runs replicas, on their thread.
 class Driver {
  public:
@@ -71,6 +79,9 @@ class Driver {
   virtual Instant now() = 0;
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
+  /// Whether this node sends heartbeats of its own, so that its groups may sleep.
+  virtual bool shares_heartbeats() const { return false; }
+  virtual std::optional<LastHeartbeat> last_heartbeat(NodeId) { return std::nullopt; }
   /// The membership in force changed: connections may have to follow.
   virtual void membership_changed() {}
   /// Another leader is known, or none (0). Connections may have to change, too: the one to the

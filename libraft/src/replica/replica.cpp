@@ -108,7 +108,11 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
   auto newest = prepare(recovered, *own, ports.files);
   const LoggedMembership& in_force =
       recovered.memberships.empty() ? recovered.base.membership : recovered.memberships.back();
-  if (!newest && in_force.membership && may_heal(options, *in_force.membership, newest.error())) {
+  // A store that is sound but does not fit this log may be that of another cluster.
+  const bool is_strange =
+      !newest && newest.code() == Errc::data_missing && own->applied().last.index != Index{};
+  if (!newest && !is_strange && in_force.membership &&
+      may_heal(options, *in_force.membership, newest.error())) {
     if (const auto kept = ports.files.quarantine(recovered.last); !kept) return kept.error();
     const SnapshotMeta base = recovered.base;
     std::unique_ptr<Replica> replica(new Replica(
@@ -163,6 +167,7 @@ Replica::~Replica() = default;
 /// at least: after a longer gap the process was suspended, and the core must know that first, or it
 /// takes the time for silence of the others.
 Instant Replica::now() {
+  if (asleep_since_) wake_up();
   const Duration usual = options_.timing.tick + options_.timing.heartbeat;
   const Instant now = ports_.driver.now();
   const Duration gap = now - std::exchange(looked_at_clock_, now);
@@ -187,6 +192,11 @@ void Replica::receive(const Message& message) {
     return;
   }
   if (failure_) return;
+  // The last heartbeats are answered when the leader sleeps already.
+  const bool is_echo = std::holds_alternative<HeartbeatReply>(message.body);
+  if (asleep_since_ && is_echo && message.term == core_.term()) return;
+  sleep_asked_.reset();
+  wake_up(message.from);
   const Instant now = this->now();
   core_.receive(message, now, ports_.transport.is_proven(message.from));
   if (message.from == core_.leader() && message.term == core_.term()) {
@@ -230,7 +240,7 @@ void Replica::refused(NodeId peer, const Refused& why) {
 }
 
 void Replica::tick() {
-  if (failure_) return;
+  if (failure_ || (asleep_since_ && !needs_to_wake(ports_.driver.now()))) return;
   if (const auto damage = machine_->damage(); damage && !healer_) state_is_bad(*damage);
   if (failure_) return;
   const Instant now = this->now();
@@ -287,6 +297,7 @@ void Replica::follow_preference() {
 
 void Replica::pump() {
   is_pumping_ = true;
+  wake_peers();
   if (!failure_) apply_next();
   while (!failure_) {
     ask_leader();
@@ -298,6 +309,7 @@ void Replica::pump() {
     carry_out(ready);
   }
   tell_waiting();
+  sleep_if_idle();
   is_pumping_ = false;
 }
 
@@ -434,7 +446,7 @@ void Replica::fail_if_removed() {
   const LoggedMembership& last = core_.membership();
   const bool is_to_be_applied = last.index <= core_.commit() && reached_ < last.index &&
                                 !last.membership->names(self_.id, self_.instance);
-  if (is_to_be_applied) return;
+  if (is_to_be_applied && !healer_) return;
   fail({Errc::removed, was_removed("this node", group())});
 }
 
@@ -506,6 +518,7 @@ void Replica::contradicted(NodeId by, const std::string& how) {
 
 void Replica::fail(Error error) {
   if (failure_) return;
+  wake_up();
   failure_ = error;
   comparisons_.abandon();
   to_apply_.clear();
@@ -516,6 +529,8 @@ void Replica::fail(Error error) {
 }
 
 void Replica::stop() {
+  wake_up();
+  wake_peers();
   stopping_ = true;
   give_up_all({Errc::stopped, "the group is shutting down"});
 }
@@ -568,6 +583,8 @@ Error Replica::no_leader() const {
 Status Replica::status() const {
   Status status;
   const Instant now = ports_.driver.now();
+  const Instant awake_at = asleep_since_.value_or(now);
+  status.is_asleep = is_asleep();
   status.id = self_.id;
   status.group = options_.group;
   status.role = failure_ ? RoleNow::follower : core_.role();
@@ -591,7 +608,8 @@ Status Replica::status() const {
   std::tie(status.voters_reached, status.voters_needed) = voters_in_reach();
   status.pending_proposals = callers_.writes();
   status.pending_reads = callers_.reads();
-  status.since_leader_contact = core_.is_leader() ? Duration{0} : now - core_.last_leader_contact();
+  status.since_leader_contact =
+      core_.is_leader() ? Duration{0} : awake_at - core_.last_leader_contact();
   status.receiving_bytes = receiver_.bytes_received();
   status.receiving_bytes_total = receiver_.bytes_total();
   status.counters = counters_;
@@ -606,7 +624,7 @@ Status Replica::status() const {
       PeerStatus view;
       view.id = id;
       view.match = peer.match;
-      view.since_contact = now - peer.last_heard;
+      view.since_contact = awake_at - peer.last_heard;
       view.round_trip = peer.round_trip;
       view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
       if (const auto found = sender_.transfers().find(id); found != sender_.transfers().end()) {

@@ -98,7 +98,10 @@ class Replica {
   void peer_lost(NodeId peer);
   /// A peer has refused this node's hello.
   void refused(NodeId peer, const Refused& why);
+  /// A sleeping replica needs only one a second.
   void tick();
+  /// Ends its sleep. `by`: a peer that is awake.
+  void wake_up(NodeId by = {});
   /// Stops the replica for good: callers get the error, and no more messages are sent.
   void fail(Error error);
 
@@ -120,6 +123,7 @@ class Replica {
   /// The leader that Driver::leader_changed() was told last.
   NodeId told_leader() const { return leader_; }
   const std::optional<Error>& failure() const { return failure_; }
+  bool is_asleep() const { return asleep_since_.has_value(); }
   bool is_healing() const { return healer_.has_value(); }
   const LoggedMembership& applied_membership() const { return applied_membership_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
@@ -221,6 +225,13 @@ class Replica {
   void tell_waiting();
   void ask_for_comparison();
 
+  // sleeping.cpp
+  bool is_quiet(Instant now) const;
+  bool needs_to_wake(Instant now) const;
+  bool may_peers_sleep(Instant now) const;
+  void sleep_if_idle();
+  void wake_peers();
+
   // healing.cpp
   void tick_integrity(Instant now);
   void condemn(const Comparisons::Finding& finding);
@@ -228,7 +239,7 @@ class Replica {
   void lose_state(const Error& why);
   void release_callers_of_machine();
   void healed();
-  HealReply help_to_heal(NodeId peer, Index minimum);
+  HealReply help_to_heal(NodeId peer, const HealRequest& request);
 
   // snapshots.cpp
   void restore(const SnapshotMeta& meta);
@@ -307,6 +318,12 @@ class Replica {
   LoggedMembership applied_membership_;
   Index reached_;      ///< Applied by the machine, as known on this thread.
   Term applied_term_;  ///< Of the last applied entry.
+
+  std::optional<Instant> asleep_since_;
+  std::optional<SleepRequest> sleep_asked_;  ///< By the leader, in this turn.
+  std::vector<NodeId> to_wake_;
+  Instant busy_at_{};  ///< The last request, entry or waking.
+  Index last_when_busy_;
 
   std::deque<EntryPtr> to_apply_;
   bool is_applying_ = false;

@@ -94,7 +94,7 @@ void Replica::cancel(Ticket ticket) {
 Ticket Replica::start(Caller&& caller) {
   std::optional<Error> refusal = reason_to_refuse(caller);
   const bool needs_leader = caller.event.what == Awaited::leader;
-  caller.asked = now();
+  caller.asked = busy_at_ = now();
   if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
   if (refusal) {

@@ -231,6 +231,7 @@ void Replica::restored(const SnapshotInfo& file) {
   // The snapshot covers what the machine could not commit.
   machine_shortage_.reset();
   restore_pause_ = {};
+  try_again_ = {};
   unwritten_.clear();
   healed();
   file_is_there(file);

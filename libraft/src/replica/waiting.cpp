@@ -67,6 +67,7 @@ void Replica::ask_for_comparison() {
 
 /// These requests have no deadline, so a node that stops does not wait for them.
 void Replica::wind_down() {
+  wake_up();
   stopping_ = true;
   for (const Awaited what :
        {Awaited::comparison, Awaited::membership, Awaited::leadership, Awaited::abdication}) {

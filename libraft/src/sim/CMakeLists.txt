@@ -58,4 +58,6 @@ raft_layer(sim TOGETHER
     transport/connection.cpp
     comparison.cpp
     stored_machine.cpp
+    damage.cpp
+    priorities.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

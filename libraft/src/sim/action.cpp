@@ -14,7 +14,7 @@ constexpr std::array<const char*, kinds> action_names = {
     "slow-disk", "stall-disk", "fail-write", "fail-sync",  "fail-reads", "fill-disk", "rot",
     "wipe",      "back-up",    "roll-back",  "jump-clock", "join",       "remove",    "replace",
     "regroup",   "demote",     "promote",    "update",     "transfer",   "snapshot",  "burst",
-    "move",      "upgrade",    "downgrade"};
+    "move",      "upgrade",    "downgrade",  "damage",     "compare"};
 
 constexpr std::uint64_t micros_per_second = 1'000'000;
 

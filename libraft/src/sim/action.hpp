@@ -52,6 +52,8 @@ enum class ActionKind : std::uint8_t {
   move,        ///< `node` and those with a bit in `amount`; with an odd `other` they swap places.
   upgrade,     ///< `node` stops, and is back with the newer release after `amount` ms.
   downgrade,   ///< The same with the earlier release.
+  damage,      ///< The state of `node` differs; with an odd `other` it cannot be read.
+  compare,     ///< `node` asks for a comparison.
   count_       ///< Not an action.
 };
 

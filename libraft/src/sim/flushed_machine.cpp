@@ -110,6 +110,7 @@ Result<void> FlushedMachine::restore(SnapshotReader& snapshot, Index applied,
   meta_.clear();
   take(meta);
   applied_ = applied;
+  is_staged_ = false;
   auto written = point();
   if (!written) return written.error();
   points_.replace(*std::move(written));

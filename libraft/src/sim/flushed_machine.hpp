@@ -8,6 +8,7 @@
 
 #include <libraft/state_machine.hpp>
 #include "core/random.hpp"
+#include "sim/damage.hpp"
 #include "util/unique_function.hpp"
 
 namespace raft::sim {
@@ -49,12 +50,28 @@ class FlushedMachine final : public DurableStateMachine {
   /// Whether request_durable() was called since the last call; the caller then flushes.
   bool take_flush_wanted() { return std::exchange(flush_wanted_, false); }
   Result<void> flush();
+  void suffer_from(const Damage& damage) { damage_ = &damage; }
 
   Bytes apply(const AppliedEntry& entry) override {
     is_staged_ = true;
     return machine_.apply(entry);
   }
   std::unique_ptr<SnapshotReader> capture() override { return machine_.capture(); }
+  std::unique_ptr<SnapshotReader> capture_for_digest() override {
+    return machine_.capture_for_digest();
+  }
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
+    return machine_.reply_to_remember(entry, reply);
+  }
+  void on_restored(Index last) override { machine_.on_restored(last); }
+  std::optional<Error> damage() const override {
+    return damage_ != nullptr ? damage_->error() : std::nullopt;
+  }
+  Result<void> quarantine_state() override {
+    points_ = {};
+    is_staged_ = true;  // No flush writes this state again.
+    return {};
+  }
   bool may_block() const override { return machine_.may_block(); }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
@@ -69,6 +86,7 @@ class FlushedMachine final : public DurableStateMachine {
   Result<FlushPoints::Point> point();
 
   StateMachine& machine_;
+  const Damage* damage_ = nullptr;
   FlushPoints& points_;
   core::Random random_;
   Listener listener_;

@@ -108,6 +108,8 @@ Result<void> GroupLife::open() {
 }
 
 void GroupLife::opened() {
+  observed_.suffer_from(node_.damage[id_]);
+  if (flushed_) flushed_->suffer_from(node_.damage[id_]);
   version_ = replica()->core().membership().membership->version;
   DiskView& view_of_disk = node_.ledger.view(id_);
   const Result<RecoveredLog> recovered = watched_log_.recover();
@@ -136,6 +138,15 @@ void GroupLife::stepped() {
   if (!replica()) return;
   checkers_.after_step(view(), world_.now());
   check_raise();
+  check_damage();
+}
+
+/// H1: a sound replica never takes its state for damaged.
+void GroupLife::check_damage() {
+  const bool is_healing = replica()->is_healing();
+  if (std::exchange(was_healing_, is_healing) && !is_healing) world_.effects().hit(Fault::damage);
+  if (!is_healing || node_.damage[id_].has_struck) return;
+  checkers_.violated("H1", "node " + to_string(node_.id) + " gives up a sound state");
 }
 
 /// U1: a leader raises the version only if every member has run the newer release since the leader
@@ -237,6 +248,11 @@ void GroupLife::sends(const ServiceMessage& message) {
     world_.effects().hit(Fault::small_limits);
   }
   checkers_.sends(view(), message);
+}
+
+void GroupLife::gets(const ServiceMessage& message) {
+  const auto* help = std::get_if<HealReply>(&message.body);
+  if (help != nullptr && help->snapshot) offered_.push_back(*help->snapshot);
 }
 
 /// Counts full windows and batches. Refused requests are counted by the clients.

@@ -57,6 +57,7 @@ class GroupLife final {
   void sends(const Message& message);
   void sends(const ServiceMessage& message);
   void gets(const Message& message);
+  void gets(const ServiceMessage& message);
   void has_got(const Message& message) { checkers_.after_receive(view(), message); }
 
  private:
@@ -67,6 +68,7 @@ class GroupLife final {
   std::unique_ptr<StoredMachine> stored_machine();
   StateMachine& machine();
   void check_raise();
+  void check_damage();
   void tell_restorable();
   void count_limits(const Message& message);
 
@@ -89,6 +91,7 @@ class GroupLife final {
   Index told_base_;                    ///< Of the log, as the checkers know it.
   std::uint64_t unread_for_peers_ = 0;
   std::uint64_t ticks_ = 0;
+  bool was_healing_ = false;
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.
 };

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "core/quorum.hpp"
+#include "sim/damage.hpp"
+#include "sim/priorities.hpp"
 #include "sim/releases.hpp"
 
 namespace raft::sim {
@@ -78,6 +80,11 @@ void Liveness::judge() {
   elects();
   commits_soon();
   converges();
+  if (profile.has(Fault::damage) || profile.has(Fault::priorities)) {
+    check_healing(world_);
+    check_priorities(world_);
+    converges();
+  }
   was_core_alone_ = !core_.empty();
   commits();
   for (Clients& clients : clients_) clients.read_everywhere();

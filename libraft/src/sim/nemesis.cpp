@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/damage.hpp"
 #include "sim/releases.hpp"
 
 namespace raft::sim {
@@ -73,6 +74,8 @@ constexpr Choice choices[] = {
     {ActionKind::snapshot, Fault::membership, 2},
     {ActionKind::burst, Fault::overload, 3, 10, 80},
     {ActionKind::move, Fault::move, 4, 1, 1 << 9},
+    {ActionKind::damage, Fault::damage, 20},
+    {ActionKind::compare, Fault::damage, 20},
 };
 
 std::uint64_t draw_rate(Fault fault, core::Random& random) {
@@ -279,6 +282,10 @@ void Nemesis::perform(const Action& action) {
                                                               action.other.value % 2 == 0);
     case ActionKind::back_up:
       return world_.back_up(node);
+    case ActionKind::damage:
+      return damage_state(world_, node, group, action.other.value % 2 == 1);
+    case ActionKind::compare:
+      return ask_for_comparison(world_, node, group);
     case ActionKind::burst:
       return clients_.flood(node, action.amount);
     default:

@@ -12,6 +12,7 @@
 #include <libraft/sim.hpp>
 #include <libraft/types.hpp>
 #include "sim/clock.hpp"
+#include "sim/damage.hpp"
 #include "sim/disk.hpp"
 #include "sim/flushed_machine.hpp"
 #include "sim/simulated_storage.hpp"
@@ -34,6 +35,7 @@ struct Node {
   Ledger ledger;
   std::map<GroupId, FlushPoints> points;  ///< The simulated stores of durable machines.
   std::map<GroupId, Store> stores;        ///< The real ones of Subject::durable_machine.
+  std::map<GroupId, Damage> damage;
   std::shared_ptr<DiskWeather> disk_weather = std::make_shared<DiskWeather>();
   Duration paused_until{0};  ///< Handles no event before.
   Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.

@@ -176,4 +176,18 @@ Result<void> ObservedMachine::restore_by(
   return restored;
 }
 
+void ObservedMachine::on_restored(Index last) {
+  if (damage_ != nullptr) damage_->kind = Damage::Kind::none;
+  machine_->on_restored(last);
+}
+
+std::unique_ptr<SnapshotReader> ObservedMachine::capture_for_digest() {
+  struct Unreadable final : SnapshotReader {
+    Result<Bytes> read(std::size_t) override { return Error{Errc::corrupt, "a rotten block"}; }
+  };
+  if (damage_ != nullptr && damage_->error()) return std::make_unique<Unreadable>();
+  const bool differs = damage_ != nullptr && damage_->kind == Damage::Kind::differs;
+  return snapshot_of(differs ? state() + to_string(node_) : state());
+}
+
 }  // namespace raft::sim

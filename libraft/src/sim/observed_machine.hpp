@@ -9,6 +9,7 @@
 #include <libraft/sim.hpp>
 #include "sim/checkers/checkers.hpp"
 #include "sim/comparison.hpp"
+#include "sim/damage.hpp"
 
 namespace raft::sim {
 
@@ -35,6 +36,9 @@ class ObservedMachine final : public StateMachine {
   Bytes state_of(StateMachine& machine);
   Bytes state() { return state_of(*machine_); }
 
+  /// From now on the digests show this damage, and a restore ends it.
+  void suffer_from(Damage& damage) { damage_ = &damage; }
+
   // --- for a durable machine of the user ---
   /// It was opened with the state behind this command.
   void reopened(Index command);
@@ -49,7 +53,11 @@ class ObservedMachine final : public StateMachine {
   void expect(std::span<const BytesView> commands) override { machine_->expect(commands); }
   Bytes apply(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
-  std::unique_ptr<SnapshotReader> capture_for_digest() override { return snapshot_of(state()); }
+  std::unique_ptr<SnapshotReader> capture_for_digest() override;
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
+    return machine_->reply_to_remember(entry, reply);
+  }
+  void on_restored(Index last) override;
   Result<void> restore(SnapshotReader& snapshot) override;
   bool may_block() const override { return may_block_; }
 
@@ -63,6 +71,7 @@ class ObservedMachine final : public StateMachine {
   Executions& executions_;
   Comparison* const comparison_;
   const bool may_block_;
+  Damage* damage_ = nullptr;
   Index applied_;
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "sim/priorities.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -66,6 +67,7 @@ class Process::WatchedHost final : public replica::Host {
     world_.trace().event(process_.node_.id, "gets", {message.from.value, message.body.index()},
                          [&] { return text_of(id, name_of(message.body)); });
     GroupLife* const group = process_.group(id);
+    if (group != nullptr) group->gets(message);
     const auto* proposal = std::get_if<ProposeRequest>(&message.body);
     const bool is_late = proposal != nullptr && group != nullptr && group->replica() &&
                          world_.checkers(id).has_timed_out(proposal->command);
@@ -99,7 +101,8 @@ class Process::WatchedTransport final : public SimulatedTransport {
     SimulatedTransport::send(group, message);
   }
   void send(GroupId group, const ServiceMessage& message) override {
-    process_.groups_.at(group)->sends(message);
+    if (!std::holds_alternative<NodeHeartbeat>(message.body))
+      process_.groups_.at(group)->sends(message);
     SimulatedTransport::send(group, message);
   }
   void send_bulk(GroupId group, const ServiceMessage& message) override {
@@ -150,6 +153,7 @@ Result<void> Process::start(const Founding& founding) {
     GroupOptions options = world_.profile().group;
     options.group = id;
     options.founding = founding;
+    options.priority = priority_of(world_.profile(), node_.id);
     // An earlier libraft is this one, with an older hello and held at its version.
     options.hold_version = world_.release_of(node_);
     options.machine_version = options.hold_version->machine;

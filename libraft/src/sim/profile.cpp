@@ -64,6 +64,33 @@ void draw_end(Profile& profile) {
   profile.fills_leader = dice.chance(20);
 }
 
+/// Every tenth seed has damaged states. No directory is lost beside them, which could leave no
+/// sound state; and since changes of members can do the same, only runs without them must recover.
+void draw_damage(Profile& profile, bool is_allowed) {
+  profile.faults.erase(Fault::damage);
+  if (!is_allowed || profile.seed % 10 != 4 || profile.nodes < 3) return;
+  profile.faults.insert(Fault::damage);
+  for (const Fault loss : {Fault::rot, Fault::wipe, Fault::rollback}) profile.faults.erase(loss);
+  if (profile.seed % 40 != 4) profile.faults.erase(Fault::membership);
+  profile.is_over_limit = profile.has(Fault::membership);
+  profile.only_core_recovers = false;
+  Dice dice(profile.seed * 8 + 5);
+  Integrity& integrity = profile.group.integrity;
+  integrity.compare = integrity.heal = true;
+  integrity.compare_every = {};
+  if (dice.chance(50)) integrity.compare_bytes_per_second = dice.between(5'000, 100'000);
+}
+
+/// Every twentieth seed has priorities. Its leader is not to be moved by the checks at the end.
+void draw_priorities(Profile& profile, bool is_allowed) {
+  profile.faults.erase(Fault::priorities);
+  if (!is_allowed || profile.seed % 20 != 13) return;
+  profile.faults.insert(Fault::priorities);
+  profile.group.spread_leaders = profile.seed % 40 == 13;
+  profile.only_core_recovers = profile.hands_over = profile.cuts_leader = false;
+  profile.fills_leader = false;
+}
+
 }  // namespace
 
 std::set<Fault> Options::every_fault() {
@@ -118,6 +145,8 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
         clocks.between(10, static_cast<std::uint64_t>(profile.drift_permille) + 1));
   }
   draw_end(profile);
+  draw_damage(profile, options.faults.contains(Fault::damage));
+  draw_priorities(profile, options.faults.contains(Fault::priorities));
   return profile;
 }
 

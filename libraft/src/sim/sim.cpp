@@ -23,6 +23,7 @@ void fit_to_real_store(Profile& profile) {
   profile.is_durable = true;
   profile.groups = 1;
   profile.group.integrity = {};
+  profile.faults.erase(Fault::damage);
   Limits& limits = profile.group.limits;
   limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);
   limits.snapshot_window_bytes = std::max<std::size_t>(limits.snapshot_window_bytes, 16 << 10);

@@ -93,7 +93,10 @@ bool Simulation::found() {
 }
 
 void Simulation::safety_phase(const Schedule& schedule) {
-  for (Clients& clients : clients_) clients.start(profile_.operations / clients_.size());
+  // The second group has few requests, so that it sleeps during most faults.
+  for (std::size_t group = 0; group < clients_.size(); ++group) {
+    clients_[group].start(profile_.operations / clients_.size() / (group == 1 ? 10 : 1));
+  }
   nemesis_.follow(schedule);
   const Duration end = schedule.empty() ? Duration{0} : schedule.back().at;
   const Duration begun = world_.now();

@@ -412,6 +412,7 @@ void World::wipe(NodeId id) {
   node.disk = std::make_unique<Disk>();
   node.ledger = {};
   node.points = {};
+  node.damage = {};
   node.stores.clear();
   node.disk_weather->clear();
   node.instance = fresh_instance();

@@ -185,6 +185,10 @@ void check_claims(Ghost& ghost, WatchedNode& node, const ServiceMessage& message
   } else if (number) {
     node.last_question = *number;
   }
+  if (const auto* help = std::get_if<HealReply>(&message.body); help != nullptr && help->snapshot) {
+    ghost.offers[{node.id, Term{}, PeerSession{}, help->snapshot->meta.last.index}] =
+        help->snapshot->bytes;
+  }
   const auto* chunk = std::get_if<Chunk>(&message.body);
   if (chunk == nullptr || chunk->bytes.empty()) return;
   const TransferId& transfer = chunk->transfer;

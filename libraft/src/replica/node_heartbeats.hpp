@@ -1,0 +1,38 @@
+// One heartbeat for each pair of nodes, which stands in for those of all groups that sleep.
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include <libraft/options.hpp>
+#include "replica/ports.hpp"
+
+namespace raft::replica {
+
+class NodeHeartbeats {
+ public:
+  /// Keeps the shortest heartbeat and election timeout of all groups.
+  void serve(const Timing& timing);
+
+  void received(NodeId from, Duration clock, Instant now);
+  /// The connection has ended, or was replaced.
+  void forget(NodeId peer) { heard_.erase(peer); }
+  /// The peer's last heartbeat on its present connection.
+  std::optional<LastHeartbeat> last(NodeId peer, Instant now);
+
+  /// Whether it is time to send this node's heartbeats.
+  bool is_due(Instant now);
+  /// Whether a peer has been silent for an election timeout, which is told once.
+  bool has_peer_fallen_silent(Instant now);
+
+ private:
+  void discount_standstill(Instant now);
+
+  Duration period_ = Duration::max();
+  Duration timeout_ = Duration::max();
+  Instant due_{};
+  std::optional<Instant> looked_;
+  std::map<NodeId, LastHeartbeat> heard_;
+};
+
+}  // namespace raft::replica

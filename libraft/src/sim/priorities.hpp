@@ -1,0 +1,17 @@
+// The priorities of simulated nodes, and the check that leadership follows them.
+#pragma once
+
+#include <cstdint>
+
+#include "sim/profile.hpp"
+
+namespace raft::sim {
+
+class World;
+
+/// From 0 to 2; 1 without Fault::priorities.
+std::uint32_t priority_of(const Profile& profile, NodeId id);
+/// V13: without faults, a voter of the highest priority comes to lead.
+void check_priorities(World& world);
+
+}  // namespace raft::sim
