@@ -8,6 +8,7 @@
 
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -124,7 +125,7 @@ Answer delete_prefix(Service& service, Call& call) {
   call.check_no_body();
   const std::string* confirm = call.text("confirm");
   const Bytes prefix = call.prefix();
-  if (prefix.empty() && (confirm == nullptr || *confirm != "all")) {
+  if (prefix.empty() && (confirm == nullptr || input::word(*confirm) != "all")) {
     throw bad_request("without a prefix this deletes every key: confirm it with confirm=all");
   }
   if (call.request.headers.idempotency_key) {

@@ -5,6 +5,8 @@
 
 #include <boost/asio/ssl/context.hpp>
 #include <ctime>
+#include <filesystem>
+#include <fstream>
 #include <new>
 
 namespace kv {
@@ -12,9 +14,39 @@ namespace {
 
 using boost::asio::ssl::context;
 
-raft::Error unusable(const char* what, const std::string& file, boost::system::error_code error) {
-  return {raft::Errc::invalid_argument,
-          std::string("cannot use the ") + what + " '" + file + "': " + error.message()};
+constexpr std::size_t pem_bytes_max = std::size_t{1} << 20;
+
+// OpenSSL names the step that has failed. This names the cause, where the file shows it.
+std::string cause_in(const std::string& file, boost::system::error_code error) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(file, ignored)) return error.message();
+  std::ifstream stream(file, std::ios::binary);
+  if (!stream) return error.message();
+  const std::string text(std::istreambuf_iterator<char>(stream), {});
+  if (text.find("-----BEGIN ") == text.npos) {
+    return "it is no PEM text; convert DER with openssl, and save UTF-16 as UTF-8";
+  }
+  if (text.find("ENCRYPTED") != text.npos) {
+    return "the key in it has a password; remove that with: openssl pkey -in FILE -out NEW";
+  }
+  return error.message();
+}
+
+// Lets `load` read the file, unless that is too large.
+template <class Load>
+raft::Result<void> load_pem(const char* what, const std::string& file, Load load) {
+  std::error_code no_size;
+  const bool is_too_large = std::filesystem::file_size(file, no_size) > pem_bytes_max && !no_size;
+  boost::system::error_code error;
+  if (!is_too_large && !load(error)) return {};
+  return raft::Error{raft::Errc::invalid_argument,
+                     std::string("cannot use the ") + what + " '" + file +
+                         "': " + (is_too_large ? "it is larger than 1MiB" : cause_in(file, error))};
+}
+
+raft::Result<void> load_authority(context& tls, const std::string& file) {
+  return load_pem("authority", file,
+                  [&](auto& error) { return tls.load_verify_file(file, error); });
 }
 
 std::uint64_t expiry_of(const X509* certificate) {
@@ -35,22 +67,23 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
                                       const std::string& authority) {
   const auto tls = std::make_shared<context>(context::tls_server);
   tls->set_options(context::default_workarounds | context::no_tlsv1 | context::no_tlsv1_1);
-  boost::system::error_code error;
   // Else OpenSSL would ask at the terminal.
-  tls->set_password_callback([](auto, auto) { return std::string(); }, error);
-  if (tls->use_certificate_chain_file(certificate, error)) {
-    return unusable("certificate", certificate, error);
-  }
-  if (tls->use_private_key_file(key, context::pem, error)) return unusable("key", key, error);
+  tls->set_password_callback([](auto, auto) { return std::string(); });
+  auto loaded = load_pem("certificate", certificate, [&](auto& error) {
+    return tls->use_certificate_chain_file(certificate, error);
+  });
+  if (!loaded) return loaded.error();
+  loaded = load_pem(
+      "key", key, [&](auto& error) { return tls->use_private_key_file(key, context::pem, error); });
+  if (!loaded) return loaded.error();
   // Loading compares a key only with a certificate of the same type.
   if (::SSL_CTX_check_private_key(tls->native_handle()) != 1) {
     ::ERR_clear_error();
     return raft::Error{raft::Errc::invalid_argument,
                        "cannot use the key '" + key + "': the certificate has another type of key"};
   }
-  if (!authority.empty() && tls->load_verify_file(authority, error)) {
-    return unusable("authority", authority, error);
-  }
+  if (!authority.empty()) loaded = load_authority(*tls, authority);
+  if (!loaded) return loaded.error();
   // Clients get the certificates of the first file only.
   ::SSL_CTX_set_mode(tls->native_handle(), SSL_MODE_NO_AUTO_CHAIN);
   return tls;
@@ -104,8 +137,8 @@ raft::Result<ClientTls> read_client_tls(const std::string& authority) {
   boost::system::error_code error;
   if (authority.empty()) {
     tls->set_default_verify_paths(error);
-  } else if (tls->load_verify_file(authority, error)) {
-    return unusable("authority", authority, error);
+  } else if (const auto loaded = load_authority(*tls, authority); !loaded) {
+    return loaded.error();
   } else {
     // The cluster's authority may be an intermediate one, whose issuer is not trusted.
     ::X509_STORE_set_flags(::SSL_CTX_get_cert_store(tls->native_handle()),

@@ -189,6 +189,25 @@ TEST_CASE("a key of another type than the certificate's is refused", "[http][tls
         "cannot use the key '" + key + "': the certificate has another type of key");
 }
 
+TEST_CASE("a file of TLS that cannot be used is refused with its cause", "[http][tls]") {
+  const test::Authority authority;
+  const raft::TlsFiles files = authority.issue("node");
+  const auto [content, cause] = GENERATE(table<std::string, std::string>(
+      {{"0\x82\x01", "no PEM text"},
+       {"-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n",
+        "has a password"},
+       {std::string((std::size_t{1} << 20) + 1, '#'), "larger than 1MiB"}}));
+  const std::string bad = files.key + ".bad";
+  std::ofstream(bad) << content;
+  for (const auto& read :
+       {kv::read_server_tls(bad, files.key), kv::read_server_tls(files.certificate, bad),
+        kv::read_server_tls(files.certificate, files.key, bad)}) {
+    REQUIRE_FALSE(read);
+    CHECK_THAT(read.error().detail, Catch::Contains(bad) && Catch::Contains(cause));
+  }
+  CHECK_THAT(kv::read_client_tls(bad).error().detail, Catch::Contains(cause));
+}
+
 TEST_CASE("the certificate that expires first is found anywhere in the chain", "[http][tls]") {
   using std::chrono::days;
   const int first = GENERATE(0, 1, 2);

@@ -446,6 +446,7 @@ TEST_CASE("a prefix is deleted only if it is meant", "[http][routes]") {
   CHECK(f.command(Method::delete_, "/v1/kv?prefix=a%2F") == Command{{Kind::erase_prefix, "a/"}});
   CHECK(f.command(Method::delete_, "/v1/kv").empty());
   CHECK(f.command(Method::delete_, "/v1/kv?prefix=&confirm=yes").empty());
+  CHECK(f.command(Method::delete_, "/v1/kv?confirm=ALL") == Command{{Kind::erase_prefix}});
   CHECK(f.command(Method::delete_, "/v1/kv?confirm=all") == Command{{Kind::erase_prefix}});
 }
 

@@ -47,6 +47,7 @@ TEST_CASE("one node of three goes on in a new cluster", "[system][offline]") {
   CHECK(inspected.ended == Ended{0, 0});
   CHECK(mentions(inspected, "node 3, instance"));
   CHECK(mentions(inspected, "nothing is wrong"));
+  CHECK(inspected.log.find("members since") == inspected.log.rfind("members since"));
   const Run asked = run_on(cluster, 3, "recover", {"--keep=3"});
   CHECK(asked.ended == Ended{usage, 0});
   CHECK(mentions(asked, "acknowledged are lost"));

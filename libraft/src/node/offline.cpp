@@ -148,7 +148,13 @@ std::string describe(GroupId id, const GroupFiles& group) {
               ? ", no entries behind " + to_string(group.last)
               : ", entries " + to_string(group.first) + " to " + to_string(group.last);
   text += ", committed at least up to " + to_string(group.commit) + "\n";
+  // The last one that is known to be committed, and those that may follow it.
+  Index settled;
   for (const LoggedMembership& logged : group.memberships) {
+    if (logged.index <= group.commit) settled = logged.index;
+  }
+  for (const LoggedMembership& logged : group.memberships) {
+    if (logged.index < settled) continue;
     text += "  members since entry " + to_string(logged.index) + ": " +
             to_string(*logged.membership) + " (" + replica::list_of(logged.membership->members) +
             ")\n";
