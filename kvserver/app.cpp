@@ -54,9 +54,10 @@ const std::string conflict_advice =
 
 class App {
  public:
-  App(const Configuration& configuration, const Launch& launch)
+  App(const Configuration& configuration, const Launch& launch, bool quarantines_store = false)
       : options_(configuration.options),
         launch_(launch),
+        quarantines_store_(quarantines_store),
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
@@ -75,13 +76,18 @@ class App {
     watch_hangups();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code);
-      return end(failure);
+      if (!is_store_damaged_ || quarantines_store_) return end(failure);
+      store_damage_ = failure;
+      return failure.exit_code;
     }
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
     return shutdown_.exit_code();
   }
+
+  /// Set if run() has ended because the store on disk is damaged. That is not logged yet.
+  const Failure& store_damage() const { return store_damage_; }
 
  private:
   // What may fail before anything runs, the cheapest first: nothing is written to a data directory
@@ -178,6 +184,14 @@ class App {
     raft::DiskMapOptions options;
     options.log = log_.sink();
     auto store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);
+    is_store_damaged_ =
+        !store && (store.code() == raft::Errc::corrupt || store.code() == raft::Errc::data_missing);
+    if (is_store_damaged_ && quarantines_store_) {
+      log_.warning(store.error().detail + "; the store moves to kv.damaged, and this node heals");
+      const auto moved = raft::quarantine_disk_map(data_ + "/kv");
+      if (!moved) return {exit_code_of(moved.code()), moved.error().detail};
+      store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);
+    }
     if (!store) return {exit_code_of(store.code()), store.error().detail};
     store_ = *std::move(store);
     return {};
@@ -202,6 +216,11 @@ class App {
     options.attributes = http_address();
     options.machine_version = machine_version;
     if (const auto held = options_.hold_version) options.hold_version = {*held, *held};
+    options.integrity.compare = true;
+    options.integrity.compare_every = options_.compare_every;
+    options.integrity.heal = true;
+    options.priority = options_.priority;
+    options.probe_members = true;
     options.thrifty = !options_.send_to_all;
     options.timing.heartbeat = options_.heartbeat;
     options.timing.election_timeout = options_.election_timeout;
@@ -369,6 +388,9 @@ class App {
 
   Options options_;  // A replacement changes how the node begins.
   const Launch launch_;
+  const bool quarantines_store_;
+  bool is_store_damaged_ = false;
+  Failure store_damage_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const raft::LogWriter log_;
   // Connections count here until the context has dropped the last of them.
@@ -406,8 +428,16 @@ int run(const Configuration& configuration, const Launch& launch) {
   std::signal(SIGPIPE, SIG_IGN);
   // What clients keep here is nobody else's business, and RocksDB leaves modes to the process.
   ::umask(S_IRWXG | S_IRWXO);
-  App app(configuration, launch);
-  return configuration.only_checks ? app.check() : app.run();
+  auto app = std::make_unique<App>(configuration, launch);
+  const int code = configuration.only_checks ? app->check() : app->run();
+  const Failure damage = app->store_damage();
+  if (!damage) return code;
+  // Only the log tells whether there are peers, and it can be read only while no node has it open.
+  app.reset();
+  const Options& options = configuration.options;
+  if (can_heal(options.data)) return App(configuration, launch, /*quarantines_store=*/true).run();
+  raft::LogWriter(options.log_format, options.log_levels).error(damage.text);
+  return code;
 }
 
 }  // namespace kv

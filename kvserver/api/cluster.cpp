@@ -1,10 +1,11 @@
-// Changes of the cluster: members and leadership.
+// Requests to the cluster: members, leadership, and comparing the replicas.
 #include <algorithm>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/json/array.hpp>
 
 #include <libraft/settings.hpp>
+#include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
 
@@ -206,6 +207,15 @@ Answer transfer_leadership(Service& service, Call& call) {
       call.access, service.cache().backend().transfer_leadership(to));
   if (!moved) throw Refusal(moved.error(), Attempt{});
   co_return done();
+}
+
+Answer compare_replicas(Service& service, Call& call) {
+  call.check_no_body();
+  Cache& cache = service.cache();
+  co_await cache.members(call.reading(call.limits.membership_timeout));  // Waits for a leader.
+  const auto compared = co_await cache.finish(call.access, cache.backend().compare());
+  if (!compared) throw Refusal(compared.error(), Attempt{.is_write = false});
+  co_return comparison_document(cache.backend().status().comparison.value());
 }
 
 }  // namespace kv

@@ -109,6 +109,17 @@ json::array ids(const std::vector<raft::NodeId>& nodes) {
   return array;
 }
 
+json::object comparison_object(const raft::StateComparison& comparison) {
+  json::object object;
+  object["index"] = comparison.index.value;
+  object["verdict"] = raft::to_string(comparison.verdict);
+  object["differing"] = ids(comparison.differing);
+  object["absent"] = ids(comparison.absent);
+  object["bytes"] = comparison.bytes;
+  object["age_ms"] = milliseconds(comparison.age);
+  return object;
+}
+
 // libraft counts open connections, which a process that hangs still has.
 std::size_t voters_reached(const Facts& facts) {
   const std::vector<raft::NodeId> silent = silent_members(facts.status);
@@ -141,6 +152,7 @@ Response health_page(const std::vector<Check>& checks) {
 // The detail of a failure names files; that is for the log, not for whoever can reach the port.
 std::string_view storage_state(const raft::Status& status) {
   if (status.failure) return raft::to_string(status.failure->code);
+  if (status.damage) return "healing";
   return status.shortage ? "storage_full" : "ok";
 }
 
@@ -233,6 +245,7 @@ Response status_document(const Facts& facts) {
                                   {"bytes_total", status.receiving_bytes_total}};
   }
   body["storage"] = storage_state(status);
+  if (status.comparison) body["comparison"] = comparison_object(*status.comparison);
   body["disk"] = disk_object(facts);
   body["version"] = version_line();
   body["cluster_version"] = status.version.machine;
@@ -298,6 +311,10 @@ Response join_document(const Facts& facts) {
   }
   body["raft"] = std::move(members);
   return document(body);
+}
+
+Response comparison_document(const raft::StateComparison& comparison) {
+  return document(comparison_object(comparison));
 }
 
 Response live_document(const Facts&) { return health_page({{"process", ""}}); }

@@ -20,6 +20,7 @@ Response leader_document(const Facts& facts);
 /// `/v1/cluster/join`: the cluster's id and where its members are reached over Raft; an error
 /// while this node belongs to none.
 Response join_document(const Facts& facts);
+Response comparison_document(const raft::StateComparison& comparison);
 
 /// `/livez`: the process answers. Never depends on a quorum, so that nobody restarts a node because
 /// of its peers.

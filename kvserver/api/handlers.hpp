@@ -16,7 +16,7 @@ Handler batch;
 // watch.cpp
 Handler watch_changes;
 // cluster.cpp
-Handler add_member, replace_voters, remove_member, transfer_leadership;
+Handler add_member, replace_voters, remove_member, transfer_leadership, compare_replicas;
 // backup.cpp
 Handler back_up;
 // help.cpp

@@ -153,6 +153,23 @@ void raft_counters(Page& page, const raft::Counters& counters) {
   histogram(page, counters.batch_entries, batch_buckets, 1);
 }
 
+void integrity(Page& page, const raft::Status& status) {
+  page.gauge("raft_healing", "1 while this node replaces its damaged data.",
+             status.damage.has_value());
+  page.counter("raft_healings_total", "Times that it has replaced it.", status.counters.healings);
+  page.counter("raft_comparisons_total", "Comparisons of the replicas that have ended.",
+               status.counters.comparisons);
+  const auto& last = status.comparison;
+  page.family("raft_comparison_age_seconds", "gauge", "Since the last one ended.");
+  if (last) page.sample(std::chrono::duration<double>(last->age).count());
+  page.family("raft_comparison_verdict", "gauge", "1 for the verdict of the last one.");
+  using enum raft::StateComparison::Verdict;
+  for (const auto verdict : {equal, outvoted, split, incomplete}) {
+    page.sample(std::uint64_t{last && last->verdict == verdict},
+                label("verdict", raft::to_string(verdict)));
+  }
+}
+
 void raft_peers(Page& page, const raft::Status& status) {
   page.family("raft_peer_lag_entries", "gauge", "On the leader: entries not yet on a peer's disk.");
   for (const auto& peer : status.peers) {
@@ -243,6 +260,7 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   versions(page, facts.status);
   raft_state(page, facts.status);
   raft_counters(page, facts.status.counters);
+  integrity(page, facts.status);
   raft_peers(page, facts.status);
   transport(page, facts.transport);
   http_state(page, http);

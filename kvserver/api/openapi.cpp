@@ -53,12 +53,18 @@ constexpr char components[] = R"json({
   "Cluster": {"type": "object", "additionalProperties": true, "properties": {
     "cluster": {"type": "string"}, "term": {"type": "integer"}, "leader": {"type": "integer"},
     "cluster_version": {"type": "integer"}, "members": {"$ref": "#/components/schemas/Members"}}},
+  "Comparison": {"type": "object", "required": ["index", "verdict"], "properties": {
+    "index": {"type": "integer"}, "bytes": {"type": "integer"}, "age_ms": {"type": "integer"},
+    "verdict": {"type": "string", "enum": ["equal", "outvoted", "split", "incomplete"]},
+    "differing": {"type": "array", "items": {"type": "integer"}},
+    "absent": {"type": "array", "items": {"type": "integer"}}}},
   "Status": {"type": "object", "additionalProperties": true, "properties": {
     "id": {"type": "integer"}, "role": {"type": "string"}, "term": {"type": "integer"},
     "leader": {"type": "integer"}, "commit": {"type": "integer"}, "applied": {"type": "integer"},
     "keys": {"type": "integer"}, "bytes": {"type": "integer"}, "bytes_max": {"type": "integer"},
     "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
-    "max_version": {"type": "integer"}}},
+    "max_version": {"type": "integer"}, "storage": {"type": "string"},
+    "comparison": {"$ref": "#/components/schemas/Comparison"}}},
   "Problem": {"type": "object", "additionalProperties": true,
     "required": ["status", "code", "detail", "retryable", "applied"], "properties": {
     "status": {"type": "integer"}, "code": {"type": "string"}, "detail": {"type": "string"},

@@ -60,9 +60,10 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
     case Errc::data_missing:
     case Errc::newer_format:
     case Errc::storage_failed:
-      return {ProblemCode::storage_error, "this node cannot go on; ask another one", doubt};
+      return {ProblemCode::storage_error, "the data of this node is unusable; ask another one",
+              doubt};
     case Errc::healing:
-      return {ProblemCode::draining, "this node repairs its data; ask another one", doubt};
+      return {ProblemCode::healing, "ask another node"};
     case Errc::machine_failed:
       return {ProblemCode::internal, "this node cannot go on; ask another one", doubt};
     case Errc::stopped:

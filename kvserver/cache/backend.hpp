@@ -21,6 +21,7 @@ struct Position {
   raft::NodeId leader;  ///< 0 while unknown.
   raft::Term term;
   raft::Index applied;
+  bool is_healing = false;  ///< The store must not be read.
 };
 
 /// One node of the cluster as the cache sees it. Used on executor() only.
@@ -65,6 +66,8 @@ class Backend {
   virtual Task<> add_member(raft::Member member) = 0;
   virtual Task<> change_membership(raft::MembershipChange change) = 0;
   virtual Task<> transfer_leadership(raft::NodeId to) = 0;
+  /// Compares the stores of all members. The result is in status().
+  virtual Task<> compare() = 0;
 
   virtual raft::Status status() const = 0;
   virtual raft::TransportStatus transport_status() const = 0;

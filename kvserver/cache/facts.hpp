@@ -32,11 +32,16 @@ struct Facts {
   bool is_full() const { return state.full != 0 || lacks_room; }
 };
 
-/// On the leader: the members that do not answer, also where their connections stand.
+/// The members that do not answer, also where their connections stand. The leader hears from all of
+/// them anyway; a follower asks them.
 inline std::vector<raft::NodeId> silent_members(const raft::Status& status) {
   std::vector<raft::NodeId> silent;
   for (const raft::PeerStatus& peer : status.peers) {
     if (peer.since_contact > std::chrono::seconds(3)) silent.push_back(peer.id);
+  }
+  if (status.role == raft::RoleNow::leader) return silent;
+  for (const raft::MemberVersion& member : status.member_versions) {
+    if (member.is_silent) silent.push_back(member.id);
   }
   return silent;
 }

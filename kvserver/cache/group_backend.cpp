@@ -43,7 +43,7 @@ Position GroupBackend::position() const {
   // Who waited for a leader must not hear that there is none.
   if (!position_.leader || now - position_taken_ >= position_age_max) {
     const raft::Status status = this->status();
-    position_ = {status.id, status.leader, status.term, status.applied};
+    position_ = {status.id, status.leader, status.term, status.applied, status.damage.has_value()};
     position_taken_ = now;
   }
   return position_;
@@ -96,6 +96,8 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
   error_code error;
   if (level != raft::ReadLevel::stale) {
     std::tie(error) = co_await group_->async_read_barrier(level, deadline, as_results);
+  } else if (position().is_healing) {
+    error = raft::Errc::healing;
   }
   raft::Result<void> looked = result_of(error);
   if (!error && look && store_.machine().may_block()) {
@@ -173,6 +175,12 @@ Backend::Task<> GroupBackend::transfer_leadership(raft::NodeId to) {
   std::string why;
   const auto [error] = co_await group_->async_transfer_leadership(to, why, as_results);
   co_return result_of(error, std::move(why));
+}
+
+Backend::Task<> GroupBackend::compare() {
+  if (group_ == nullptr) co_return raft::Errc::no_leader;
+  const auto [error, comparison] = co_await group_->async_compare(as_results);
+  co_return result_of(error);
 }
 
 raft::Status GroupBackend::status() const {

@@ -34,6 +34,7 @@ class GroupBackend final : public Backend {
   Task<> add_member(raft::Member member) override;
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;
+  Task<> compare() override;
   raft::Status status() const override;
   raft::TransportStatus transport_status() const override;
   raft::NodeIdentity identity() const override;

@@ -16,7 +16,7 @@ struct Row {
 };
 
 // In the order of ProblemCode.
-constexpr std::array<Row, 29> rows{{
+constexpr std::array<Row, 30> rows{{
     {"bad_request", 400, "The request is malformed", false, 0},
     {"unauthorized", 401, "A token is needed", false, 0},
     {"forbidden", 403, "Not allowed", false, 0},
@@ -46,6 +46,7 @@ constexpr std::array<Row, 29> rows{{
     {"version_too_old", 409, "The cluster runs an older version", true, 5000},
     {"key_reused", 422, "The Idempotency-Key belongs to another request", false, 0},
     {"reply_gone", 410, "The request was carried out, but its response is gone", false, 0},
+    {"healing", 503, "This node replaces its damaged data", true, 1000},
 }};
 
 const Row& row(ProblemCode code) { return rows[static_cast<std::size_t>(code)]; }

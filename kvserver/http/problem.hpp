@@ -41,6 +41,7 @@ enum class ProblemCode : std::uint8_t {
   version_too_old,
   key_reused,
   reply_gone,
+  healing,
 };
 
 /// The name on the wire: "no_leader".

@@ -13,6 +13,23 @@ groups:
       - alert: KvserverNodeFailed
         expr: raft_failed == 1
         annotations: {summary: "{{ $labels.instance }} cannot go on; its log says why"}
+      - alert: KvserverNodeRestarts  # A node that fails exits too soon to be scraped as failed.
+        expr: resets(kv_uptime_seconds[15m]) > 2
+        annotations: {summary: "{{ $labels.instance }} exits again and again; its log says why"}
+      - alert: KvserverDataWasDamaged
+        expr: raft_healing == 1 or increase(raft_healings_total[1h]) > 0
+        annotations: {summary: "{{ $labels.instance }} has found its data damaged; its log says where. Check its disk and memory"}
+      - alert: KvserverHealingStalls
+        expr: raft_healing == 1
+        for: 30m
+        annotations: {summary: "{{ $labels.instance }} still refuses requests; its log says what it waits for"}
+      - alert: KvserverReplicasDiffer
+        expr: max by (job) (raft_comparison_verdict{verdict="split"}) == 1
+        annotations: {summary: "The nodes have different data and no majority agrees, so none heals"}
+      - alert: KvserverNotCompared
+        expr: raft_comparison_verdict{verdict="incomplete"} == 1 or increase(raft_comparisons_total[12h]) == 0
+        for: 12h
+        annotations: {summary: "{{ $labels.instance }} has seen no complete comparison of the replicas for half a day or more"}
       - alert: KvserverDiskFull
         expr: raft_storage_full == 1
         for: 1m

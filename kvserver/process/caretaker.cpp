@@ -81,9 +81,11 @@ void Caretaker::tell_leaderless(const raft::Status& status) {
 
 void Caretaker::tell_silence(const raft::Status& status) {
   const std::vector<raft::NodeId> before = std::exchange(silent_, silent_members(status));
-  for (const raft::PeerStatus& peer : status.peers) {
+  for (const raft::MemberVersion& peer : status.member_versions) {
     const bool is_silent = std::ranges::count(silent_, peer.id) != 0;
     if (is_silent == (std::ranges::count(before, peer.id) != 0)) continue;
+    // A node that has lost its connection is not asked any more.
+    if (!is_silent && !peer.newest) continue;
     const std::string node = "node " + raft::to_string(peer.id);
     is_silent ? log_.warning(node + " does not answer") : log_.info(node + " answers again");
   }

@@ -38,6 +38,15 @@ Failure verify_restore(const Options& options) {
   return {exit_code::data_missing, "--restore: " + backup.error().detail};
 }
 
+bool can_heal(const std::string& data) {
+  const auto found = raft::inspect(data, raft::MachineKind::is_durable);
+  if (!found || !found->findings.empty() || found->groups.empty()) return false;
+  const auto& memberships = found->groups.begin()->second.memberships;
+  if (memberships.empty()) return false;
+  const raft::Membership& last = *memberships.back().membership;
+  return last.members.size() > 1 && last.version.library >= 2;
+}
+
 // How this node comes into a cluster. Absent: it does not, and shutdown_.fail() has said why.
 asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const raft::NodeIdentity identity = node_.identity();
@@ -157,10 +166,6 @@ std::string Joining::advice(raft::Errc error) const {
   if (error == raft::Errc::removed) {
     return "; to come back as a new member, empty " + data_ +
            " and start this node with --join=HOST:PORT, the --http address of any member";
-  }
-  if (error == raft::Errc::corrupt) {
-    return "; if other nodes have the data, remove this member from the cluster, empty " + data_ +
-           " and let it join again";
   }
   if (error == raft::Errc::timed_out) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

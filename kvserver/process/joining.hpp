@@ -18,6 +18,9 @@ namespace kv {
 Failure refuse_to_guess(const Options& options);
 /// Checks the file of --restore, if it is going to be used.
 Failure verify_restore(const Options& options);
+/// Whether the stopped node with this directory has a sound log, and peers that can give it a
+/// store.
+bool can_heal(const std::string& data);
 
 /// Used on the node's executor only.
 class Joining {

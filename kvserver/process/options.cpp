@@ -125,6 +125,19 @@ std::string read_hold_version(const std::string& text, Options& to) {
                 "a cluster version from 1 to " + std::to_string(machine_version) + " is meant");
 }
 
+std::string read_compare_every(const std::string& text, Options& to) {
+  const auto interval = parse_ttl(text);
+  if (interval) to.compare_every = *interval;
+  return expect(interval && (interval->count() == 0 || *interval >= std::chrono::seconds(1)),
+                "a duration of 1s or more is meant, for example 6h; 0: only on request");
+}
+
+std::string read_priority(const std::string& text, Options& to) {
+  const auto priority = raft::parse_number(text);
+  to.priority = static_cast<std::uint32_t>(priority.value_or(0));
+  return expect(priority && *priority <= 1000, "a number from 0 to 1000 is meant");
+}
+
 std::string read_join(const std::string& text, Options& to) {
   to.join_wait = input::word(text) == "wait";
   if (to.join_wait) return {};
@@ -243,6 +256,10 @@ constexpr Flag flags[] = {
      "how often a leader makes itself heard"},
     {"send-to-all", "false", read_switch<&Options::send_to_all>,
      "as leader, send entries to all nodes at once, not first to the quickest majority"},
+    {"priority", "1", read_priority,
+     "leadership moves to the healthy voter with the highest; 0: lead only if no other node can"},
+    {"compare-every", "1h", read_compare_every,
+     "how often all nodes verify and compare their data; 0: only on POST /v1/cluster/compare"},
     {"hold-version", "", read_hold_version,
      "keep the cluster at this version or below, so that nodes can go back to that release"},
     {"log-level", "info", read_log_levels,

@@ -47,6 +47,8 @@ struct Options {
   raft::LogFormat log_format = raft::LogFormat::text;
   raft::Duration default_ttl{0};
   std::optional<std::uint32_t> hold_version;  ///< The cluster is not raised above it.
+  raft::Duration compare_every{0};            ///< 0: only on request.
+  std::uint32_t priority = 1;
 };
 
 struct Configuration {

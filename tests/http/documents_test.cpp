@@ -99,6 +99,36 @@ TEST_CASE("a voter that hangs with an open connection is not reached", "[http][d
   CHECK(body.at("silent").at(0) == 2);
 }
 
+TEST_CASE("a follower does not count a voter that hangs as reached", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  facts.status.role = raft::RoleNow::follower;
+  facts.status.peers.clear();
+  facts.status.voters_reached = 2;
+  facts.status.member_versions = {{{1}}, {{2}, {}, {}, true}};
+  const auto body = json(status_document(facts));
+  CHECK(body.at("voters_reached") == 1);
+  CHECK(body.at("silent").at(0) == 2);
+}
+
+TEST_CASE("a node that heals says so, without its files, and is not ready", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  facts.is_current = true;
+  CHECK(ready_document(facts).status == 200);
+  facts.status.damage = raft::Error{raft::Errc::corrupt, "/secret/kv/7.sst"};
+  facts.status.comparison = {
+      {80}, raft::StateComparison::Verdict::outvoted, {{1}}, {{3}}, 500, std::chrono::seconds(2)};
+  CHECK(ready_document(facts).status == 503);
+  CHECK_THAT(ready_document(facts).body, Catch::Contains("[-]storage healing"));
+  CHECK_THAT(status_document(facts).body,
+             Catch::Contains(R"("storage":"healing","comparison":{"index":80,"verdict":"outvoted",)"
+                             R"("differing":[1],"absent":[3],"bytes":500,"age_ms":2000})") &&
+                 !Catch::Contains("secret"));
+  CHECK_THAT(metrics_text(facts, {}), Catch::Contains("\nraft_healing 1\n") &&
+                                          Catch::Contains("\nraft_comparison_age_seconds 2\n") &&
+                                          Catch::Contains("{verdict=\"outvoted\"} 1\n") &&
+                                          Catch::Contains("{verdict=\"split\"} 0\n"));
+}
+
 TEST_CASE("the cluster document names all members and their roles", "[http][documents]") {
   const auto body = json(cluster_document(facts_of_leader()));
   const auto& members = body.at("members").as_array();

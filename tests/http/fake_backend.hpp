@@ -80,6 +80,7 @@ class FakeBackend final : public kv::Backend {
   Task<> add_member(raft::Member member) override;
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;
+  Task<> compare() override { return change(); }
   raft::Status status() const override { return state; }
   raft::TransportStatus transport_status() const override { return {}; }
   raft::NodeIdentity identity() const override { return {{1}, {1, 2}, {3, 4}, {1}}; }

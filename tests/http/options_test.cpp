@@ -56,6 +56,18 @@ TEST_CASE("all ways to write a flag mean the same", "[http][options]") {
   CHECK_FALSE(good({"--node=1", "--bootstrap=false"}).options.bootstrap);
 }
 
+TEST_CASE("comparing is on by default, and a priority is a small number", "[http][options]") {
+  CHECK(good({"--dev"}).options.compare_every == std::chrono::hours(1));
+  CHECK(good({"--dev", "--compare-every=1d"}).options.compare_every == std::chrono::hours(24));
+  CHECK(good({"--dev", "--compare-every=0"}).options.compare_every.count() == 0);
+  CHECK(good({"--dev"}).options.priority == 1);
+  CHECK(good({"--dev", "--priority=0"}).options.priority == 0);
+  for (const char* bad :
+       {"--compare-every=5ms", "--compare-every=often", "--priority=-1", "--priority=4294967296"}) {
+    CHECK(ended({"--dev", bad}).code == 2);
+  }
+}
+
 TEST_CASE("the defaults are those of the documentation", "[http][options]") {
   const Options options = good({"--node=1"}).options;
   CHECK(to_string(options.http) == "127.0.0.1:6000");

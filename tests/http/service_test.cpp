@@ -561,6 +561,22 @@ TEST_CASE("a voter is not added as a learner, nor a stranger removed", "[http][s
   CHECK(f.serve(Method::post, "/v1/cluster/leader").status == 400);
 }
 
+TEST_CASE("a comparison is answered with its verdict, or with why there is none",
+          "[http][service]") {
+  Fixture f;
+  f.backend.state.comparison = {{41}, raft::StateComparison::Verdict::split, {{1}, {2}}};
+  const Response compared = f.serve(Method::post, "/v1/cluster/compare");
+  CHECK(compared.status == 200);
+  CHECK_THAT(compared.body,
+             Catch::StartsWith(R"({"index":41,"verdict":"split","differing":[1,2])"));
+  f.backend.refusal = raft::Error{raft::Errc::healing};
+  const Response healing = f.serve(Method::post, "/v1/cluster/compare");
+  CHECK(healing.status == 503);
+  CHECK(code(healing) == "healing");
+  f.backend.refusal = raft::Error{raft::Errc::version_too_old};
+  CHECK(code(f.serve(Method::post, "/v1/cluster/compare")) == "version_too_old");
+}
+
 TEST_CASE("a removal that would cost the majority is a conflict", "[http][service]") {
   Fixture f;
   f.backend.set_members({{1}, {2}, {3}});

@@ -67,6 +67,11 @@ WIPED = Promise("A node that has lost its data cannot return")
 RESUMES = Promise("resumes when it is restarted")
 Promise("no index is given out again", unreachable="no cluster is recovered")
 
+# Damaged data
+Promise("A comparison finds a node whose keys", unreachable="no client can make a node differ")
+Promise("a comparison verifies every table", unreachable="no client can damage a file")
+Promise("A node whose store is damaged refuses requests", unreachable="no client can damage a file")
+
 # Upgrades
 VERSION = Promise("rises only when every member can run it")
 TOO_OLD = Promise("A release that is too old")

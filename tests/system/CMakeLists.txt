@@ -18,6 +18,7 @@ raft_test_program(system_test APART
     document.cpp
     documents_test.cpp
     former_cluster_test.cpp
+    healing_test.cpp
     http_client.cpp
     membership_test.cpp
     moving_test.cpp
@@ -96,7 +97,7 @@ endforeach()
 # same server.
 if(NOT LIBRAFT_SANITIZE)
   list(PREPEND kinds beginning moving sync documents disk-full space)
-  list(APPEND kinds ui clients offline replace snapshot-crash power-cut demo three-nodes)
+  list(APPEND kinds ui healing clients offline replace snapshot-crash power-cut demo three-nodes)
 endif()
 foreach(kind ${kinds})
   register_kind("" ${kind} $<TARGET_FILE:kvserver> 10)

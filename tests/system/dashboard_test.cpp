@@ -24,7 +24,7 @@ TEST_CASE("the dashboard shows the next leader, and goes on when its own node di
   const int follower = cluster.some_follower();
   Browser browser;
   browser.open(page_of(cluster, follower) + "#user%2f");
-  browser.wait_text("#health", "It works. All nodes are connected.");
+  browser.wait_text("#health", "Healthy. One node may fail.");
   browser.wait_text(role_of(leader), "leader");
   browser.run("window.isSamePage = true");
 
@@ -156,16 +156,21 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
   cluster.found();
   const int leader = cluster.wait_leader();
   const int follower = cluster.some_follower();
+  const int viewed = GENERATE(false, true) ? 6 - leader - follower : leader;
   REQUIRE(cluster.client(leader).put("/v1/kv/user/1", "a").status == 201);
   REQUIRE(cluster.client(leader).put("/v1/kv/user/2?ttl=1h", "b").status == 201);
   Browser browser;
-  browser.open(page_of(cluster, leader));
+  browser.open(page_of(cluster, viewed));
   browser.wait_text("#keys small", "2 keys · 404 B · 1 with ttl");
+  browser.wait_text("#compared", "has not been compared");
+  browser.click("#compare");
+  browser.click("#yes");
+  browser.wait_text("#compared", "ago: equal.");
   cluster.pause(follower);
   const std::string silence = "ode " + std::to_string(follower) + " does not answer";
   browser.wait_text("#health", "N" + silence + ". No other node may fail.");
   wait_for("the log says so",
-           [&] { return cluster.log(leader).find("n" + silence) != std::string::npos; });
+           [&] { return cluster.log(viewed).find("n" + silence) != std::string::npos; });
 }
 
 }  // namespace system_test

@@ -64,7 +64,7 @@ TEST_CASE("a damaged block of keys ends the node, which says what to do", "[syst
   constexpr int storage = 74;
   CHECK(cluster.wait_end(1) == Ended{storage, 0});
   CHECK(cluster.log(1).find(".sst") != std::string::npos);
-  CHECK(cluster.log(1).find("let it join again") != std::string::npos);
+  CHECK(cluster.log(1).find(" replace ") != std::string::npos);
 }
 
 TEST_CASE("keys that are read on any node survive a scan", "[system][start][evict]") {
