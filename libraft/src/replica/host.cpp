@@ -128,6 +128,7 @@ void HostedGroup::wind_down() {
 }
 
 void HostedGroup::stop(Instant deadline) {
+  if (replica_) replica_->wake_up();  // A sleeping leader would not miss this replica.
   if (!stop_by_) wind_down();
   stop_by_ = std::min(stop_by_.value_or(deadline), deadline);
 }
@@ -196,7 +197,8 @@ void Host::opened(HostedGroup& group) {
   driver_.opened(group.id());
   for (const auto& [peer, directory] : connected_) group.replica()->peer_connected(peer);
   // Peers ask for the versions once for each connection, but the group may have other options now.
-  if (stopped_.erase(group.id()) > 0) {
+  // The answer also wakes a sleeping leader, which an erased replica does not know.
+  if (stopped_.erase(group.id()) > 0 || group.replica()->core().hard_state().erased) {
     for (const auto& [peer, directory] : connected_) {
       if (driver_.transport().version_with(peer) < 2) continue;
       group.receive({peer, identity_.identity()->node, VersionRequest{}}, {});
