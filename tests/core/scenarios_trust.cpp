@@ -128,6 +128,20 @@ TEST_CASE("a member that lacks what it acknowledged is found out, and commits no
   CHECK(leader.leader_state()->peers.at(n2).match == match);
 }
 
+// Would catch a healthy node that is cut off as an old copy of itself.
+TEST_CASE("a rejection that arrives after the acknowledgement of its entry proves no loss",
+          "[trust]") {
+  Cluster cluster;
+  lead(cluster, n1);
+  propose_many(cluster, n1, 3);
+  converge(cluster);
+  const core::Core& leader = cluster.core(n1);
+  const core::Progress& peer = leader.leader_state()->peers.at(n2);
+  REQUIRE(peer.match > Index{});
+  cluster.inject({n2, n1, leader.term(), AppendRejected{{peer.session, {}, {}}, peer.match, {}}});
+  CHECK_FALSE(cluster.noted(n1, NoteKind::entries_lost));
+}
+
 // Would catch acknowledged entries that vanish without a word: two of three disks have lost them,
 // and elect a leader that writes others in their place.
 TEST_CASE("a leader that lacks committed entries hears of it and is not followed", "[trust]") {
