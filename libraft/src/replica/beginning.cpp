@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/callers.hpp"
+#include "replica/prior_state.hpp"
 #include "storage/boot_mark.hpp"
 
 namespace raft::replica {
@@ -90,6 +91,7 @@ Result<std::optional<RecoveredLog>> Beginning::open() {
                                     ": they are not of the same directory"};
   }
   if (founding.cluster && founding.cluster != own) return belongs_to(own);
+  if (const auto fits = check_machine(*recovered, false); !fits) return fits.error();
   // While joining, the node may have voted or received entries that were never committed.
   const bool still_joins = ports_.identity.identity()->joining.contains(options_.group);
   if (still_joins && !founding.join.empty()) {
@@ -113,7 +115,10 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     RAFT_LOG(ports_.log, info, "this node is joining a cluster: founding one is ignored");
   } else if (founds) {
     if (const auto begun = gather(nothing.hard_state.term); !begun) return begun.error();
-    if (const auto taken = take_backup(); !taken) return taken.error();
+    if (const auto fits = check_machine(nothing, gathering_->is_founder()); !fits) {
+      return fits.error();
+    }
+    if (const auto taken = take_first_state(); !taken) return taken.error();
     if (may_found()) {
       Result<RecoveredLog> log = found(*std::exchange(gathering_, std::nullopt));
       if (!log) return log.error();
@@ -123,6 +128,7 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     if (gathering_->is_founder()) return std::optional<RecoveredLog>();
     seeds = {waits_to_be_added};
   }
+  if (const auto fits = check_machine(nothing, false); !fits) return fits.error();
   if (!seeds.empty()) {
     if (const auto written = join(std::move(seeds)); !written) return written.error();
   }
@@ -183,10 +189,19 @@ bool Beginning::may_found() const {
          ports_.driver.now() >= no_founding_before_;
 }
 
-Result<void> Beginning::take_backup() {
+Result<void> Beginning::check_machine(const RecoveredLog& log, bool founds) const {
+  if (ports_.machine == nullptr) return {};
+  return check_prior_state(*ports_.machine, log, options_.founding, founds);
+}
+
+/// Makes a backup, or the machine's present state, the snapshot with which the cluster begins.
+Result<void> Beginning::take_first_state() {
   const std::string& path = options_.founding.backup;
-  if (path.empty() || !gathering_->is_founder()) return {};
-  Result<SnapshotMeta> state = ports_.take_backup(path);
+  const bool from_store = options_.founding.from_store;
+  if ((path.empty() && !from_store) || !gathering_->is_founder()) return {};
+  Result<SnapshotMeta> state = from_store
+                                   ? snapshot_prior_state(*ports_.machine, self(), *ports_.files)
+                                   : ports_.take_backup(path);
   if (!state) return state.error();
   founded_on_.hard_state.term = state->last.term;
   founded_on_.hard_state.commit = state->last.index;
@@ -195,8 +210,9 @@ Result<void> Beginning::take_backup() {
   founded_on_.base = *std::move(state);
   const Result<void> fits =
       check_version(self().id, newest_version(options_), founded_on_.version());
-  if (!fits) return Error{fits.code(), "backup " + path + ": " + fits.error().detail};
-  return {};
+  if (fits) return {};
+  return Error{fits.code(),
+               (from_store ? "the store" : "backup " + path) + ": " + fits.error().detail};
 }
 
 /// Writes the first batch of the new cluster's log, before anything runs: its id, its members and

@@ -50,6 +50,9 @@ class Beginning {
     /// file.
     std::function<Result<SnapshotMeta>(const std::string& path)> take_backup{};
     FounderChoice* choice = nullptr;  ///< Shared by the node's groups; null: it has only this one.
+    /// Both or neither: for a machine that has data before its log has.
+    StateMachine* machine = nullptr;
+    storage::SnapshotFiles* files = nullptr;
   };
 
   Beginning(const GroupOptions& options, Home home, const Ports& ports);
@@ -86,7 +89,8 @@ class Beginning {
   Result<void> gather(Term erased_in);
   ClusterId wanted_cluster() const;
   Result<void> agree_to(NodeId founder) const;
-  Result<void> take_backup();
+  Result<void> check_machine(const RecoveredLog& log, bool founds) const;
+  Result<void> take_first_state();
   bool may_found() const;
   Result<RecoveredLog> found(const Gathering& founders);
   template <class T>
@@ -116,7 +120,7 @@ class Beginning {
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   std::optional<Joiner> joiner_;
   std::optional<Gathering> gathering_;
-  RecoveredLog founded_on_;  ///< Nothing, or a backup.
+  RecoveredLog founded_on_;  ///< Nothing, a backup, or the machine's own state.
   Instant no_founding_before_{};
   std::optional<RecoveredLog> founded_;
   bool is_outside_ = false;       ///< Neither a founder nor a member yet.

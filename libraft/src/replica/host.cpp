@@ -54,7 +54,8 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
       parts_(parts),
       beginning_(options, host.driver().home(),
                  {host.identity(), host.driver().transport(), host, parts.worker, parts.store,
-                  parts.engine, host.log(), parts.take_backup, &host.founder_choice()}) {}
+                  parts.engine, host.log(), parts.take_backup, &host.founder_choice(),
+                  &parts.machine, &parts.files}) {}
 
 Result<void> HostedGroup::open() {
   Result<std::optional<RecoveredLog>> recovered = beginning_.open();
