@@ -157,6 +157,8 @@ void Node::Impl::stop(Duration grace, node::Call<> call) {
   stopping_ = std::move(call);
   for (auto& [id, group] : groups_) group->wind_down();
   host_.stop(replica::after(now(), grace));
+  // A tick finishes the stop, also if no group has ever run.
+  if (!std::exchange(is_ticking_, true)) schedule_tick();
 }
 
 void Node::Impl::refuse_groups() {
