@@ -92,6 +92,16 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
+// Both versions are committed ones, so the leader need not check the command's.
+bool takes_fingerprints(Backend& backend) {
+  return backend.store().state().version >= 2 || backend.status().version.machine >= 2;
+}
+
+// A node that is joining, or has just started, may not have heard that the version was raised.
+bool may_lag_in_version(const Backend& backend) {
+  return !backend.position().leader || !backend.status().waiting_for.empty();
+}
+
 // It deletes, and stores nothing.
 bool frees_space(const Command& command) {
   const auto erases = [](const Operation& operation) {
@@ -139,8 +149,7 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
   }
   if (!access.session.client.empty()) {
     shape.fingerprint = fingerprint_of(command, any_of);
-    // Both versions are committed ones, so the leader need not check the command's.
-    shape.sends_fingerprint = store_.state().version >= 2 || backend_.status().version.machine >= 2;
+    shape.sends_fingerprint = takes_fingerprints(backend_);
   }
   Bytes bytes = encode(command, shape.sends_fingerprint ? shape.fingerprint : Fingerprint());
   return propose(access, std::move(bytes), std::move(shape), any_of);
@@ -148,6 +157,13 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
+  if (shape.fingerprint && !shape.sends_fingerprint && may_lag_in_version(backend_)) {
+    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
+    shape.sends_fingerprint = takes_fingerprints(backend_);
+    if (shape.sends_fingerprint) {
+      command = encode(decode_command(command).value(), shape.fingerprint);
+    }
+  }
   if (any_of.size() > 1) {
     const Fingerprint sent = shape.sends_fingerprint ? shape.fingerprint : Fingerprint();
     co_await choose_condition(access, command, sent, any_of);

@@ -1,5 +1,6 @@
 // What a cluster remembers of a write with an Idempotency-Key, on every node and across restarts.
 #include <catch2/catch.hpp>
+#include <future>
 
 #include "system/cluster.hpp"
 
@@ -56,6 +57,30 @@ TEST_CASE("a used Idempotency-Key refuses other requests on all nodes, also afte
   check(2);
   wait_for("the metric shows the age of the sessions",
            [&] { return oldest_session(cluster, 2) > 0; });
+}
+
+// Catches a node that takes the cluster for one of version 1 because it has not yet heard from it.
+TEST_CASE("an Idempotency-Key that a joining node has used refuses other requests",
+          "[system][retry]") {
+  Cluster cluster(any_store());
+  cluster.found(1);
+  cluster.start_new(2, "--join=wait");
+  wait_for("node 2 listens", [&] { return cluster.client(2).get("/livez").status == 200; });
+  auto first = std::async(std::launch::async, [address = cluster.http(2)] {
+    HttpClient client(address, 6 * patience());
+    HttpReply reply;
+    do {  // Until its group runs, the node refuses at once.
+      reply = client.put("/v1/kv/a?timeout=5m", "1", {{"Idempotency-Key", "client:1"}});
+    } while (reply.status == 503);
+    return reply;
+  });
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));  // Lets the write arrive first.
+  const std::string member =
+      R"({"id":2,"raft":")" + cluster.raft(2) + R"(","http":")" + cluster.http(2) + R"("})";
+  wait_for("node 2 is added",
+           [&] { return cluster.client(1).post("/v1/cluster/members", member).status / 100 == 2; });
+  REQUIRE(first.get().status == 201);
+  CHECK(post_once(cluster, 1, "client:1", "/v1/kv/other", "1").status == 422);
 }
 
 // A follower gives a session to each write that has none.
