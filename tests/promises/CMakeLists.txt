@@ -31,4 +31,8 @@ file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
 foreach(store memory rocksdb)
   raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1
     PROPERTIES FIXTURES_REQUIRED c412ef1 COST 1)
+  raft_register(promises.damage.${store}
+    COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --store=${store})
 endforeach()
+raft_register(promises.damage.large
+  COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --large --only=head)

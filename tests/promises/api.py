@@ -37,6 +37,9 @@ def request(method, path, body=None, once=None, **query):
     return Request(method, target, body, {"Idempotency-Key": once} if once else {})
 
 
+COMPARISON = request("POST", "/v1/cluster/compare", timeout=PATIENCE)
+
+
 def on_key(method, key, body=None, **more):
     return request(method, f"/v1/kv/{key}", body, **more)
 
@@ -59,6 +62,9 @@ def describe(reply):
 
 
 def is_transient(reply):
+    """A node that is refused under its id passes that on to its waiting clients, and exits."""
+    if reply and reply.status == 409:
+        return reply.json()["code"] == "id_taken"
     return reply is None or reply.status >= 500
 
 

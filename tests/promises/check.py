@@ -4,6 +4,7 @@
 Every fault and trial runs once, and then they repeat in random order until the time is over.
 """
 import argparse
+import itertools
 import os
 import queue
 import random
@@ -30,7 +31,9 @@ from upgrade import Upgrade
 
 TRIALS = [*trials_of_writes.ALL, *trials_of_time.ALL, *trials_of_space.ALL, *trials_of_watches.ALL]
 EPISODES = {each.__name__: each for each in (*faults.ALL, *TRIALS, *trials_of_writes.LAST)}
+OF_DISKS = [*faults.OF_DISKS, *trials_of_space.OF_DISKS]
 COSTLY = [trials_of_watches.slow_watcher, trials_of_watches.watches_of_the_present]
+STORES = {"memory": ["memory"], "rocksdb": ["rocksdb"], "mixed": ["memory", "rocksdb"]}
 FLAGS = [
     f"--max-data={trials_of_space.MAX_DATA}",
     "--heartbeat=100ms",
@@ -88,7 +91,7 @@ class Run:
             Upgrade(self.api, options.previous, options.kvserver).run(self.disturb_upgrade)
         self.cluster.is_upgraded = True
         chosen = [EPISODES[name] for name in options.only or EPISODES]
-        chosen = [each for each in chosen if options.shim or each not in faults.OF_DISKS]
+        chosen = [each for each in chosen if options.shim or each not in OF_DISKS]
         last = [each for each in chosen if each in trials_of_writes.LAST]
         repeated = [each for each in chosen if each not in last]
         self.play_round(repeated)
@@ -121,7 +124,7 @@ class Run:
         ):
             fault(self.api)
         self.cluster.wait_ready()
-        promises.RESUMES.check(True, "all nodes are ready")
+        promises.RESUMES.count()
         time.sleep(self.order.uniform(0, 0.6))
 
     def try_out(self, trial):
@@ -158,7 +161,7 @@ class Run:
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kvserver")
-    parser.add_argument("--store", choices=("memory", "rocksdb"), default="memory")
+    parser.add_argument("--store", choices=STORES, default="memory")
     parser.add_argument("--seconds", type=float, default=0, help="go on for so long at least")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--previous", metavar="KVSERVER", help="begin with c412ef1 and upgrade")
@@ -178,8 +181,9 @@ def main():
     print(f"--seed={options.seed} --store={options.store}", flush=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = tempfile.mkdtemp(prefix="promises-")
-    flags = [f"--store={options.store}", *FLAGS]
-    with Cluster(options.previous or options.kvserver, folder, flags, options.shim) as cluster:
+    with Cluster(options.previous or options.kvserver, folder, FLAGS, options.shim) as cluster:
+        for node, store in zip(cluster.nodes, itertools.cycle(STORES[options.store])):
+            node.flags.append(f"--store={store}")
         run = Run(options, cluster)
         error = run.supervise()
     if error:

@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import threading
 
 import promises
@@ -45,6 +46,10 @@ class Member(Node):
             self.must_run = False
         return super().stop(kill)
 
+    def metric(self, name):
+        page = self.ask("GET", "/metrics").body.decode()
+        return int(re.search(rf"^{name} (\d+)", page, re.M)[1])
+
     def exit_code_of_start(self, *flags):
         return self.start(*flags, must_run=False).process.wait(PATIENCE)
 
@@ -55,12 +60,22 @@ class Member(Node):
 
     @contextlib.contextmanager
     def disk(self, trouble):
-        """`trouble` is a switch of tests/system/slow_sync_shim.cpp: slow, stall, full or fail."""
+        """`trouble` is a switch of tests/system/slow_sync_shim.cpp, such as slow or full."""
         (self.switches / trouble).touch()
         try:
             yield
         finally:
             (self.switches / trouble).unlink()
+
+    @contextlib.contextmanager
+    def short_disk(self):
+        """The shim reports a tiny disk, less the size of all files in data/node-ID."""
+        ballast = pathlib.Path(self.folder, "data", self.data.name, "ballast")
+        ballast.parent.mkdir(parents=True, exist_ok=True)
+        with ballast.open("wb") as file:
+            file.truncate(128 << 20)
+        with self.disk("tiny"):
+            yield
 
     def check_running(self):
         with self.guard:
@@ -77,7 +92,8 @@ class Member(Node):
 class Cluster:
     def __init__(self, binary, folder, flags, shims=()):
         self.folder, self.network, self.ports = folder, Network(), Ports()
-        self.nodes = []
+        self.nodes, self.spares = [], []
+        self.spare_port = self.ports.take(2)
         for number in (1, 2, 3):
             port = self.ports.take(3)
             proxied = [*flags, f"--advertise-raft={HOST}:{port + 2}"]
@@ -91,8 +107,19 @@ class Cluster:
         return self
 
     def __exit__(self, *error):
-        for node in self.nodes:
+        for node in (*self.nodes, *self.spares):
             node.retire()
+
+    @contextlib.contextmanager
+    def spare(self, folder):
+        """A node outside the cluster, which has not been started."""
+        like = self.nodes[0]
+        flags = [flag for flag in like.flags if not flag.startswith("--advertise")]
+        self.spares = [Member(like.binary, folder, 4, self.spare_port, flags, ())]
+        try:
+            yield self.spares[0]
+        finally:
+            self.spares[0].retire()
 
     def found(self):
         first, *others = self.nodes

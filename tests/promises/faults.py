@@ -5,7 +5,7 @@ import signal
 import time
 
 import promises
-from api import describe, on_key, request, unique
+from api import COMPARISON, describe, on_key, request, unique
 from cluster import PATIENCE
 from compat import expect, wait_voters
 
@@ -22,7 +22,7 @@ def dwell(api):
 
 def go_on_without(api, victim):
     api.fence(api.cluster.others(victim))
-    promises.AVAILABLE.check(True, "a write was acknowledged")
+    promises.AVAILABLE.count()
     dwell(api)
 
 
@@ -153,6 +153,35 @@ def stalled_majority(api):
         promises.DURABLE.check(reply and reply.status >= 500, f"one sync gives {describe(reply)}")
 
 
+def rot(api):
+    """Bytes of a node's store change on its disk, until it notices that and heals."""
+    cluster, victim = api.cluster, choose_victim(api)
+    is_on_disk = (victim.data / "kv").exists()
+    # A store in memory reads its files only when it starts.
+    healings = victim.metric("raft_healings_total") if is_on_disk else 0
+
+    def has_healed():
+        if not is_on_disk:
+            api.must(on_key("PUT", "rot", "x" * (128 << 10)))  # Enough for a snapshot.
+            api.clear("rot")
+            victim.stop(kill=True)
+        for path in victim.data.glob("kv/*.sst" if is_on_disk else "snapshots/*.snap"):
+            with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
+                file.seek(20)
+                file.write(b"rotten")
+        if not is_on_disk:
+            victim.start()
+        go_on_without(api, victim)
+        cluster.wait_ready()
+        api.insist(COMPARISON, [victim])
+        return victim.metric("raft_healings_total") > healings
+
+    cluster.wait(has_healed, f"{victim} heals")
+    promises.VERIFIED.count()
+    kept = list(victim.data.glob("kv.damaged/*.sst" if is_on_disk else "snapshots/*.damaged"))
+    promises.HEALS.check(kept, f"{victim} has not kept its damaged files")
+
+
 def full_cache(api):
     """Keys without a time to live take all the room, and the clients' writes are rejected."""
     prefix = f"ballast/{unique()}/"
@@ -185,4 +214,4 @@ def lost_disk(api):
 # The faults that the release before withstands too.
 MILD = [kill, restart, freeze, hand_over, cut_off, split, delay]
 OF_DISKS = [power_cut, bad_disk, full_disk, failed_disk, stalled_majority]  # These need the shims.
-ALL = [*MILD, *OF_DISKS, full_cache, lost_disk]
+ALL = [*MILD, *OF_DISKS, rot, full_cache, lost_disk]

@@ -127,7 +127,7 @@ class Watcher:
         with contextlib.suppress(*BROKEN_CONNECTION), watching as watch:
             if watch.status == 410:
                 return self.refused(json.load(watch))
-            expect(watch.status in (200, 503, 504, 507), f"a watch gets {watch.status}")
+            expect(watch.status in (200, 409, 500, 503, 504, 507), f"a watch gets {watch.status}")
             for events in entries_of(watch) if watch.status == 200 else ():
                 if events[-1]["event"] == "overflow" or not self.follow(events, node):
                     return self.start_anew()

@@ -57,7 +57,7 @@ class Owner:
         choices = {self.write_once: 8, self.repeat: 2, self.read_back: 2}
         # In version 1 a write without a response may take effect at any later time.
         if self.api.cluster.is_upgraded:
-            choices.update({self.write_plainly: 8, self.delete_all: 0.3})
+            choices.update({self.write_plainly: 8, self.reuse_key: 1, self.delete_all: 0.3})
         self.random.choices(list(choices), choices.values())[0]()
 
     def some_operations(self):
@@ -103,6 +103,14 @@ class Owner:
                 return
             again = results_of(operations, reply)
             promises.ONCE.check_equal(again, first, f"the repetition of {write}")
+
+    def reuse_key(self):
+        """Another write under the key of one that was answered."""
+        self.write_once()
+        once = f"{self.name}:{self.sequence}"
+        other = request_for([{"op": "put", "key": self.keys[0], "value": "never"}], once=once)
+        reply = self.api.insist(other)
+        promises.KEY_REUSED.check(reply.status == 422, f"{other} gets {describe(reply)}")
 
     def write_plainly(self):
         operations, timeout = self.some_operations(), self.some_timeout()

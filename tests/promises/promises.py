@@ -18,8 +18,12 @@ class Promise:
         self.words, self.unreachable, self.checks = words, unreachable, 0
         ALL.append(self)
 
-    def check(self, holds, evidence):
+    def count(self):
+        """Notes a wait that would have failed the run if the promise were broken."""
         self.checks += 1
+
+    def check(self, holds, evidence):
+        self.count()
         if not holds:
             raise Broken(f'"{self.words}" is broken: {evidence}')
 
@@ -32,7 +36,7 @@ class Promise:
 DURABLE = Promise("An acknowledged write is on the disks of a majority")
 NOT_APPLIED = Promise("`applied: no` never takes effect")
 ONCE = Promise("is executed once")
-Promise("under a used `Idempotency-Key` is refused", unreachable="clients reuse no key")
+KEY_REUSED = Promise("under a used `Idempotency-Key` is refused")
 ATOMIC = Promise("A command or batch is atomic")
 AVAILABLE = Promise("Writes continue while a majority is up")
 DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
@@ -53,7 +57,7 @@ USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
 BOUNDED = Promise("the data exceeds its limit only by")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
-Promise("On a short disk keys expire", unreachable="no disk is made short")
+SHORT_DISK = Promise("On a short disk keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
@@ -65,12 +69,12 @@ LONG_POLL = Promise("A long poll answers")
 ONE_LEADER = Promise("two leaders can never both commit")
 WIPED = Promise("A node that has lost its data cannot return")
 RESUMES = Promise("resumes when it is restarted")
-Promise("no index is given out again", unreachable="no cluster is recovered")
+NEW_INDEXES = Promise("no index is given out again")
 
 # Damaged data
-Promise("A comparison finds a node whose keys", unreachable="no client can make a node differ")
-Promise("a comparison verifies every table", unreachable="no client can damage a file")
-Promise("A node whose store is damaged refuses requests", unreachable="no client can damage a file")
+COMPARED = Promise("A comparison finds a node whose keys")
+VERIFIED = Promise("a comparison verifies every table")
+HEALS = Promise("A node whose store is damaged refuses requests")
 
 # Upgrades
 VERSION = Promise("rises only when every member can run it")

@@ -1,10 +1,11 @@
-"""Trials of a cache at its limit."""
+"""Trials of a cache at its limit, and of disks at theirs."""
 import contextlib
 import itertools
 import time
 
 import promises
-from api import batch, describe, on_key, request, unique
+from api import batch, describe, new_key, on_key, request, unique
+from cluster import PATIENCE
 from promises import Inconclusive
 from trial import attempt, check_replicas_agree, one_leader, timed
 
@@ -117,4 +118,29 @@ def read_and_wait_for_mark(api, key, follower, leader):
         time.sleep(0.02)
 
 
-ALL = [full_while_keys_expire, scan]
+def short_disks(api):
+    """All disks are short of space. Keys still expire and can be deleted."""
+    with scratch(api) as prefix:
+        for name, ttl in (("permanent", 0), ("brief", 2.5)):
+            api.must(on_key("PUT", prefix + name, "x", ttl=ttl, once=new_key()))
+        growing = on_key("PUT", f"{prefix}more", "x")
+
+        with contextlib.ExitStack() as stack:
+            for node in api.cluster.nodes:
+                stack.enter_context(node.short_disk())
+            check_soon(api, growing, 507)
+            check_soon(api, on_key("DELETE", f"{prefix}permanent"), 204)
+            check_soon(api, on_key("GET", f"{prefix}brief"), 404)
+        check_soon(api, on_key("PUT", f"{prefix}again", "x", once=new_key()), 201)
+
+
+def check_soon(api, request, status):
+    until = time.monotonic() + PATIENCE
+    while not ((reply := api.send(request)) and reply.status == status):
+        promises.SHORT_DISK.check(time.monotonic() < until, f"{request}: {describe(reply)}")
+        time.sleep(0.1)
+    promises.SHORT_DISK.count()
+
+
+ALL = [full_while_keys_expire, scan, short_disks]
+OF_DISKS = [short_disks]  # These need the shims.

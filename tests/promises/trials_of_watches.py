@@ -1,7 +1,6 @@
 """Trials of watches and long polls."""
 import concurrent.futures
 import contextlib
-import re
 import threading
 import time
 
@@ -15,16 +14,12 @@ POLLS, POLL_TIMEOUT = 24, 1
 WATCHES, WRITERS = 300, 3
 
 
-def watchers_on(node):
-    return int(re.search(rb"^kv_watchers (\d+)", node.ask("GET", "/metrics").body, re.M)[1])
-
-
 def long_polls(api):
     """Polls wait for longer than their `timeout`, and then the key changes."""
     node, key = api.any_node(), f"polled/{unique()}"
     index = api.must(on_key("PUT", key, "old", once=new_key())).headers["ETag"].strip('"')
     poll = on_key("GET", key, index=index, wait=PATIENCE, timeout=POLL_TIMEOUT)
-    api.cluster.wait(lambda: watchers_on(node) == 0, f"earlier watches on {node} end")
+    api.cluster.wait(lambda: node.metric("kv_watchers") == 0, f"earlier watches on {node} end")
 
     def send():
         return api.send(poll, node), time.monotonic()
@@ -32,7 +27,8 @@ def long_polls(api):
     with concurrent.futures.ThreadPoolExecutor(POLLS) as pool:
         polls = [pool.submit(send) for _ in range(POLLS)]
         api.cluster.wait(
-            lambda: any(each.done() for each in polls) or watchers_on(node) == POLLS, "polls wait"
+            lambda: any(each.done() for each in polls) or node.metric("kv_watchers") == POLLS,
+            "the polls wait",
         )
         time.sleep(POLL_TIMEOUT + 0.1)
         have_waited, changed = not any(each.done() for each in polls), time.monotonic()

@@ -1,6 +1,11 @@
-"""Trials of deadlines and of repeated writes."""
+"""Trials of what the replicas store: late and repeated writes, a restore, a comparison."""
+import pathlib
+import tempfile
+
 import promises
-from api import describe, new_key, on_key, unique
+from api import COMPARISON, Api, Leaders, batch, describe, new_key, on_key, request, unique
+from cluster import PATIENCE
+from compat import expect, wait_ready
 from promises import Inconclusive
 from trial import attempt
 
@@ -39,6 +44,39 @@ def large_replies(api):
     api.clear("large/")
 
 
-ALL = [late_forward]
+def deleted_value(api):
+    """A value that remembered writes have read leaves the cluster's state with its key."""
+    key, secret = f"secret/{unique()}", unique() * 4
+    api.must(on_key("PUT", key, secret, once=new_key()))
+    api.must(on_key("POST", key, op="touch", ttl=0, once=new_key()))
+    api.must(batch([{"op": "get", "key": key}], once=new_key()))
+    api.must(on_key("DELETE", key))
+    backup = api.must(request("GET", "/v1/snapshot")).body
+    expect(secret.encode() not in backup, "a backup has a deleted value")
+
+
+def restore(api):
+    """A new cluster begins with a backup, after the old one has given out further indexes."""
+    cluster = api.cluster
+    items = api.listing("owner-")
+    with tempfile.TemporaryDirectory(dir=cluster.folder) as folder, cluster.spare(folder) as node:
+        pathlib.Path(folder, "backup").write_bytes(api.must(request("GET", "/v1/snapshot")).body)
+        lost = max(api.fence() for _ in range(10))
+        wait_ready([node.start("--bootstrap", "--restore=backup")], PATIENCE)
+        client = Api(cluster, api.random, Leaders())
+        promises.ONE_STATE.check_equal(client.listing("owner-", [node]), items, "the restored keys")
+        index = client.fence([node])
+        promises.NEW_INDEXES.check(index > lost, f"index {index} follows {lost}")
+        with client.watch(node, "", lost, PATIENCE) as watch:
+            promises.NEW_INDEXES.check(watch.status != 200, "a watcher of the old cluster goes on")
+
+
+def comparison(api):
+    """The nodes' own comparison covers what no client sees, such as the order of eviction."""
+    result = api.must(COMPARISON).json()
+    promises.COMPARED.check(not result["differing"], f"sound nodes differ: {result}")
+
+
+ALL = [late_forward, deleted_value, restore, comparison]
 # Once in a run and at its end, since it leaves large sessions in every snapshot for an hour.
 LAST = [large_replies]
