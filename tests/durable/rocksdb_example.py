@@ -16,7 +16,8 @@ nodes = {}
 
 def start(number, how):
     words = [PROGRAM, str(number), f"{HOST}:700{number}", how]
-    nodes[number] = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    pipe = subprocess.PIPE
+    nodes[number] = subprocess.Popen(words, stdin=pipe, stdout=pipe, text=True)
 
 
 def kill(number):
