@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 #include <fstream>
 
+#include "system/browser.hpp"
 #include "system/cluster.hpp"
 
 namespace system_test {
@@ -144,8 +145,12 @@ TEST_CASE("a node whose store does not open waits for its peers, and heals", "[s
     CHECK(read.status == 503);
     CHECK(read.json().at("code") == "healing");
   }
+  Browser browser;
+  browser.open("http://" + cluster.http(3) + "/ui");
+  browser.wait_text("#health", "It is healing.");
   for (const int id : {1, 2}) cluster.restart(id);
   require_healed(cluster, 3);
+  browser.wait_text("#health", "Healthy.");
   CHECK_FALSE(files_in(cluster.data(3) / "kv.damaged", "MANIFEST").empty());
 }
 
