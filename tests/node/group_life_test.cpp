@@ -184,13 +184,15 @@ TEST_CASE("a removed node comes back across restarts", "[node][group-life]") {
 TEST_CASE("a member that erases its replica is filled again", "[node][group-life]") {
   GroupNodes nodes;
   form_shards(nodes);
-  const std::uint64_t id = nodes.group(1, 2).status().leader.value % 3 + 1;
+  const std::uint64_t leader = nodes.group(1, 2).status().leader.value;
+  const std::uint64_t id = leader % 3 + 1;
   nodes.erase(id, 2);
   if (GENERATE(false, true)) {
     nodes.stop(id);
     nodes.open(id);
     nodes.start(id, 1);
   }
+  nodes.run_until([&] { return nodes.group(leader, 2).status().is_asleep; });
   nodes.start(id, 2, waiting);
   nodes.run_until([&] { return nodes.words(id, 2) == Strings{"first"}; });
   CHECK(nodes.read(id, 1) == 1);
@@ -206,11 +208,25 @@ TEST_CASE("adding a node whose replica cannot serve is refused with the reason",
   CHECK_THAT(nodes.add(1, 2, 3),
              Contains("on node 3 has failed") && Contains("removed from group 2"));
 
-  nodes.erase(3, 2);
-  nodes.start(3, 2, test::bootstrap());
-  nodes.propose(3, 2, "another history");
-  CHECK_THAT(nodes.add(1, 2, 3), Contains("node 3 runs another group of this id"));
+  nodes.start(1, 5, test::bootstrap());
+  nodes.start(3, 5, test::bootstrap());
+  nodes.propose(3, 5, "another history");
+  CHECK_THAT(nodes.add(1, 5, 3), Contains("node 3 runs another group of this id"));
   CHECK(nodes.group(1, 2).status().membership.membership->find({3}) == nullptr);
+}
+
+TEST_CASE("a member that has erased its replica does not bootstrap a second history",
+          "[node][group-life]") {
+  GroupNodes nodes;
+  form_shards(nodes);
+  nodes.erase(1, 2);
+  test::Words words;
+  const auto started =
+      nodes.node(1).start_group({.group = {2}, .founding = test::bootstrap()}, words);
+  REQUIRE_FALSE(started);
+  CHECK(started.code() == Errc::conflict);
+  nodes.start(1, 2, test::join(nodes.address(2)));
+  nodes.run_until([&] { return nodes.words(1, 2) == Strings{"first"}; });
 }
 
 // The founder's term is the lowest: it was stopped before the others elected a leader.

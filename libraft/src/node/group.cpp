@@ -138,7 +138,7 @@ Group::Group(Impl& impl) : impl_(impl) {}
 Group::~Group() = default;
 
 boost::asio::any_io_executor Group::default_executor() const { return impl_.strand(); }
-std::unique_ptr<SnapshotReader> Group::back_up() { return impl_.replica()->back_up(); }
+std::unique_ptr<SnapshotReader> Group::back_up() { return impl_.replica_of_reads().back_up(); }
 Status Group::status() const { return impl_.status(); }
 GroupId Group::id() const { return impl_.id(); }
 

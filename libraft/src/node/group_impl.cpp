@@ -49,6 +49,7 @@ std::optional<Errc> Group::Impl::reason_to_refuse() {
 }
 
 void Group::Impl::opened() {
+  opened_ = replica();
   for (auto& [ticket, early] : std::exchange(early_, {})) early.go_on(std::nullopt);
 }
 

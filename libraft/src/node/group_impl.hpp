@@ -50,6 +50,8 @@ class Group::Impl final {
   replica::Done done_changing(node::Call<> call, std::string* why);
   bool is_winding_down() const { return is_winding_down_; }
   replica::Replica* replica() { return run_ ? run_->hosted().replica() : nullptr; }
+  /// For the function of a read, which may still run on a worker after the run has ended.
+  replica::Replica& replica_of_reads() { return *opened_; }
   /// Only during a run.
   replica::HostedGroup& hosted() { return run_->hosted(); }
 
@@ -87,6 +89,7 @@ class Group::Impl final {
   const node::Alive alive_{life_};  ///< Never changes, so that any thread may copy it.
 
   std::unique_ptr<node::GroupRun> run_;  ///< Null: the group is stopped.
+  replica::Replica* opened_ = nullptr;   ///< Lives until the jobs of its run have ended.
   std::map<std::uint64_t, Asking> introductions_;
   std::map<std::uint64_t, Early> early_;
   std::uint64_t last_ticket_ = 0;  ///< Counts down, since the replica's tickets count up.

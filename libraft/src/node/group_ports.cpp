@@ -19,25 +19,30 @@ void LogStorage::compact(const SnapshotMeta& base, Done done) {
 }
 
 void LogStorage::submit(storage::KvBatch batch, bool sync, Done done) {
+  ++unconfirmed_;
   thread_.submit(std::move(batch), sync,
                  [this, strand = strand_, alive = alive_,
                   done = std::move(done)](const storage::Written& written) mutable {
                    boost::asio::post(strand, [this, alive, done = std::move(done),
                                               written = replica::Storage::Written{
                                                   written.result, written.took}]() mutable {
-                     if (!alive.expired() && !is_closed_) done(written);
+                     if (alive.expired()) return;
+                     --unconfirmed_;
+                     if (!is_closed_) done(written);
                    });
                  });
 }
 
+// Without writes of its own it does not queue: on a full disk those of other groups wait for space.
 void LogStorage::after_writes(util::UniqueFunction<void()> then) {
-  thread_.submit(
-      {}, false,
-      [strand = strand_, alive = alive_, then = std::move(then)](const storage::Written&) mutable {
-        boost::asio::post(strand, [alive, then = std::move(then)]() mutable {
-          if (!alive.expired()) then();
-        });
-      });
+  auto post = [strand = strand_, alive = alive_,
+               then = std::move(then)](const storage::Written&) mutable {
+    boost::asio::post(strand, [alive, then = std::move(then)]() mutable {
+      if (!alive.expired()) then();
+    });
+  };
+  if (unconfirmed_ == 0) return post({});
+  thread_.submit({}, false, std::move(post));
 }
 
 Result<std::vector<EntryPtr>> LogStorage::read(Index first, Index last,

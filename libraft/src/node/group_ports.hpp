@@ -32,7 +32,7 @@ class LogStorage final : public replica::Storage {
 
   /// Confirms no more writes.
   void close() { is_closed_ = true; }
-  /// Posts `then` to the strand once all writes so far have ended.
+  /// Posts `then` to the strand once all writes of this group have ended.
   void after_writes(util::UniqueFunction<void()> then);
 
  private:
@@ -43,6 +43,7 @@ class LogStorage final : public replica::Storage {
   storage::LogStore& store_;
   storage::StorageThread& thread_;
   bool is_closed_ = false;
+  std::size_t unconfirmed_ = 0;
 };
 
 /// The engine for writes that block their caller, beside those of other groups: both go through the

@@ -34,6 +34,16 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
+  // A lone founder asks no other node, so it could begin a second history beside the first.
+  const GroupId id = hosted_.id();
+  const Founding& how = hosted_.options().founding;
+  const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;
+  if (founds_alone && !node_.directory().identity()->joining.contains(id) &&
+      storage::is_erased(engine_, id)) {
+    return Error{Errc::conflict, "group " + to_string(id) +
+                                     " was erased on this node and may live on elsewhere: join it, "
+                                     "or found a group with another id"};
+  }
   return hosted_.open();
 }
 
