@@ -287,6 +287,8 @@ class App {
                                               [this] { return free_bytes(log_folder()); });
     CacheLimits cache_limits;
     cache_limits.data_bytes_max = data_bytes_max_;
+    const bool has_default_limit = !options_.data_bytes_max && data_bytes_max_ != 0;
+    if (has_default_limit) cache_limits.former_bytes_max = usable_memory() / 2;
     cache_limits.default_ttl = options_.default_ttl;
     cache_ = std::make_unique<Cache>(*backend_, cache_limits);
     service_ = std::make_unique<Service>(*cache_, limits, counters_);

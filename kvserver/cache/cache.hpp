@@ -1,6 +1,7 @@
 // The rules of the cache: typed operations in, results or a Refusal out. Knows no protocol.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <bitset>
 #include <boost/asio/awaitable.hpp>
@@ -26,6 +27,17 @@ struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data; 0: none.
   std::size_t watchers_max = 1024;   ///< Watches and long polls together.
   raft::Duration default_ttl{0};     ///< For writes that name none; 0: they stay for ever.
+  /// If `data_bytes_max` is a default: the larger default of version 1. Else 0.
+  std::uint64_t former_bytes_max = 0;
+
+  /// What this node puts in force as the leader. A default never evicts what version 1 has
+  /// admitted.
+  std::uint64_t limit_for(const State& state, std::uint32_t version) const {
+    if (former_bytes_max == 0) return data_bytes_max;
+    if (version < 2) return former_bytes_max;
+    const bool holds_more = state.limit > data_bytes_max && state.bytes > data_bytes_max;
+    return holds_more ? std::min(state.limit, former_bytes_max) : data_bytes_max;
+  }
 };
 
 /// A read of one key.

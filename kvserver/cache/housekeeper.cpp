@@ -70,7 +70,10 @@ asio::awaitable<void> Housekeeper::tick() {
     const Position position = backend_.position();
     if (position.leader != position.self) continue;
     const State state = store.state();
-    auto command = next_tick(state, store.now(), cache_.limits().data_bytes_max);
+    const std::uint32_t version = state.version >= 2
+                                      ? state.version
+                                      : backend_.status().membership.membership->version.machine;
+    auto command = next_tick(state, store.now(), cache_.limits().limit_for(state, version));
     // The log's clock may be ahead of the store's, which stood still while this node was down.
     const bool is_new_leader = std::exchange(led, position.term) != position.term;
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});

@@ -82,8 +82,11 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
   co_await backend_.read(access.level, access.time_left(), look);
   const std::optional<Item>& item = lookup.item;
   // The client may have seen a change of a former cluster that this one has never had.
+  // Data of version 1 has no founded_at, but only a skip takes indexes beyond 2^50.
+  const State state = store_.state();
+  const Index skipped{state.applied.value >> 50 != 0 ? std::uint64_t{1} << 50 : 0};
   const bool may_be_lost =
-      item && item->change_index < poll.after && poll.after < store_.state().founded_at;
+      item && item->change_index < poll.after && poll.after < std::max(state.founded_at, skipped);
   if (!may_be_lost && !is_foreign(access, poll.after) &&
       !(item && item->change_index > poll.after)) {
     // A key that is there tells its last change itself. Of one that is not, only the history knows

@@ -74,7 +74,10 @@ Result<void> Machine::load(std::optional<Index> applied) {
 }
 
 void Machine::note_restored(Index last) {
-  if (last.value < state_.applied.value + raft::skipped_indexes_min) return;
+  // Repeated requests leave a gap too, but a skip ends far up and at a multiple of its minimum.
+  const bool is_skip = last.value >= state_.applied.value + raft::skipped_indexes_min &&
+                       last.value >> 32 != 0 && last.value % raft::skipped_indexes_min == 0;
+  if (!is_skip) return;
   state_.applied = last;
   if (state_.version >= 2) state_.founded_at = last;
   publish_state();

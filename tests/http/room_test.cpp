@@ -113,4 +113,26 @@ TEST_CASE("the default limit leaves memory for three copies of the data", "[http
   CHECK(default_data_limit(GENERATE(0U, 128U, 150U) * mebibyte) == 16 * mebibyte);
 }
 
+TEST_CASE("the default limit evicts nothing that version 1 has admitted", "[http][cache]") {
+  const CacheLimits limits{.data_bytes_max = 300, .former_bytes_max = 500};
+  State state;
+  CHECK(limits.limit_for(state, 1) == 500);
+  CHECK(limits.limit_for(state, 2) == 300);
+  state.limit = 500;
+  state.bytes = 400;
+  CHECK(limits.limit_for(state, 2) == 500);
+  CHECK(CacheLimits{300}.limit_for(state, 1) == 300);
+  state.limit = 300;
+  CHECK(limits.limit_for(state, 2) == 300);
+}
+
+TEST_CASE("a long run of repeated requests is not taken for a restore", "[http][cache]") {
+  Limited f;
+  f.backend.store().machine().on_restored({GENERATE(2U, 3U) * (std::uint64_t{1} << 20)});
+  f.backend.store().machine().on_restored({(std::uint64_t{1} << 50) + 1});
+  CHECK(f.backend.store().state().founded_at == Index{});
+  f.backend.store().machine().on_restored({std::uint64_t{1} << 50});
+  CHECK(f.backend.store().state().founded_at == Index{std::uint64_t{1} << 50});
+}
+
 }  // namespace http_test

@@ -322,12 +322,12 @@ TEST_CASE("a new cluster continues at the time of day, or far ahead if the clock
     const std::chrono::system_clock::time_point now{std::chrono::microseconds(microseconds)};
     return raft::node::index_after_skip({last}, now).value;
   };
-  constexpr std::int64_t today = 1'800'000'000'000'000;
+  constexpr std::int64_t today = std::int64_t{1'700'000'000} << 20;
   CHECK(skip(30, today) == today);
-  CHECK(skip(today, today + 60'000'000) == today + 60'000'000);
+  CHECK(skip(today, today + 60'000'000) == today + (58 << 20));
   CHECK(skip(today, today + 1) == today + raft::skipped_indexes_min);
   CHECK(skip(today, today - 1) == today + (std::uint64_t{1} << 32));
-  CHECK(skip(30, GENERATE(-1, 0, 5'000'000)) == 30 + (std::uint64_t{1} << 32));
+  CHECK(skip(30, GENERATE(-1, 0, 5'000'000)) == (std::uint64_t{1} << 32) + (1 << 20));
 }
 
 // Would catch a survivor that gives out the indexes of entries that only the lost nodes had.

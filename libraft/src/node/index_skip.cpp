@@ -35,7 +35,7 @@ Result<SnapshotMeta> write_skipped(storage::SnapshotFiles& files, SnapshotMeta m
 /// Brings the machine to an entry of the log or to its base, as a start does.
 Result<void> load_machine(replica::Machine& machine, const RecoveredLog& log,
                           storage::SnapshotFiles& files) {
-  if (const auto loaded = machine.load(); !loaded) return loaded;
+  if (auto loaded = machine.load(); !loaded) return loaded;
   const auto belongs = [&log](EntryId last) { return log.term_at(last.index) == last.term; };
   if (machine.is_durable() && machine.applied().last.index >= log.base.last.index) return {};
   const auto newest = files.recover(belongs, log.base.last.index);
@@ -110,8 +110,11 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   constexpr std::uint64_t fallback_distance = std::uint64_t{1} << 32;
   const auto since_1970 = std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch());
   const auto clock = static_cast<std::uint64_t>(std::max<std::int64_t>(since_1970.count(), 0));
-  if (clock <= std::max(last.value, earliest_clock)) return {last.value + fallback_distance};
-  return {std::max(clock, last.value + skipped_indexes_min)};
+  const std::uint64_t least = clock <= std::max(last.value, earliest_clock)
+                                  ? last.value + fallback_distance
+                                  : std::max(clock, last.value + skipped_indexes_min);
+  // A multiple, so that a machine can tell a skip from a long run of entries that it never saw.
+  return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
 Result<SnapshotMeta> import_backup(const std::string& path, storage::SnapshotFiles& files) {
