@@ -87,6 +87,10 @@ Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   if (!refusal.attempt.is_write && error.code == raft::Errc::timed_out && status.shortage) {
     error.code = raft::Errc::storage_full;
   }
+  // A node that could not become a member gives its own failure, which is not about the request.
+  if (status.failure && status.failure->code == error.code && is_about_the_request(error.code)) {
+    error = {raft::Errc::stopped, {}};
+  }
   Problem problem = problem_from(error, refusal.attempt);
   if (problem.code == ProblemCode::no_leader) problem.detail = why_no_leader(status);
   if (problem.code == ProblemCode::version_too_old && !status.version_waits_for.empty()) {

@@ -1,9 +1,11 @@
 // The library alone: three processes on loopback, and commands proposed where their group leads.
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/program_options.hpp>
@@ -14,6 +16,7 @@
 #include <filesystem>
 #include <iostream>
 #include <memory>
+#include <set>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -27,16 +30,16 @@ namespace po = boost::program_options;
 using Clock = std::chrono::steady_clock;
 
 constexpr std::size_t nodes = 3;
-// Each group writes to the disk when it is founded.
-constexpr auto time_to_found = std::chrono::seconds(3);
-constexpr auto time_for_each_group = std::chrono::milliseconds(30);
+constexpr auto founding_max = std::chrono::minutes(5);
+/// After the founding: idle groups fall asleep, and the load begins a second before it counts.
+constexpr auto time_to_settle = std::chrono::seconds(4);
 
 struct Load {
   std::size_t in_flight = 1;  ///< Of all groups together.
   std::size_t groups = 1;
   std::size_t bytes = 128;  ///< Of a command.
-  Clock::time_point begin;  ///< What is answered between these two counts.
-  Clock::time_point end;
+  std::chrono::seconds duration{};
+  std::atomic<Clock::time_point>* founded = nullptr;  ///< In memory that all processes share.
 };
 
 struct Nothing final : raft::MemoryMachine {
@@ -58,7 +61,8 @@ class Member {
     options.listen = members[id - 1].address;
     options.log = [](raft::LogLevel, std::string_view, std::string_view) {};
     options.on_leader_change = [this, id](raft::GroupId group, raft::NodeId leader, raft::Term) {
-      if (leader.value == id) propose_to(group);
+      if (!leader || id != 1 || !led_.insert(group).second) return;
+      if (led_.size() == load_.groups) *load_.founded = Clock::now();
     };
     node_ = raft::Node::open(context_, options).value();
     for (std::size_t number = 1; number <= load.groups; ++number) {
@@ -69,11 +73,22 @@ class Member {
     }
   }
 
-  /// Returns the seconds of CPU time that this process took from `begin` to `end`.
+  /// Returns the seconds of CPU time that this process took while answers counted.
   double run() {
-    context_.run_until(load_.begin);
+    const Clock::time_point give_up = Clock::now() + founding_max;
+    while (load_.founded->load() == Clock::time_point{}) {
+      if (Clock::now() > give_up) throw std::runtime_error("the groups were not founded");
+      context_.run_for(std::chrono::milliseconds(100));
+    }
+    begin_ = load_.founded->load() + time_to_settle;
+    end_ = begin_ + load_.duration;
+    context_.run_until(begin_ - std::chrono::seconds(1));
+    for (raft::Group* group : groups_) {
+      if (group->status().role == raft::RoleNow::leader) propose_to(group->id());
+    }
+    context_.run_until(begin_);
     const std::clock_t before = std::clock();
-    context_.run_until(load_.end);
+    context_.run_until(end_);
     return static_cast<double>(std::clock() - before) / CLOCKS_PER_SEC;
   }
   /// Microseconds from each proposal to its answer.
@@ -93,8 +108,8 @@ class Member {
         raft::Bytes(load_.bytes, 'x'),
         [this, &group, begun](boost::system::error_code error, const raft::Applied&) {
           const Clock::time_point now = Clock::now();
-          if (now >= load_.end) return;
-          if (!error && begun >= load_.begin) {
+          if (now >= end_) return;
+          if (!error && begun >= begin_) {
             times_.push_back(static_cast<std::uint32_t>(
                 std::chrono::duration_cast<std::chrono::microseconds>(now - begun).count()));
           }
@@ -103,6 +118,9 @@ class Member {
   }
 
   const Load load_;
+  Clock::time_point begin_;  ///< What is answered between these two counts.
+  Clock::time_point end_;
+  std::set<raft::GroupId> led_;
   asio::io_context context_{1};
   Nothing machine_;
   std::vector<std::uint32_t> times_;
@@ -147,8 +165,12 @@ std::FILE* spawn(std::size_t id, const std::vector<raft::InitialMember>& members
 }
 
 void measure(Load load, std::chrono::seconds duration, const std::string& folder) {
-  load.begin = Clock::now() + time_to_found + load.groups * time_for_each_group;
-  load.end = load.begin + duration;
+  void* const shared = ::mmap(nullptr, sizeof(*load.founded), PROT_READ | PROT_WRITE,
+                              MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (shared == MAP_FAILED) throw std::runtime_error("no shared memory");
+  load.founded = new (shared) std::atomic<Clock::time_point>();
+  load.duration = duration;
+  const Clock::time_point started = Clock::now();
   const auto members = free_addresses();
   std::vector<std::FILE*> outputs;
   for (std::size_t id = 1; id <= nodes; ++id) outputs.push_back(spawn(id, members, folder, load));
@@ -165,12 +187,18 @@ void measure(Load load, std::chrono::seconds duration, const std::string& folder
   while (::wait(nullptr) > 0) {
   }
   std::filesystem::remove_all(folder);
-  if (times.empty()) throw std::runtime_error("no command was answered");
-  std::sort(times.begin(), times.end());
+  const Clock::time_point founded = *load.founded;
+  if (founded == Clock::time_point{} || (times.empty() && load.in_flight > 0)) {
+    throw std::runtime_error("no command was answered");
+  }
   const auto count = static_cast<double>(times.size());
-  std::printf("%9zu %7zu %11.0f %9u %9u %11.1f\n", load.in_flight, load.groups,
-              count / static_cast<double>(duration.count()), times[times.size() / 2],
-              times[times.size() * 99 / 100], 1e6 * cpu_seconds / count);
+  const auto seconds = static_cast<double>(duration.count());
+  std::sort(times.begin(), times.end());
+  if (times.empty()) times.push_back(0);
+  std::printf("%9zu %7zu %11.0f %9u %9u %11.1f %15.3f %11.1f\n", load.in_flight, load.groups,
+              count / seconds, times[times.size() / 2], times[times.size() * 99 / 100],
+              count > 0 ? 1e6 * cpu_seconds / count : 0, cpu_seconds / seconds / nodes,
+              std::chrono::duration<double>(founded - started).count());
   std::fflush(stdout);
 }
 
@@ -183,7 +211,7 @@ int run(int argc, char** argv) {
   po::options_description options("raft-bench: commands a second through three nodes on loopback");
   options.add_options()("help", "show this")("in-flight",
                                              po::value(&in_flight)->default_value("1,16,64,256"),
-                                             "how many commands wait for their answer")(
+                                             "how many commands wait for their answer; 0: idle")(
       "groups", po::value(&groups)->default_value("1"), "Raft groups in each process")(
       "bytes", po::value(&load.bytes)->default_value(128), "of a command")(
       "seconds", po::value(&seconds)->default_value(5), "for each line")(
@@ -196,7 +224,8 @@ int run(int argc, char** argv) {
     std::cout << options;
     return 0;
   }
-  std::puts("in flight  groups  commands/s    p50 us    p99 us  CPU us each");
+  std::puts(
+      "in flight  groups  commands/s    p50 us    p99 us  CPU us each  cores per node  founding s");
   std::istringstream all_groups(groups);
   for (std::string some; std::getline(all_groups, some, ',');) {
     load.groups = std::stoul(some);

@@ -3,6 +3,7 @@
 // missing here on purpose is what that page warns of.
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/use_future.hpp>
@@ -90,6 +91,11 @@ int main(int argc, char** argv) try {
   expect(run(has(server.group(), jobs, long_name)), "it is there");
   expect(!run(has(server.group(), jobs, "another")), "another one is not");
   run(vary(server.group(), jobs));
+  asio::co_spawn(context, sweep_while_leading(server.group()), asio::detached);
+  context.restart();
+  while (!server.read([&] { return jobs.jobs.back() == "sweep"; })) context.poll();
+  server.node().async_stop({}, asio::use_future).get();
+  context.run();
   std::cout << "ok" << std::endl;
 } catch (const std::exception& error) {
   std::cerr << error.what() << std::endl;

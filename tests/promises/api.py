@@ -62,9 +62,6 @@ def describe(reply):
 
 
 def is_transient(reply):
-    """A node that is refused under its id passes that on to its waiting clients, and exits."""
-    if reply and reply.status == 409:
-        return reply.json()["code"] == "id_taken"
     return reply is None or reply.status >= 500
 
 

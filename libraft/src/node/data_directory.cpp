@@ -114,6 +114,7 @@ Result<void> DataDirectory::change_identity(const std::function<void(storage::Id
   storage::IdentityFile file = identity_file();
   storage::Identity changed = *file.identity();
   change(changed);
+  if (changed == *file.identity() && !file.final_error()) return {};
   const Result<void> written = file.change(changed);
   const util::MutexLock lock(mutex_);
   identity_ = std::move(file);

@@ -129,6 +129,11 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     seeds = {waits_to_be_added};
   }
   if (const auto fits = check_machine(nothing, false); !fits) return fits.error();
+  // The mark lets the node adopt the founder's cluster. One for each of thousands of groups would
+  // take two writes of the whole identity.
+  const auto own = ports_.identity.identity();
+  if (gathering_ && (own->cluster || !own->joining.empty()))
+    return std::optional(std::move(nothing));
   if (!seeds.empty()) {
     if (const auto written = join(std::move(seeds)); !written) return written.error();
   }
@@ -402,6 +407,10 @@ void Beginning::write(util::UniqueFunction<Result<T>()> job,
 
 void Beginning::go_on_gathering() {
   if (!gathering_ || is_writing_) return;
+  if (!gathering_->is_founder() && ports_.choice != nullptr) {
+    const Instant now = ports_.driver.now();
+    if (!gathering_->is_due(now) || !ports_.choice->may_cross_check(now)) return;
+  }
   if (auto next = gathering_->next(ports_.driver.now())) {
     ask(next->address, std::move(next->request), [this](const Result<Introduction>& introduction) {
       if (gathering_) answered_gathering(introduction);

@@ -112,7 +112,7 @@ Gathering::Gathering(NodeId self, BootNumber boot, std::vector<Member> members, 
 }
 
 std::optional<Gathering::Ask> Gathering::next(Instant now) {
-  if (asking_ || members_.size() == 1 || now < not_before_) return std::nullopt;
+  if (!is_due(now)) return std::nullopt;
   if (members_[turn_].id == self_) turn_ = (turn_ + 1) % members_.size();
   asking_ = true;
   FoundingRequest request{{boot_, ++last_number_}, {}, members_};
@@ -207,6 +207,12 @@ Result<void> FounderChoice::agree(NodeId founder, Instant now) {
   }
   agreed_ = hold;
   return {};
+}
+
+bool FounderChoice::may_cross_check(Instant now) {
+  if (now < next_check_) return false;
+  next_check_ = now + std::chrono::milliseconds(5);
+  return true;
 }
 
 }  // namespace raft::replica

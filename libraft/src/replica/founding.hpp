@@ -92,6 +92,8 @@ class Gathering {
   /// node at that address.
   Result<void> answered(const Result<Introduction>& introduction, ClusterId own, Instant now);
 
+  /// Whether next() has a question.
+  bool is_due(Instant now) const { return !asking_ && members_.size() > 1 && now >= not_before_; }
   bool is_founder() const { return members_.front().id == self_; }
   bool is_complete() const { return agreed_ + 1 >= members_.size(); }
   const std::vector<Member>& members() const { return members_; }
@@ -131,6 +133,9 @@ class FounderChoice {
  public:
   /// Error: not_leader, naming the founder that goes first.
   Result<void> agree(NodeId founder, Instant now);
+  /// Whether a group that another node founds may ask its members now. Such questions only find
+  /// mistakes, so all groups of a node share a small rate.
+  bool may_cross_check(Instant now);
 
  private:
   struct Hold {
@@ -140,6 +145,7 @@ class FounderChoice {
 
   Hold smallest_;  ///< Of the founders that have asked lately.
   Hold agreed_;    ///< This founder may be writing the first entry.
+  Instant next_check_{};
 };
 
 }  // namespace raft::replica

@@ -9,6 +9,8 @@ namespace {
 /// What callers get of their replies in one turn.
 constexpr std::size_t reply_bytes_at_once = std::size_t{1} << 20;
 
+constexpr std::size_t tick_stride_max = 4;
+
 /// The answer to a question about a group that does not run here. A node may be added before it
 /// starts the group. Absent: the message needs no answer.
 std::optional<ServiceMessage> not_begun(const ServiceMessage& question, NodeId own) {
@@ -189,6 +191,7 @@ void Host::let_go(GroupId group) {
   groups_.extract(group).mapped()->close();
   failed_.erase(group);
   stopped_.insert(group);
+  if (!shares_heartbeats()) for_each_replica([](Replica& last) { last.wake_up(); });
   peers_changed_ = true;
   driver_.wake();
 }
@@ -250,7 +253,7 @@ void Host::turn() {
   for (const GroupId group : turning_) {
     if (Replica* awake = replica(group)) awake->pump();
   }
-  if (std::exchange(peers_changed_, false)) update_peers();
+  if (peers_changed_ && now() >= no_peer_update_before_) update_peers();
   driver_.transport().flush();
 }
 
@@ -266,6 +269,7 @@ void Host::run_completions() {
 }
 
 void Host::tick() {
+  if (peers_changed_) driver_.wake();
   if (groups_.empty()) return;
   const Instant now = this->now();
   if (heartbeats_.has_peer_fallen_silent(now)) {
@@ -274,8 +278,16 @@ void Host::tick() {
   if (shares_heartbeats() && heartbeats_.is_due(now)) send_heartbeats(now);
   const bool ticks_sleepers = now >= tick_sleepers_at_;
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
+  // The ticks of hundreds of busy groups would leave no time for their messages, so they take
+  // turns.
+  const std::size_t stride =
+      std::clamp<std::size_t>(std::exchange(awake_, 0) / 100, 1, tick_stride_max);
+  std::size_t turn = ++ticks_;
   for (const auto& [id, group] : groups_) {
-    if (ticks_sleepers || !group->is_asleep()) group->tick();
+    const bool is_due = turn++ % stride == 0;
+    if (!group->is_asleep()) ++awake_;
+    if (group->is_asleep() ? ticks_sleepers : is_due || !group->bears_late_ticks(stride))
+      group->tick();
   }
 }
 
@@ -290,7 +302,10 @@ void Host::send_heartbeats(Instant now) {
 
 // --- peers ---
 
+// It looks at every group, so a node with many of them gathers changes for a while.
 void Host::update_peers() {
+  peers_changed_ = false;
+  no_peer_update_before_ = now() + std::chrono::milliseconds(10) * (groups_.size() / 100);
   std::map<NodeId, std::string> peers;
   for_each_replica([&](const Replica& replica) {
     // A node that was removed from a group dials no members for it: they would refuse it.
@@ -392,7 +407,10 @@ std::vector<const Replica*> Host::working_replicas() const {
 
 std::optional<Refused> Host::judge(const Hello& hello, bool is_proven) {
   const auto own = identity_.identity();
-  auto refused = gatekeeper_.judge(hello, *own, working_replicas(), is_proven);
+  // No group has a say about an introduction.
+  const auto groups =
+      hello.purpose == Purpose::introduce ? std::vector<const Replica*>() : working_replicas();
+  auto refused = gatekeeper_.judge(hello, *own, groups, is_proven);
   if (!refused && hello.purpose != Purpose::introduce && !own->cluster) refused = go_with(hello);
   // The peer takes this node for a member of its own cluster.
   const bool is_claim = refused && refused->reason == Refusal::wrong_cluster &&

@@ -40,6 +40,7 @@ bool Replica::may_peers_sleep(Instant now) const {
     }
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
+    if (!versions_.priority_of(id)) return false;  // Its versions are still to be asked for.
     if (member->promote && member->role == Role::learner) return false;
   }
   return core::has_quorum(
@@ -55,7 +56,8 @@ void Replica::sleep_if_idle() {
     const NodeId leader = core_.leader_at_hand();
     if (!asked || asked->term != core_.term() || !leader) return;
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(leader);
-    if (asked->last == core_.commit() && heard && !heard->is_silent && is_quiet(now)) {
+    const bool knows_leader = heard && !heard->is_silent && versions_.priority_of(leader);
+    if (asked->last == core_.commit() && knows_leader && is_quiet(now)) {
       asleep_since_ = now;
     } else {
       ports_.transport.send(group(), ServiceMessage{self_.id, leader, WakeRequest{}});

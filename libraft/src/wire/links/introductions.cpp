@@ -20,8 +20,23 @@ Errc code_of(const Ending& ending) {
 
 void Introductions::start(const std::string& address, GroupId group,
                           std::optional<ServiceBody> request, Done done) {
-  start({address, group, std::move(request), std::move(done)},
-        environment_.rules().introduce_timeout);
+  lines_[address].waiting.push_back({address, group, std::move(request), std::move(done)});
+  move_up(address);
+}
+
+void Introductions::move_up(const std::string& address) {
+  const auto found = lines_.find(address);
+  if (found == lines_.end()) return;
+  Line& line = found->second;
+  if (line.waiting.empty() && line.under_way == 0) {
+    lines_.erase(found);
+  } else if (!line.waiting.empty() && line.under_way < environment_.rules().introductions_max) {
+    Attempt next = std::move(line.waiting.front());
+    line.waiting.pop_front();
+    next.is_of_line = true;
+    ++line.under_way;
+    start(std::move(next), environment_.rules().introduce_timeout);
+  }
 }
 
 void Introductions::prove(const std::string& address, const Hello& hello,
@@ -54,6 +69,7 @@ void Introductions::start(Attempt attempt, Duration timeout) {
 }
 
 void Introductions::close() {
+  lines_.clear();
   for (auto& [number, attempt] : std::exchange(attempts_, {})) {
     if (attempt.dial) attempt.dial->cancel();
     if (attempt.connection) attempt.connection->close();
@@ -113,7 +129,14 @@ void Introductions::closed(Connection& connection, const Ending& ending) {
 }
 
 void Introductions::fail(Attempts::iterator attempt, Errc code, const std::string& why) {
-  finish(attempt, Error{code, attempt->second.address + ": " + why});
+  const Error error{code, attempt->second.address + ": " + why};
+  // Where no node answers, the others would wait as long, one after the other.
+  std::deque<Attempt> hopeless;
+  if (attempt->second.is_of_line && (code == Errc::timed_out || !attempt->second.connection)) {
+    hopeless.swap(lines_.at(attempt->second.address).waiting);
+  }
+  finish(attempt, error);
+  for (Attempt& waiting : hopeless) waiting.done(error);
 }
 
 void Introductions::finish(Attempts::iterator attempt, Result<Introduction> result) {
@@ -121,6 +144,10 @@ void Introductions::finish(Attempts::iterator attempt, Result<Introduction> resu
   Attempt& ended = node.mapped();
   if (ended.dial) ended.dial->cancel();
   if (ended.connection) ended.connection->close();
+  if (ended.is_of_line) {
+    --lines_.at(ended.address).under_way;
+    move_up(ended.address);
+  }
   ended.done(std::move(result));
 }
 

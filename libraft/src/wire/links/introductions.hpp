@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -47,6 +48,7 @@ class Introductions final : public Connection::Owner {
     std::uint64_t asked_dial = 0;  ///< See Hello::dial.
     std::shared_ptr<Dial> dial{};
     std::shared_ptr<Connection> connection{};
+    bool is_of_line = false;  ///< Proofs do not wait.
   };
   using Attempts = std::map<std::uint64_t, Attempt>;
 
@@ -56,6 +58,13 @@ class Introductions final : public Connection::Owner {
   void received(Connection& connection, GroupId group, ServiceMessage&& message) override;
   void closed(Connection& connection, const Ending& ending) override;
 
+  /// The introductions at one address. Thousands of groups may begin at once.
+  struct Line {
+    std::size_t under_way = 0;
+    std::deque<Attempt> waiting;
+  };
+
+  void move_up(const std::string& address);
   void start(Attempt attempt, Duration timeout);
   void deadline_came(std::uint64_t number);
   void dialled(std::uint64_t number, Result<Opened> opened);
@@ -66,6 +75,7 @@ class Introductions final : public Connection::Owner {
   LinkEnvironment& environment_;
   ControlLinks& control_;
   Attempts attempts_;
+  std::map<std::string, Line> lines_;
   std::uint64_t last_number_ = 0;
 };
 

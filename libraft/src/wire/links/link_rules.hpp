@@ -33,6 +33,8 @@ struct LinkRules {
   Duration redial_first = std::chrono::milliseconds(20);
   Duration redial_max = redial_pause_max;
 
+  /// Introductions that this node makes at one address at a time; the others wait.
+  std::size_t introductions_max = 8;
   /// Inbound connections without a hello yet, or for an introduction.
   std::size_t newcomers_max = 64;
   /// Inbound connections of each kind from nodes that set_peers() does not name.
