@@ -9,7 +9,6 @@
 #include <set>
 #include <sstream>
 #include <thread>
-
 using boost::asio::use_future;
 using namespace std::chrono_literals;
 
@@ -48,6 +47,7 @@ struct Place {  // From "GROUP NODE...".
 struct Store {
   explicit Store(const raft::ServerOptions& options) : server(options, places) {
     for (const auto& [id, at] : options.members) all_nodes.insert({id}), joining.join.push_back(at);
+    std::erase(joining.join, options.members.at(options.id));
     for (const raft::GroupId id : node.stored_groups().value()) start(id, {});
   }
 
