@@ -72,6 +72,8 @@ enum class Fault : std::uint8_t {
   upgrade,       ///< Nodes run two releases, and are upgraded and downgraded one by one.
   damage,        ///< A replica's state differs or cannot be read; it is found and heals.
   priorities,    ///< Nodes have different priorities, and leadership follows them.
+  group_stop,    ///< One group of a running node stops and starts again.
+  group_erase,   ///< A replica is erased and joins again, as a member or after its removal.
   count_         ///< Not a fault.
 };
 

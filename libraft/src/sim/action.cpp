@@ -9,12 +9,13 @@ namespace {
 constexpr auto kinds = static_cast<std::size_t>(ActionKind::count_);
 
 constexpr std::array<const char*, kinds> action_names = {
-    "set-rate",  "partition",  "one-way",    "bridge",     "reset",      "cut",       "slow-link",
-    "heal",      "crash",      "crash-at",   "power-cut",  "stop",       "restart",   "pause",
-    "slow-disk", "stall-disk", "fail-write", "fail-sync",  "fail-reads", "fill-disk", "rot",
-    "wipe",      "back-up",    "roll-back",  "jump-clock", "join",       "remove",    "replace",
-    "regroup",   "demote",     "promote",    "update",     "transfer",   "snapshot",  "burst",
-    "move",      "upgrade",    "downgrade",  "damage",     "compare"};
+    "set-rate",   "partition", "one-way",   "bridge",     "reset",      "cut",
+    "slow-link",  "heal",      "crash",     "crash-at",   "power-cut",  "stop",
+    "restart",    "pause",     "slow-disk", "stall-disk", "fail-write", "fail-sync",
+    "fail-reads", "fill-disk", "rot",       "wipe",       "back-up",    "roll-back",
+    "jump-clock", "join",      "remove",    "replace",    "regroup",    "demote",
+    "promote",    "update",    "transfer",  "snapshot",   "burst",      "move",
+    "upgrade",    "downgrade", "damage",    "compare",    "stop-group", "erase-group"};
 
 constexpr std::uint64_t micros_per_second = 1'000'000;
 

@@ -173,8 +173,7 @@ void Clients::attempt(const Write& write) {
 void Clients::may_cancel(NodeId node, std::uint64_t ticket) {
   if (!chance(cancelled_percent)) return;
   const Duration patience = microseconds(random_.between(0, 20'000));
-  world_.on_node(node, patience,
-                 [this, node, ticket] { world_.replica(node, group_)->cancel(ticket); });
+  world_.node(node).process->group(group_)->cancel_later(patience, ticket);
 }
 
 void Clients::written(const Write& write, const Result<Applied>& result) {
@@ -279,10 +278,10 @@ void Clients::read(NodeId node, std::optional<std::size_t> client) {
       returned(true);
     };
     if (replica == nullptr) return done(Errc::no_leader);
+    const ObservedMachine& machine = world_.node(node).process->group(group_)->observed();
     const std::uint64_t ticket = replica->read(
         level, until,
-        [=, this](Index granted) {
-          const ObservedMachine& machine = world_.node(node).process->group(group_)->observed();
+        [=, this, &machine](Index granted) {
           seen->ran = true;
           seen->granted = granted;
           seen->at = machine.applied();
@@ -316,23 +315,24 @@ void Clients::write_on(NodeId id, const std::shared_ptr<bool>& done) {
   const Instant until = deadline(id);
   const std::uint64_t call = calls_.begin(id, "write", {}, until);
   world_.on_node(id, Duration{0}, [=, this] {
-    world_.replica(id, group_)
-        ->propose(
-            command, until,
-            [=, this](const Result<Applied>& result) {
-              if (!calls_.answered(call)) return;
-              if (result) {
-                checkers_.acknowledged(request, result->id, digest_of(result->reply));
-                if (number) history_.write_returned(*number, result->id.index);
-                if (done) *done = true;
-                return;
-              }
-              if (result.code() == Errc::busy) world_.effects().hit(Fault::overload);
-              if (!is_certainly_not_applied(result.code())) return;
-              checkers_.refused_for_good(request);
-              if (number) history_.failed(*number);
-            },
-            version_of(command));
+    replica::Replica* const replica = world_.replica(id, group_);
+    if (replica == nullptr) return static_cast<void>(calls_.answered(call));
+    replica->propose(
+        command, until,
+        [=, this](const Result<Applied>& result) {
+          if (!calls_.answered(call)) return;
+          if (result) {
+            checkers_.acknowledged(request, result->id, digest_of(result->reply));
+            if (number) history_.write_returned(*number, result->id.index);
+            if (done) *done = true;
+            return;
+          }
+          if (result.code() == Errc::busy) world_.effects().hit(Fault::overload);
+          if (!is_certainly_not_applied(result.code())) return;
+          checkers_.refused_for_good(request);
+          if (number) history_.failed(*number);
+        },
+        version_of(command));
   });
 }
 

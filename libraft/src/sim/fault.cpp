@@ -15,7 +15,8 @@ constexpr std::array<const char*, fault_count> fault_names = {
     "unsynced-loss", "slow-disk",  "stalled-disk", "shared-disk", "blocking-sync", "write-error",
     "sync-error",    "read-error", "no-space",     "rot",         "wipe",          "rollback",
     "drift",         "clock-jump", "membership",   "transfer",    "overload",      "client-retry",
-    "small-limits",  "over-limit", "move",         "upgrade",     "damage",        "priorities"};
+    "small-limits",  "over-limit", "move",         "upgrade",     "damage",        "priorities",
+    "group-stop",    "group-erase"};
 
 }  // namespace
 

@@ -22,6 +22,7 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       node_(parts.node),
       id_(options.group),
       checkers_(world_.checkers(id_)),
+      worker_(parts.worker),
       observed_(node_.id, open_machine(), world_.subject(), checkers_, world_.executions(id_),
                 world_.comparison(id_), world_.profile().machine_blocks),
       stored_(stored_machine()),
@@ -33,11 +34,33 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
                                                       })),
       store_(node_.disk->engine(), id_),
       files_(node_.disk->files(), id_),
-      storage_(id_, store_, parts.thread),
+      storage_(id_, store_, parts.thread, pending_),
       watched_log_(store_, *node_.disk),
       hosted_(parts.host, options,
-              {machine(), storage_, parts.worker, store_, node_.disk->engine(), files_,
-               world_.seed_for(node_.id, node_.lives, id_)}) {}
+              {machine(), storage_, *this, store_, node_.disk->engine(), files_,
+               world_.seed_for(node_.id, node_.lives, id_) + (parts.earlier_runs << 48)}) {}
+
+void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {
+  worker_.run(std::move(job), pending_.count(std::move(done)));
+}
+
+void GroupLife::later(Duration delay, Events::Function function) {
+  world_.on_node(node_.id, delay,
+                 [alive = std::weak_ptr(life_), function = std::move(function)]() mutable {
+                   if (!alive.expired()) function();
+                 });
+}
+
+void GroupLife::cancel_later(Duration delay, std::uint64_t ticket) {
+  later(delay, [this, ticket] { replica()->cancel(ticket); });
+}
+
+void GroupLife::close() {
+  life_.reset();
+  pending_.close();
+  closed();
+  if (replica()) checkers_.life_ended(node_.id);
+}
 
 /// Null unless the subject has a durable machine.
 Store* GroupLife::user_store() {
@@ -220,7 +243,7 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
 void GroupLife::flush_if_wanted() {
   if (!flushed_ || !flushed_->take_flush_wanted()) return;
   const Duration delay = std::chrono::milliseconds(world_.job_random().between(1, 60));
-  world_.on_node(node_.id, delay, [this] {
+  later(delay, [this] {
     if (const auto flushed = flushed_->flush(); !flushed)
       node_.process->host().failed(id_, flushed.error());
   });

@@ -20,7 +20,7 @@ namespace raft::sim {
 
 class World;
 
-class GroupLife final {
+class GroupLife final : private replica::Worker {
  public:
   struct Parts {
     World& world;
@@ -28,6 +28,7 @@ class GroupLife final {
     replica::Host& host;
     SimulatedStorageThread& thread;
     SimulatedWorker& worker;
+    std::uint64_t earlier_runs = 0;  ///< Of groups that this process has stopped.
   };
 
   GroupLife(const Parts& parts, const GroupOptions& options);
@@ -41,6 +42,13 @@ class GroupLife final {
   ObservedMachine& observed() { return observed_; }
   /// Failed reads of entries for followers, which are no reason for a replica to stop.
   std::uint64_t unread_for_peers() const { return unread_for_peers_; }
+
+  /// Runs a function on the node's loop, unless the group has stopped by then.
+  void later(Duration delay, Events::Function function);
+  void cancel_later(Duration delay, std::uint64_t ticket);
+  /// The group stops while its process goes on. It may be destroyed once it is drained.
+  void close();
+  bool is_drained() const { return pending_.is_drained(); }
 
   // --- events ---
   void opened();
@@ -61,6 +69,7 @@ class GroupLife final {
   void has_got(const Message& message) { checkers_.after_receive(view(), message); }
 
  private:
+  void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
   Checkers::View view() const;
   Store* user_store();
   Result<std::unique_ptr<StateMachine>> make_machine(const std::string& folder) const;
@@ -76,6 +85,9 @@ class GroupLife final {
   Node& node_;
   const GroupId id_;
   Checkers& checkers_;
+  SimulatedWorker& worker_;
+  Pending pending_;
+  std::shared_ptr<const void> life_ = std::make_shared<int>();
   Result<void> machine_opened_;
   ObservedMachine observed_;
   // At most one of these makes the machine durable.

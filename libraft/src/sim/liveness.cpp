@@ -118,6 +118,7 @@ bool Liveness::is_fit(NodeId id) const {
       });
   if (is_out) return false;
   return all_groups([&](GroupId group) {
+    if (node.ledger.view(group).hard_state().erased) return false;
     const LoggedMembership known = world_.works(id, group)
                                        ? world_.replica(id, group)->core().membership()
                                        : node.ledger.view(group).membership();

@@ -122,6 +122,20 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
   return action;
 }
 
+/// With random numbers of their own, so that they do not change the other actions of a seed.
+void add_group_stops(const Profile& profile, Duration end, Schedule& schedule) {
+  core::Random random(profile.seed * 16 + 15);
+  for (const Choice& choice : {Choice{ActionKind::stop_group, Fault::group_stop, 1, 0, 1000},
+                               Choice{ActionKind::erase_group, Fault::group_erase, 1, 0, 300}}) {
+    if (!profile.has(choice.fault)) continue;
+    const auto pause = [&] { return microseconds(random.between(0, 2'000'000)); };
+    for (Duration at = pause(); at < end; at += pause()) {
+      schedule.push_back(draw_action(choice, profile.nodes, random));
+      schedule.back().at = at;
+    }
+  }
+}
+
 bool is_of_the_network(ActionKind kind) { return kind <= ActionKind::slow_link; }
 
 }  // namespace
@@ -158,6 +172,7 @@ Schedule draw_schedule(const Profile& profile) {
     }
     at += microseconds(random.between(0, gap));
   }
+  add_group_stops(profile, end, schedule);
   std::stable_sort(schedule.begin(), schedule.end(),
                    [](const Action& a, const Action& b) { return a.at < b.at; });
   return schedule;
@@ -273,6 +288,10 @@ void Nemesis::perform(const Action& action) {
     case ActionKind::stop:
       world_.groups().size() > 1 ? world_.wind_down(node, seconds(2)) : world_.stop(node);
       return start_later(node, millis);
+    case ActionKind::stop_group:
+    case ActionKind::erase_group:
+      return operator_.stop_group(node, action.other.value % 2 == 1 ? Duration{0} : seconds(1),
+                                  millis, action.kind == ActionKind::erase_group);
     case ActionKind::pause:
       return world_.pause(node, millis);
     case ActionKind::fail_write:
@@ -414,8 +433,9 @@ void Nemesis::stop(const std::set<NodeId>& abandoned) {
   world_.network().set_weather({});
   world_.network().heal_all();
   for (const NodeId id : world_.ids()) {
-    if (abandoned.contains(id)) continue;
     Node& node = world_.node(id);
+    if (node.process) node.process->resume_groups();
+    if (abandoned.contains(id)) continue;
     node.disk_weather->clear();
     node.disk->faults().set_full(false);
     node.disk->faults().forget();

@@ -57,7 +57,7 @@ void Operator::start(NodeId id) {
   waiting_.erase(id);
   if (world_.is_too_old(world_.node(id))) world_.install_release(id, false);
   // A member needs the others' addresses only if all of them may have moved.
-  const bool is_told = !was_member(id) || world_.profile().has(Fault::move);
+  const bool is_told = !was_member(id) || world_.profile().has(Fault::move) || erases();
   world_.start(id, is_told ? to_join(id) : Founding{});
 }
 
@@ -106,8 +106,7 @@ void Operator::change(MembershipChange change) {
     if (replica == nullptr) return done(Errc::no_leader);
     const std::uint64_t ticket = replica->change_membership(change, done);
     // A change has no deadline of its own.
-    world_.on_node(node, seconds(3),
-                   [this, node, group, ticket] { world_.replica(node, group)->cancel(ticket); });
+    world_.node(node).process->group(group)->cancel_later(seconds(3), ticket);
   });
 }
 
@@ -120,8 +119,9 @@ bool Operator::can_spare(const Membership& members, NodeId id) const {
   return left * 2 > voters.size();
 }
 
-bool Operator::has_data(const Membership& members, NodeId member) const {
+bool Operator::has_data(const Membership& members, NodeId member, GroupId group) const {
   const Node& node = world_.node(member);
+  if (node.ledger.view(group).hard_state().erased) return false;
   return !node.is_lost && members.names(member, node.instance);
 }
 
@@ -140,8 +140,8 @@ bool Operator::can_lose(NodeId id, GroupId group) {
       {*core.log().membership_at(core.commit()).membership, *core.membership().membership},
       world_.now());
   return std::all_of(futures.begin(), futures.end(), [&](const Membership& members) {
-    return core::has_quorum(members,
-                            [&](NodeId other) { return other != id && has_data(members, other); });
+    return core::has_quorum(
+        members, [&](NodeId other) { return other != id && has_data(members, other, group); });
   });
 }
 
@@ -260,8 +260,7 @@ void Operator::transfer(NodeId target) {
     replica::Replica* replica = world_.replica(node, group);
     if (replica == nullptr) return done(Errc::no_leader);
     const std::uint64_t ticket = replica->transfer_leadership(target, done);
-    world_.on_node(node, seconds(3),
-                   [this, node, group, ticket] { world_.replica(node, group)->cancel(ticket); });
+    world_.node(node).process->group(group)->cancel_later(seconds(3), ticket);
   });
 }
 
@@ -269,8 +268,19 @@ void Operator::take_snapshot(NodeId id) {
   if (!world_.works(id, group_)) return;
   const std::uint64_t call = calls_.begin(id, "snapshot");
   world_.on_node(id, Duration{0}, [this, id, group = group_, call] {
-    world_.replica(id, group)->take_snapshot(
+    replica::Replica* const replica = world_.replica(id, group);
+    if (replica == nullptr) return static_cast<void>(calls_.answered(call));
+    replica->take_snapshot(
         [this, call](const Result<void>&) { static_cast<void>(calls_.answered(call)); });
+  });
+}
+
+void Operator::stop_group(NodeId id, Duration grace, Duration pause, bool erases) {
+  if (world_.node(id).old_since || world_.node(id).is_lost || waiting_.contains(id)) return;
+  Process::Interruption how{grace, world_.now() + pause, {}, to_join(id)};
+  if (erases) how.may_erase = [this, id, group = group_] { return can_lose(id, group); };
+  world_.on_node(id, Duration{0}, [this, id, group = group_, how] {
+    world_.node(id).process->interrupt(group, how);
   });
 }
 
@@ -306,19 +316,38 @@ bool Operator::was_member_somewhere(NodeId id) const {
   });
 }
 
-/// Whether the node needs a new directory: its own is lost, or a group has removed it.
+/// Whether the node needs a new directory: its own is lost, or a group has removed it and
+/// groups are not erased in this run.
 bool Operator::must_begin_anew(NodeId id, const Memberships& committed) const {
   const Node& node = world_.node(id);
   if (node.is_lost) return true;
   return std::any_of(committed.begin(), committed.end(), [&](const auto& item) {
     const auto& [group, members] = item;
-    const auto failure = node.failures.find(group);
-    if (failure != node.failures.end() && failure->second.code == Errc::removed) return true;
-    if (members == nullptr || members->names(id, node.instance)) return false;
-    // The member of this id has no directory any more, or there is none.
-    return members->find(id) != nullptr ||
-           (!members->is_joint() && world_.checkers(group).was_member(id, node.instance));
+    if (!erases() && is_removed(id, group, members)) return true;
+    // The member of this id has no directory any more.
+    return members != nullptr && members->find(id) != nullptr && !members->names(id, node.instance);
   });
+}
+
+bool Operator::is_removed(NodeId id, GroupId group, const MembershipPtr& members) const {
+  const Node& node = world_.node(id);
+  const auto failure = node.failures.find(group);
+  if (failure != node.failures.end() && failure->second.code == Errc::removed) return true;
+  return is_settled(members) && members->find(id) == nullptr &&
+         world_.checkers(group).was_member(id, node.instance);
+}
+
+/// Erases the groups that have removed the node, and lets it join them again. That takes a while,
+/// in which it still counts as removed.
+void Operator::bring_back(NodeId id, const Memberships& committed) {
+  for (const auto& [group, members] : committed) {
+    if (!world_.is_up(id) || !is_settled(members) || !is_removed(id, group, members)) continue;
+    Duration& next_try = returning_[{id, group}];
+    if (world_.now() < next_try) continue;
+    next_try = world_.now() + seconds(5);
+    turn_to(group);
+    stop_group(id, Duration{0}, Duration{0}, true);
+  }
 }
 
 /// Gives the node a new directory, once no committed membership names it.
@@ -356,19 +385,20 @@ void Operator::tend() {
       return item.second != nullptr && !world_.release_of(node).covers(item.second->version);
     };
     if (std::ranges::any_of(committed, is_refused)) world_.install_release(id, false);
+    const bool has_failed = std::any_of(node.failures.begin(), node.failures.end(), [](auto& item) {
+      return item.second.code != Errc::removed;
+    });
     if (must_begin_anew(id, committed)) {
       remove_from_all(id, committed);
       // Until all groups have removed it, some may need it for a majority.
       if (committed.size() == 1 || node.is_lost) continue;
-      const bool has_failed =
-          std::any_of(node.failures.begin(), node.failures.end(),
-                      [](auto& item) { return item.second.code != Errc::removed; });
       if (has_failed && world_.is_up(id)) world_.crash(id);
       if (!world_.is_up(id)) start(id);
       continue;
     }
     if (was_member(id)) waiting_.erase(id);
-    if (!node.failures.empty() && world_.is_up(id)) world_.crash(id);
+    if (has_failed && world_.is_up(id)) world_.crash(id);
+    if (erases()) bring_back(id, committed);
     // All members whose addresses it got have moved, and as it is no member itself, they do not
     // look for it. Others that join cannot help.
     const auto leads_to_member = [&](const std::string& address) {
@@ -396,7 +426,8 @@ bool Operator::is_done() const {
     const MembershipPtr members = committed(group);
     return is_settled(members) && std::all_of(ids.begin(), ids.end(), [&](NodeId id) {
              const Node& node = world_.node(id);
-             return !node.is_lost && world_.works(id, group) && members->names(id, node.instance);
+             return !node.is_lost && world_.works(id, group) && !node.process->is_interrupted() &&
+                    members->names(id, node.instance);
            });
   });
 }

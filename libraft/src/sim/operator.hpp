@@ -42,6 +42,9 @@ class Operator {
   void update(NodeId id);
   void transfer(NodeId target);
   void take_snapshot(NodeId id);
+  /// Stops the group on a node that is up, and starts it again after the pause. `erases`: in
+  /// between it is erased, if the group can lose it.
+  void stop_group(NodeId id, Duration grace, Duration pause, bool erases);
   /// Checks that a node refuses one of another cluster at a member's address.
   void call_as_stranger(NodeId id);
 
@@ -60,7 +63,12 @@ class Operator {
   Founding to_join(NodeId id) const;
   NodeId anyone();
   bool can_spare(const Membership& members, NodeId id) const;
-  bool has_data(const Membership& members, NodeId member) const;
+  bool has_data(const Membership& members, NodeId member, GroupId group) const;
+  bool has_data(const Membership& members, NodeId member) const {
+    return has_data(members, member, group_);
+  }
+  /// Whether removed nodes come back by an erasure, instead of with a new directory.
+  bool erases() const { return world_.profile().has(Fault::group_erase); }
   /// Nodes that are up and were never a member; starts new ones, if there is room.
   std::vector<Member> newcomers(const Membership& members, std::size_t wanted);
   void change(MembershipChange change);
@@ -69,6 +77,8 @@ class Operator {
   bool was_member_somewhere(NodeId id) const;
   using Memberships = std::map<GroupId, MembershipPtr>;
   bool must_begin_anew(NodeId id, const Memberships& committed) const;
+  bool is_removed(NodeId id, GroupId group, const MembershipPtr& members) const;
+  void bring_back(NodeId id, const Memberships& committed);
   void bring_in_anew(NodeId id);
   void remove_from_all(NodeId id, const Memberships& committed);
   /// Null while nobody leads.
@@ -85,6 +95,7 @@ class Operator {
   std::map<GroupId, OutstandingChanges> outstanding_;
   std::set<GroupId> changing_;  ///< Where a change is under way.
   std::uint64_t changes_done_ = 0;
+  std::map<std::pair<NodeId, GroupId>, Duration> returning_;  ///< Until when it is left alone.
   std::set<NodeId> waiting_;  ///< Wait to be added by a change instead of asking to join.
 };
 

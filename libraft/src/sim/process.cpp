@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "replica/erasure.hpp"
 #include "sim/priorities.hpp"
 #include "sim/world.hpp"
 
@@ -148,21 +149,104 @@ Result<void> Process::start(const Founding& founding) {
   if (const auto begun = file->begin_life(node_.disk->engine()); !begun) return begun.error();
   identity_ = *std::move(file);
   node_.instance = identity()->instance;
+  if (world_.profile().has(Fault::group_erase)) {
+    const auto swept =
+        replica::finish_erasures(node_.disk->engine(), node_.disk->files(), *identity());
+    if (!swept) return swept;
+  }
   transport_ = std::make_unique<WatchedTransport>(*this);
   for (const GroupId id : world_.groups()) {
-    GroupOptions options = world_.profile().group;
-    options.group = id;
-    options.founding = founding;
-    options.priority = priority_of(world_.profile(), node_.id);
-    // An earlier libraft is this one, with an older hello and held at its version.
-    options.hold_version = world_.release_of(node_);
-    options.machine_version = options.hold_version->machine;
-    const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_};
-    GroupLife& group = *(groups_[id] = std::make_unique<GroupLife>(parts, options));
-    if (const auto opened = group.open(); !opened) return opened;
-    host_->take_in(group.hosted());
+    if (const auto started = start_group(id, founding); !started) return started;
   }
   return {};
+}
+
+Result<void> Process::start_group(GroupId id, const Founding& founding) {
+  // The user deletes the store of a durable machine after the erasure of its log.
+  if (const DiskView& log = node_.ledger.view(id);
+      log.hard_state().erased && log.last() == EntryId{}) {
+    node_.points.erase(id);
+    node_.stores.erase(id);
+  }
+  GroupOptions options = world_.profile().group;
+  options.group = id;
+  options.founding = founding;
+  options.priority = priority_of(world_.profile(), node_.id);
+  // An earlier libraft is this one, with an older hello and held at its version.
+  options.hold_version = world_.release_of(node_);
+  options.machine_version = options.hold_version->machine;
+  const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_, ended_runs_};
+  GroupLife& group = *(groups_[id] = std::make_unique<GroupLife>(parts, options));
+  if (const auto opened = group.open(); !opened) return opened;
+  host_->take_in(group.hosted());
+  return {};
+}
+
+// --- groups that stop alone ---
+
+void Process::interrupt(GroupId id, Interruption how) {
+  if (stopped_.contains(id)) return;
+  world_.trace().event(node_.id, "stops a group", {id.value});
+  groups_.at(id)->hosted().stop(now() + how.grace);
+  stopped_[id].how = std::move(how);
+}
+
+void Process::resume_groups() {
+  for (auto& [id, stopped] : stopped_) {
+    stopped.how.until = Duration{0};
+    stopped.how.may_erase = {};
+  }
+}
+
+void Process::tend_stopped_groups() {
+  for (auto at = stopped_.begin(); at != stopped_.end();) {
+    auto& [id, stopped] = *at++;
+    if (GroupLife* const running = group(id)) {
+      if (running->hosted().may_close()) close_group(id, stopped);
+      continue;
+    }
+    if (stopped.draining && !stopped.draining->is_drained()) continue;
+    stopped.draining.reset();
+    if (world_.now() < stopped.how.until || stopped.has_failed) continue;
+    const Result<void> started = restart_group(id, stopped.how);
+    if (started) {
+      stopped_.erase(GroupId(id));
+    } else if (started.code() == Errc::storage_full) {
+      static_cast<void>(node_.disk->engine().resume());
+      stopped.how.until = world_.now() + std::chrono::milliseconds(200);
+    } else {
+      stopped.has_failed = true;
+      node_.failures.erase(id);
+      failed(id, started.error());
+    }
+  }
+}
+
+void Process::close_group(GroupId id, Stopped& stopped) {
+  world_.effects().hit(Fault::group_stop);
+  host_->let_go(id);
+  stopped.draining = std::move(groups_.extract(id).mapped());
+  stopped.draining->close();
+  applied_by_ended_runs_ += stopped.draining->observed().applied().value;
+  ++ended_runs_;
+}
+
+// A node's storage thread refuses all writes after one has failed.
+Result<void> Process::restart_group(GroupId id, Interruption& how) {
+  if (disk_error()) return Error{Errc::storage_failed, "the disk has failed"};
+  if (how.may_erase && how.may_erase()) {
+    world_.trace().event(node_.id, "erases a group", {id.value});
+    ErasingEngine engine(id, node_.disk->engine(), node_.ledger);
+    const Result<void> erased = replica::erase_group(id, engine, node_.disk->files(), *this);
+    if (!erased) return erased;
+    world_.effects().hit(Fault::group_erase);
+    log_synced();
+  }
+  world_.trace().event(node_.id, "starts a group", {id.value});
+  node_.failures.erase(id);
+  const Result<void> started = start_group(id, how.founding);
+  if (!started) groups_.erase(id);
+  return started;
 }
 
 util::Log Process::log() {
@@ -204,6 +288,7 @@ void Process::turn() {
 void Process::tick() {
   host_->tick();
   for (const auto& [id, group] : groups_) group->tick();
+  tend_stopped_groups();
 }
 
 void Process::stop() {
@@ -212,7 +297,7 @@ void Process::stop() {
 }
 
 std::uint64_t Process::applied() const {
-  std::uint64_t sum = 0;
+  std::uint64_t sum = applied_by_ended_runs_;
   for (const auto& [id, group] : groups_) sum += group->observed().applied().value;
   return sum;
 }
@@ -225,7 +310,9 @@ void Process::log_synced() {
 
 void Process::log_failed(GroupId group) { world_.checkers(group).disk_failed(node_.id); }
 
-void Process::log_unread(GroupId group, Index first) { groups_.at(group)->log_unread(first); }
+void Process::log_unread(GroupId id, Index first) {
+  if (GroupLife* const running = group(id)) running->log_unread(first);
+}
 
 std::optional<Fault> Process::disk_error() const {
   std::uint64_t unread_for_peers = 0;

@@ -1,6 +1,7 @@
 // One process of a simulated node: the production host on simulated ports.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -31,6 +32,18 @@ class Process final : public Loop,
   Result<void> start(const Founding& founding);
   /// Shuts down in order: callers get their answers.
   void stop();
+  /// A group that stops while the process goes on, and starts again.
+  struct Interruption {
+    Duration grace{0};
+    Duration until{0};                ///< It starts again no earlier.
+    std::function<bool()> may_erase;  ///< Asked just before that; empty: no.
+    Founding founding;
+  };
+  /// Does nothing if the group is stopped or stopping already.
+  void interrupt(GroupId id, Interruption how);
+  /// Starts stopped groups as soon as they are drained, and erases none.
+  void resume_groups();
+  bool is_interrupted() const { return !stopped_.empty(); }
   /// The number of applied entries, over all groups.
   std::uint64_t applied() const;
   /// Carries out what the last event led to, as at the end of a turn of the loop.
@@ -39,7 +52,7 @@ class Process final : public Loop,
   bool turn_is_late = false;  ///< The turn is delayed, to serve several events.
 
   replica::Host& host() { return *host_; }
-  /// Null if the process ended before it opened the group.
+  /// Null if the group is stopped, or the process ended before it opened it.
   GroupLife* group(GroupId id);
   /// The scripted disk error that may have caused a failure; absent: the process has met none.
   std::optional<Fault> disk_error() const;
@@ -58,6 +71,17 @@ class Process final : public Loop,
  private:
   class WatchedHost;
   class WatchedTransport;
+
+  struct Stopped {
+    Interruption how;
+    std::unique_ptr<GroupLife> draining;
+    bool has_failed = false;  ///< To start again; the operator restarts the process.
+  };
+
+  Result<void> start_group(GroupId id, const Founding& founding);
+  void close_group(GroupId id, Stopped& stopped);
+  Result<void> restart_group(GroupId id, Interruption& how);
+  void tend_stopped_groups();
 
   // --- LogWatch ---
   void log_synced() override;
@@ -83,6 +107,9 @@ class Process final : public Loop,
   SimulatedWorker worker_;
   const std::unique_ptr<replica::Host> host_;
   std::map<GroupId, std::unique_ptr<GroupLife>> groups_;
+  std::map<GroupId, Stopped> stopped_;  ///< From the stop on, also while in `groups_`.
+  std::uint64_t ended_runs_ = 0;
+  std::uint64_t applied_by_ended_runs_ = 0;
   std::unique_ptr<SimulatedTransport> transport_;  ///< Null until the identity is known.
   bool is_woken_ = false;
 };

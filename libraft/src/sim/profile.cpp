@@ -91,6 +91,15 @@ void draw_priorities(Profile& profile, bool is_allowed) {
   profile.fills_leader = false;
 }
 
+/// Every thirteenth seed stops and erases groups; but no replica is erased beside a damaged one.
+void draw_group_stops(Profile& profile, const std::set<Fault>& allowed) {
+  for (const Fault fault : {Fault::group_stop, Fault::group_erase}) {
+    profile.faults.erase(fault);
+    if (profile.seed % 13 == 8 && allowed.contains(fault)) profile.faults.insert(fault);
+  }
+  if (profile.has(Fault::damage)) profile.faults.erase(Fault::group_erase);
+}
+
 }  // namespace
 
 std::set<Fault> Options::every_fault() {
@@ -147,6 +156,7 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   draw_end(profile);
   draw_damage(profile, options.faults.contains(Fault::damage));
   draw_priorities(profile, options.faults.contains(Fault::priorities));
+  draw_group_stops(profile, options.faults);
   return profile;
 }
 

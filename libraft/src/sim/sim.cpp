@@ -17,13 +17,15 @@ Script script_for(std::uint64_t seed, const Options& options) {
   return {seed, options.nodes, options.operations, options.faults, std::nullopt};
 }
 
-/// Its snapshots have tens of kilobytes even if it is empty. Further groups, comparing and
-/// healing would test libraft and not the store.
+/// Its snapshots have tens of kilobytes even if it is empty. Further groups, their stops, comparing
+/// and healing would test libraft and not the store.
 void fit_to_real_store(Profile& profile) {
   profile.is_durable = true;
   profile.groups = 1;
   profile.group.integrity = {};
-  profile.faults.erase(Fault::damage);
+  for (const Fault fault : {Fault::damage, Fault::group_stop, Fault::group_erase}) {
+    profile.faults.erase(fault);
+  }
   Limits& limits = profile.group.limits;
   limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);
   limits.snapshot_window_bytes = std::max<std::size_t>(limits.snapshot_window_bytes, 16 << 10);

@@ -22,6 +22,10 @@ Duration micros(core::Random& random, std::uint64_t low, std::uint64_t high) {
 void Ledger::synced() {
   for (const Write& write : unsynced_) {
     DiskView& view = views_[write.group];
+    if (write.erases) {
+      view.erased();
+      continue;
+    }
     write.compaction ? view.compacted(*write.compaction) : view.synced(write.work);
   }
   unsynced_.clear();
@@ -157,7 +161,7 @@ void SimulatedStorage::write(const PersistWork& work, Done done) {
   item.work.hard_state = work.hard_state;
   item.work.base = work.base;
   item.work.entries = work.entries;
-  item.done = std::move(done);
+  item.done = pending_.count(std::move(done));
   thread_.submit(std::move(item));
 }
 
@@ -166,7 +170,7 @@ void SimulatedStorage::compact(const SnapshotMeta& base, Done done) {
   item.group = group_;
   store_.stage_compaction(base, item.batch);
   item.compaction = base;
-  item.done = std::move(done);
+  item.done = pending_.count(std::move(done));
   thread_.submit(std::move(item));
 }
 
@@ -175,6 +179,14 @@ Result<std::vector<EntryPtr>> SimulatedStorage::read(Index first, Index last,
   auto entries = store_.read(first, last, bytes_max);
   if (!entries) thread_.watch().log_unread(group_, first);
   return entries;
+}
+
+Result<void> ErasingEngine::write(const storage::KvBatch& batch, bool sync) {
+  if (const Result<void> written = engine_.write(batch, false); !written) return written;
+  ledger_.erased(group_);
+  const Result<void> synced = engine_.write({}, sync);
+  if (synced && sync) ledger_.synced();
+  return synced;
 }
 
 template <class Read>

@@ -37,6 +37,7 @@ class Ledger {
  public:
   void wrote(GroupId group, const PersistWork& work) { unsynced_.push_back({group, work, {}}); }
   void wrote(GroupId group, const SnapshotMeta& base) { unsynced_.push_back({group, {}, base}); }
+  void erased(GroupId group) { unsynced_.push_back({group, {}, {}, true}); }
   /// All writes are durable.
   void synced();
   /// The last writes are lost.
@@ -52,6 +53,7 @@ class Ledger {
     GroupId group;
     PersistWork work;
     std::optional<SnapshotMeta> compaction;
+    bool erases = false;
   };
 
   mutable Views views_;         ///< Empty where a group has not run yet.
@@ -127,11 +129,32 @@ class SimulatedStorageThread {
   Duration last_told_{0};  ///< Batches are confirmed in their order.
 };
 
+/// The jobs and writes of one group that have not ended.
+class Pending {
+ public:
+  /// Counts until the result is called. That calls `done`, unless close() came first.
+  template <class Done>
+  auto count(Done done) {
+    ++count_;
+    return [this, done = std::move(done)](const auto&... result) mutable {
+      --count_;
+      if (!is_closed_) done(result...);
+    };
+  }
+  void close() { is_closed_ = true; }
+  bool is_drained() const { return count_ == 0; }
+
+ private:
+  std::uint64_t count_ = 0;
+  bool is_closed_ = false;
+};
+
 /// The log of one group.
 class SimulatedStorage final : public replica::Storage {
  public:
-  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread)
-      : group_(group), store_(store), thread_(thread) {}
+  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread,
+                   Pending& pending)
+      : group_(group), store_(store), thread_(thread), pending_(pending) {}
 
   void write(const PersistWork& work, Done done) override;
   void compact(const SnapshotMeta& base, Done done) override;
@@ -142,6 +165,26 @@ class SimulatedStorage final : public replica::Storage {
   const GroupId group_;
   storage::LogStore& store_;
   SimulatedStorageThread& thread_;
+  Pending& pending_;
+};
+
+/// The engine for the erasure of one group, whose batch the ledger must know of.
+class ErasingEngine final : public storage::KvEngine {
+ public:
+  ErasingEngine(GroupId group, storage::KvEngine& engine, Ledger& ledger)
+      : group_(group), engine_(engine), ledger_(ledger) {}
+
+  Result<void> write(const storage::KvBatch& batch, bool sync) override;
+  Result<std::optional<Bytes>> get(BytesView key) const override { return engine_.get(key); }
+  Result<void> scan(const storage::KeyRange& range, const Visit& visit) const override {
+    return engine_.scan(range, visit);
+  }
+  Result<void> resume() override { return engine_.resume(); }
+
+ private:
+  const GroupId group_;
+  storage::KvEngine& engine_;
+  Ledger& ledger_;
 };
 
 /// The log for the checkers: reads succeed even while the script lets them fail.

@@ -133,7 +133,7 @@ void Simulation::halt() {
 void Simulation::check_end() {
   for (const NodeId id : world_.up()) {
     for (const GroupId group : world_.groups()) {
-      world_.node(id).process->group(group)->observed().compare();
+      if (GroupLife* const life = world_.node(id).process->group(group)) life->observed().compare();
     }
   }
   for (const NodeId id : world_.ids()) world_.check_files(id);

@@ -428,7 +428,7 @@ void World::wipe(NodeId id) {
 // knows of none, and leads at once. docs/operations.md says so.
 void World::back_up(NodeId id) {
   Node& node = *nodes_.at(id);
-  if (replica(id) == nullptr || profile_.is_durable) return;
+  if (replica(id) == nullptr || node.process->is_interrupted() || profile_.is_durable) return;
   for (const GroupId group : groups()) {
     const replica::Replica* const copied = replica(id, group);
     if (copied == nullptr) continue;

@@ -42,6 +42,11 @@ void Checkers::life_begins(const View& view, Duration now) {
   node.disk_last = view.disk.last();
   if (const auto& broken = view.disk.violation()) violated(broken->invariant, broken->what);
 
+  const std::uint64_t erasures = view.disk.erasures().count;
+  if (std::exchange(node.erasures, erasures) != erasures) {
+    node.promises.acknowledged = {};
+    node.restorable.reset();
+  }
   reread_log(ghost_, node);
   if (!node.is_forgotten()) check_promises_kept(ghost_, node);
   node.in_force = view.core.membership().membership;

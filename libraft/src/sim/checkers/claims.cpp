@@ -60,7 +60,10 @@ class Claims {
     if (disk_.vote_in(message_.term) != candidate) violated("E3", "has not synced the vote of ");
   }
 
-  void on(const VoteRequest&) { check_vote(message_.from); }
+  void on(const VoteRequest& request) {
+    check_vote(message_.from);
+    if (request.last < disk_.erasures().last) violated("E6", "has erased a newer log and sends ");
+  }
   void on(const VoteReply& reply) {
     if (reply.granted) check_vote(message_.to);
   }

@@ -80,6 +80,15 @@ void DiskView::compacted(const SnapshotMeta& base) {
   check();
 }
 
+void DiskView::erased() {
+  ++version_;
+  erased_ = {erased_.count + 1, std::max(erased_.last, last()), std::max(erased_.upto, last_)};
+  hard_.commit = Index{};
+  hard_.erased.term = hard_.term;
+  base_ = DiskView().base_;
+  truncate_from(Index{1});
+}
+
 // Un-synced writes may have survived and replaced a synced suffix; but only with a newer term or a
 // newer base.
 void DiskView::recovered(const RecoveredLog& log) {

@@ -25,6 +25,8 @@ class DiskView {
   void synced(const PersistWork& work);
   /// The compaction of the log is on disk.
   void compacted(const SnapshotMeta& base);
+  /// The log is erased; term and vote must stay.
+  void erased();
   /// Checks that a start has read what is known to be on the disk (D3).
   void recovered(const RecoveredLog& log);
 
@@ -41,6 +43,14 @@ class DiskView {
   const LoggedMembership& membership() const;
   /// The candidate that got this disk's vote in the term; 0: none.
   NodeId vote_in(Term term) const;
+
+  /// What the logs that were erased here had, and so may have acknowledged.
+  struct Erased {
+    std::uint64_t count = 0;
+    EntryId last;  ///< The newest of their last entries.
+    Index upto;    ///< The highest index.
+  };
+  const Erased& erasures() const { return erased_; }
 
   /// Rises with each change.
   std::uint64_t version() const { return version_; }
@@ -59,6 +69,7 @@ class DiskView {
   std::vector<LoggedMembership> memberships_;
   Index last_;
   std::map<Term, NodeId> votes_;
+  Erased erased_;
   std::uint64_t version_ = 0;
   Report report_;
 };

@@ -17,6 +17,7 @@ void check(Ghost& ghost, const WatchedNode& node, EntryId last, const Membership
     const WatchedNode& voter = found->second;
     if (voter.disk == nullptr || voter.is_forgotten()) return false;
     if (!membership.names(id, voter.instance)) return false;
+    if (last < voter.disk->erasures().last) return false;
     return id == node.id || last >= voter.disk->last();
   };
   if (!core::has_quorum(membership, would_vote)) return;

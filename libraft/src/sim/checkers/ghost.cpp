@@ -29,6 +29,7 @@ bool is_held(const Ghost& ghost, NodeId node, EntryId id) {
   if (found == ghost.nodes.end()) return false;
   const WatchedNode& watched = found->second;
   if (watched.disk != nullptr && watched.disk->holds(id)) return true;
+  if (watched.disk != nullptr && id.index <= watched.disk->erasures().upto) return true;
   return watched.forgotten && id.index <= watched.forgotten_upto;
 }
 

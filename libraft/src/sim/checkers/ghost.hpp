@@ -50,6 +50,7 @@ struct WatchedNode {
   const DiskView* disk = nullptr;  ///< Null before the first life, and once forgotten.
   std::uint64_t disk_version = 0;
   EntryId disk_last;
+  std::uint64_t erasures = 0;  ///< Of its log, as of its last start.
 
   // As of the last look.
   FollowedLog log;  ///< Stays while the node is down.

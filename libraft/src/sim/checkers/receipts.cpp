@@ -44,6 +44,8 @@ void check_vote(Ghost& ghost, const WatchedNode& node, const Receipt& receipt,
   }
   if (!has_voted) return;
   if (request.last < receipt.last) violated("E6", " has a newer log and grants ");
+  if (request.last < node.disk->erasures().last)
+    violated("E6", " has erased a newer log and grants ");
   if (request.voter != node.instance) violated("D3", " votes for another directory: ");
   if (is_disturbed) violated("E10", " follows a working leader and grants ");
   if (has_promised(node) && !request.forced) violated("R6", " has promised a lease and grants ");
@@ -143,7 +145,8 @@ void check_answer(Ghost& ghost, WatchedNode& node, const Receipt& receipt, const
   // In a later term the peer's log may have changed, and promises of a lost directory are void.
   const bool is_void = acknowledging.forgotten && peer->match <= acknowledging.forgotten_upto;
   if (is_void || acknowledging.disk->hard_state().term != message.term) return;
-  if (peer->match > acknowledging.disk->last().index) {
+  const DiskView& disk = *acknowledging.disk;
+  if (peer->match > std::max(disk.last().index, disk.erasures().upto)) {
     violated("T1", " counts on more than is on that disk: ");
   }
 }
