@@ -132,7 +132,7 @@ class DurableStateMachine : public StateMachine {
   /// called, but not capture(). Any other error stops the replica.
   virtual Result<void> commit(Index applied, std::span<const MetaRecord> meta) = 0;
 
-  /// All records kept, in any order. Called once at the start, when the store is at
+  /// All records kept, in any order. Called at the start, when the store is at
   /// durable_index().
   virtual Result<std::vector<MetaRecord>> load_meta() = 0;
 

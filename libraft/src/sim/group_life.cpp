@@ -152,6 +152,8 @@ void GroupLife::opened() {
 }
 
 void GroupLife::tick() {
+  // Before its files are set aside.
+  if (replica() && replica()->is_healing() && !was_healing_) tell_restorable();
   if (!replica() || ++ticks_ % looked_at_every != 0) return;
   const Status status = replica()->status();
   checkers_.waiting(view(), status.pending_proposals, status.pending_reads);

@@ -180,7 +180,10 @@ void check_claims(Ghost& ghost, WatchedNode& node, const Message& message) {
 }
 
 void check_claims(Ghost& ghost, WatchedNode& node, const ServiceMessage& message) {
-  ++node.traffic[message.to].news;
+  // These stand in for heartbeats. A peer whose disk hangs declines to sleep again and again.
+  const bool is_about_sleep = std::holds_alternative<SleepRequest>(message.body) ||
+                              std::holds_alternative<WakeRequest>(message.body);
+  if (!is_about_sleep) ++node.traffic[message.to].news;
   // With equal numbers, the reply to one request would be taken for that to another.
   if (const auto number = question_in(message.body); number && *number <= node.last_question) {
     ghost.report.violated(
