@@ -11,6 +11,7 @@
 
 #include <libraft/offline.hpp>
 #include "kvserver/process/exit_code.hpp"
+#include "kvserver/process/replacing.hpp"
 #include "kvserver/process/system.hpp"
 
 namespace kv {
@@ -54,6 +55,13 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
   if (!options_.join.empty()) co_return co_await join();
+  if (options_.bootstrap && options_.restore.empty() && !replaced_folders(options_.data).empty()) {
+    shutdown_.fail(exit_code::usage,
+                   data_ +
+                       " is being replaced, so --bootstrap would found a second cluster; repeat "
+                       "`kvserver replace`, or delete its folders replaced-*");
+    co_return std::nullopt;
+  }
   raft::Founding founding;
   founding.bootstrap = options_.bootstrap;
   founding.backup = options_.restore;

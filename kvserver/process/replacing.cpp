@@ -14,6 +14,7 @@
 #include <ctime>
 #include <exception>
 #include <filesystem>
+#include <functional>
 #include <thread>
 
 #include <libraft/offline.hpp>
@@ -158,6 +159,16 @@ std::string quoted_for_shell(const std::string& word) {
 
 }  // namespace
 
+std::vector<std::string> replaced_folders(const std::string& data) {
+  std::vector<std::string> folders;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(data, ignored)) {
+    if (entry.path().filename().native().starts_with("replaced-")) folders.push_back(entry.path());
+  }
+  std::ranges::sort(folders, std::greater());
+  return folders;
+}
+
 Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log) {
   const std::string node = "node " + raft::to_string(options.node);
   if (options.dev) return {exit_code::usage, "a node with --dev has no cluster to return to"};
@@ -177,6 +188,16 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     }
     add_members(*found, options.node, contacts.addresses);
   }
+  // An interrupted attempt may have moved the files that name the cluster and the store.
+  std::vector<std::string> folders{options.data};
+  for (const std::string& kept : replaced_folders(options.data)) {
+    if (own && !contacts.addresses.empty()) break;
+    folders.push_back(kept);
+    const auto former = raft::inspect(kept, raft::MachineKind::is_durable);
+    if (!former) continue;
+    if (!own && former->identity) own = former->identity->cluster;
+    add_members(*former, options.node, contacts.addresses);
+  }
   if (contacts.addresses.empty()) {
     return {exit_code::usage, options.data +
                                   " names no other member; add --join=HOST:PORT with the --http "
@@ -188,10 +209,12 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   }
   log.warning("replacing " + node + ": the cluster has removed the former member");
 
-  std::error_code ignored;
-  if (!options.store && std::filesystem::exists(options.data + "/kv", ignored)) {
-    options.store = StoreKind::rocksdb;
-  }
+  const auto has_store = [](const std::string& folder) {
+    std::error_code ignored;
+    return std::filesystem::exists(folder + "/kv", ignored) ||
+           std::filesystem::exists(folder + "/kv.damaged", ignored);
+  };
+  if (!options.store && std::ranges::any_of(folders, has_store)) options.store = StoreKind::rocksdb;
   if (content_of(options.data) == FolderContent::data) {
     const std::string kept = folder_for_old_files(options.data);
     if (Failure failure = move_node_files(options.data, kept)) return failure;

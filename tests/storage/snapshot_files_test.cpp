@@ -249,31 +249,6 @@ TEST_CASE("a received snapshot is the leader's, byte for byte", "[storage][snaps
   check_complete(transfer.follower.snapshots, transfer.info);
 }
 
-// Would catch a cluster that is founded on half a backup.
-TEST_CASE("a file of another folder is taken as it is, or not at all",
-          "[storage][snapshot][backup]") {
-  World from;
-  World to;
-  const SnapshotInfo info = save(from.snapshots, 9, 2);
-  const std::string name = storage::snapshot_name(snapshot_group, info.meta.last);
-  SECTION("whole") {
-    CHECK(storage::is_same_file(value_of(to.snapshots.copy(from.disk.files(), name)), info));
-    check_complete(to.snapshots, info);
-  }
-  SECTION("whole, after a power cut that left a hole in the first attempt") {
-    auto writer = value_of(to.snapshots.receive(info));
-    check_done(writer->append(Bytes(5000, '\0')));
-    writer.reset();
-    CHECK(storage::is_same_file(value_of(to.snapshots.copy(from.disk.files(), name)), info));
-  }
-  SECTION("cut short") {
-    const Bytes whole = value_of(from.disk.files().read(name, 0, file_max));
-    check_done(value_of(from.disk.files().create("half"))->append(whole.substr(0, 5000)));
-    CHECK(to.snapshots.copy(from.disk.files(), "half").code() == Errc::corrupt);
-    CHECK(value_of(to.disk.files().list()).empty());
-  }
-}
-
 // Would catch: a lost connection that sends gigabytes again from the start.
 TEST_CASE("a receive goes on where it was cut off", "[storage][snapshot][receive][resume]") {
   Transfer transfer;

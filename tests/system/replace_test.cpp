@@ -49,8 +49,9 @@ Run replace(const Cluster& cluster, int id, const fs::path& data, const Words& m
               "--data=" + data.native(),
               "--http=127.0.0.1:0",
               "--raft=127.0.0.1:0",
-              "--join-timeout=300ms",
               "--then-exit"};
+  if (more.empty() || !more.front().starts_with("--join-timeout"))
+    words.push_back("--join-timeout=300ms");
   words.insert(words.end(), more.begin(), more.end());
   Run run = run_server(folder, words);
   UNSCOPED_INFO(run.log << cluster.log(1));
@@ -90,6 +91,25 @@ TEST_CASE("the command that a damaged node names replaces it", "[system][replace
   CHECK(cluster.client(2).get("/v1/kv/kept?consistency=stale").body == "x");
   CHECK(kept_folders(cluster, 2).size() == 1);
   CHECK(cluster.client(3).get("/v1/cluster").json().at("members").as_array().size() == 3);
+}
+
+TEST_CASE("a replacement that has moved the files can be repeated", "[system][replace]") {
+  Cluster cluster("rocksdb");
+  cluster.found();
+  cluster.kill(1);
+  const fs::path kept = cluster.data(1) / "replaced-20260101T000000Z";
+  const std::vector<fs::directory_entry> files(fs::directory_iterator(cluster.data(1)), {});
+  fs::create_directory(kept);
+  for (const fs::directory_entry& file : files) fs::rename(file, kept / file.path().filename());
+
+  const TemporaryFolder folder;
+  const Run founder =
+      run_server(folder, {"--node=1", "--data=" + cluster.data(1).native(), "--http=127.0.0.1:0",
+                          "--raft=127.0.0.1:0", "--bootstrap"});
+  CHECK(founder.ended == Ended{2, 0});
+  CHECK_THAT(founder.log, Catch::Contains("second cluster"));
+  CHECK(replace(cluster, 1, cluster.data(1), {"--join-timeout=30s"}).ended == Ended{0, 0});
+  CHECK(fs::exists(cluster.data(1) / "kv"));
 }
 
 // Catches a typing error that removes a sound member, or moves the only copy of the data.

@@ -112,25 +112,6 @@ Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belo
   return info;
 }
 
-Result<SnapshotInfo> SnapshotFiles::copy(const FileSystem& folder, const std::string& name) {
-  constexpr std::size_t slice_bytes = std::size_t{1} << 20;
-  const Result<SnapshotInfo> info = verify_snapshot(folder, name);
-  if (!info) return info;
-  // After a power cut the beginning may have holes. It costs less to copy it again than to know.
-  if (const auto removed = files_.remove(received_name(group_, *info)); !removed) {
-    return removed.error();
-  }
-  const Result<std::unique_ptr<Writer>> writer = receive(*info);
-  if (!writer) return writer.error();
-  while ((*writer)->bytes_written() < info->bytes) {
-    const Result<Bytes> slice = folder.read(name, (*writer)->bytes_written(), slice_bytes);
-    if (!slice) return slice.error();
-    if (slice->empty()) return Error{Errc::corrupt, folder.path_of(name) + " has become shorter"};
-    if (const auto written = (*writer)->append(*slice); !written) return written.error();
-  }
-  return (*writer)->finish();
-}
-
 Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::begin(const SnapshotMeta& meta,
                                                                     BytesView head_records) {
   Writer::Target target{

@@ -48,11 +48,6 @@ class SnapshotFiles {
   /// newest(); corrupt and newer_format name the file; then nothing was removed.
   Result<std::optional<SnapshotInfo>> recover(const Predicate& belongs, Index base = {});
 
-  /// Makes a complete snapshot file of another folder one of this group's. It is verified before
-  /// anything is written, and again at its end. Errors: corrupt and newer_format name the file;
-  /// those of receive().
-  Result<SnapshotInfo> copy(const FileSystem& folder, const std::string& name);
-
   /// Begins a snapshot of the own machine: the head first, then append(), then finish().
   Result<std::unique_ptr<Writer>> begin(const SnapshotMeta& meta, BytesView head_records);
 
