@@ -39,9 +39,10 @@ raft::Result<void> load_pem(const char* what, const std::string& file, Load load
   const bool is_too_large = std::filesystem::file_size(file, no_size) > pem_bytes_max && !no_size;
   boost::system::error_code error;
   if (!is_too_large && !load(error)) return {};
-  return raft::Error{raft::Errc::invalid_argument,
-                     std::string("cannot use the ") + what + " '" + file +
-                         "': " + (is_too_large ? "it is larger than 1MiB" : cause_in(file, error))};
+  std::string text = "cannot use the ";
+  text.append(what).append(" '").append(file).append("': ");
+  text.append(is_too_large ? "it is larger than 1MiB" : cause_in(file, error));
+  return raft::Error{raft::Errc::invalid_argument, std::move(text)};
 }
 
 raft::Result<void> load_authority(context& tls, const std::string& file) {
