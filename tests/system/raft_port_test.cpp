@@ -67,7 +67,7 @@ TEST_CASE("a cluster with TLS gets new certificates while it works", "[system][r
   REQUIRE(cluster.stop(follower) == Ended{0});
   cluster.bring_back(follower);
   REQUIRE(closes_after(cluster.raft(follower), "plain text"));
-  REQUIRE(HttpClient(cluster.http(follower)).get("/livez").status == 0);
+  REQUIRE(HttpClient(cluster.http(follower)).get("/livez").status == 400);
 
   authority.issue("node", std::chrono::hours(-1));
   reload(

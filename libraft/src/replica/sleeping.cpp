@@ -28,6 +28,7 @@ bool Replica::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || membership.version.library < 2) return false;
+  if (versions_.agreed(membership) != membership.version) return false;
   const auto is_gone = [&](const core::Progress& peer) {
     return now - peer.last_heard >= options_.timing.election_timeout;
   };
