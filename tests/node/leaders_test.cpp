@@ -124,6 +124,8 @@ TEST_CASE("the leaders of many groups spread over the nodes", "[node][leaders]")
 }
 
 TEST_CASE("groups sleep, wake for a request, and replace a leader that ends", "[node][leaders]") {
+  const bool is_node_gone = GENERATE(true, false);
+  CAPTURE(is_node_gone);
   Groups nodes;
   nodes.found(3);
   nodes.await_sleep(all);
@@ -132,14 +134,16 @@ TEST_CASE("groups sleep, wake for a request, and replace a leader that ends", "[
   nodes.propose(follower, 2, "second");
   nodes.await_sleep(all);
 
-  SECTION("with its node") { nodes.stop(leader); }
-  SECTION("alone, without time for a transfer") {
+  if (is_node_gone) {
+    nodes.stop(leader);
+  } else {  // Without time for a transfer.
     REQUIRE_FALSE(
         nodes.outcome([&](auto done) { nodes.node(leader).async_stop_group({2}, {}, done); }));
   }
   nodes.run_until(
       [&] { return nodes.leader(follower, 2) != leader && nodes.leader(follower, 2) != 0; });
-  nodes.await_sleep({follower});
+  // A member whose node is connected is probed until it has the log.
+  if (is_node_gone) nodes.await_sleep({follower});
   CHECK(nodes.read(follower, 2) == 2);
 }
 

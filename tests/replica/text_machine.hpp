@@ -29,7 +29,8 @@ struct Text {
     struct Unreadable final : SnapshotReader {
       Result<Bytes> read(std::size_t) override { return Error{Errc::corrupt, "a rotten block"}; }
     };
-    return is_rotten ? std::make_unique<Unreadable>() : snapshot_of(content);
+    if (is_rotten) return std::make_unique<Unreadable>();
+    return snapshot_of(content);
   }
 
   Result<void> restore(SnapshotReader& snapshot) {
