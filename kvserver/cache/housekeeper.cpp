@@ -63,19 +63,25 @@ asio::awaitable<void> Housekeeper::tick() {
   raft::ProposeOptions options(proposal_deadline);
   options.frees_space = true;
   raft::Term led;
+  std::optional<Index> awaited;  // The end of the log when this node became the leader.
   raft::Duration pause = look_interval;
   for (;;) {
     co_await rest(std::exchange(pause, look_interval));
     if (has_stopped_) co_return;
     const Position position = backend_.position();
     if (position.leader != position.self) continue;
+    const bool is_new_leader = std::exchange(led, position.term) != position.term;
+    if (is_new_leader) awaited = backend_.status().last_index;
+    if (awaited && backend_.status().applied >= *awaited) awaited.reset();
     const State state = store.state();
     const std::uint32_t version = state.version >= 2
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    auto command = next_tick(state, store.now(), cache_.limits().limit_for(state, version));
+    // A default depends on how much the cache holds, which a store that lags does not show.
+    const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
+    const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
+    auto command = next_tick(state, store.now(), limit);
     // The log's clock may be ahead of the store's, which stood still while this node was down.
-    const bool is_new_leader = std::exchange(led, position.term) != position.term;
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();

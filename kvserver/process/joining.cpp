@@ -55,7 +55,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
   if (!options_.join.empty()) co_return co_await join();
-  if (options_.bootstrap && options_.restore.empty() && !replaced_folders(options_.data).empty()) {
+  if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
     shutdown_.fail(exit_code::usage,
                    data_ +
                        " is being replaced, so --bootstrap would found a second cluster; repeat "

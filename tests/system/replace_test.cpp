@@ -108,6 +108,10 @@ TEST_CASE("a replacement that has moved the files can be repeated", "[system][re
                           "--raft=127.0.0.1:0", "--bootstrap"});
   CHECK(founder.ended == Ended{2, 0});
   CHECK_THAT(founder.log, Catch::Contains("second cluster"));
+  const Run restorer =
+      run_server(folder, {"--node=1", "--data=" + cluster.data(1).native(), "--http=127.0.0.1:0",
+                          "--raft=127.0.0.1:0", "--bootstrap", "--restore=backup"});
+  CHECK_THAT(restorer.log, Catch::Contains("second cluster"));
   CHECK(replace(cluster, 1, cluster.data(1), {"--join-timeout=30s"}).ended == Ended{0, 0});
   CHECK(fs::exists(cluster.data(1) / "kv"));
 }

@@ -42,6 +42,9 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                  "founding.from_store and founding.backup exclude each other"};
   }
   const auto* const durable = dynamic_cast<const DurableStateMachine*>(&machine);
+  if (durable == nullptr && founding.from_store) {
+    return Error{Errc::invalid_argument, "founding.from_store needs a DurableStateMachine"};
+  }
   if (durable == nullptr || (founds && founding.from_store)) return {};
   return guarded(Errc::machine_failed, "the state machine",
                  [&] { return check_durable(*durable, log, founding, founds); });

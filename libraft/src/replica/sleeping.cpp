@@ -17,7 +17,7 @@ bool Replica::is_quiet(Instant now) const {
          receiver_.is_idle() && snapshot_turns_.empty() && !needs_to_wake(now);
 }
 
-/// What a sleeping replica looks for now and then.
+/// The host asks a sleeping replica this once a second.
 bool Replica::needs_to_wake(Instant now) const {
   return shortage() || machine_->damage() || !comparisons_.is_idle(now);
 }
