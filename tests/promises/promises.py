@@ -57,7 +57,7 @@ USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
 BOUNDED = Promise("the data exceeds its limit only by")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
-SHORT_DISK = Promise("On a short disk keys expire")
+SHORT_DISK = Promise("On a nearly full disk keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
