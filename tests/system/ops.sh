@@ -1,5 +1,5 @@
-# Whether kvserver/ops names metrics, flags and settings that exist. documents_test.cpp runs it
-# behind documents.sh.
+# Whether kvserver/ops names metrics, flags and settings that exist, and whether a node behaves as
+# its image needs. documents_test.cpp runs it behind documents.sh.
 ops=$REPOSITORY/kvserver/ops
 
 kvserver --dev --http=127.0.0.1:6000
@@ -22,6 +22,41 @@ while read -r flags; do
   env $(cat settings) "$SERVER" $flags --check-config
 done <nodes
 diff <(sed 's/.*--advertise-http=\([^ ]*\).*/\1/' nodes) <(sed -n 's/^ *ports: \["\(.*\):6000"\]/\1/p' "$ops/compose.yaml")
+# Docker would restart a node with damaged data for ever.
+grep -qx '  restart: "no"' "$ops/compose.yaml"
+
+# The health check of the image: without TLS, with it, and without a node.
+address=127.0.0.1:6000
+check=$(sed -n "s/localhost:[0-9]*/$address/g; s/^ *CMD //p" "$ops/Dockerfile")
+sh -c "$check"
+kill "$started" && wait "$started"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node -keyout key -out pem
+kvserver --dev --http=$address --tls-cert=pem --tls-key=key
+sh -c "$check"
+kill "$started" && wait "$started"
+if sh -c "$check"; then exit 1; fi
+
+# A second signal ends a node whose upload holds it up, also as process 1 of a container, for which
+# a signal without a handler does nothing.
+ends_at_once() {  # ends_at_once [COMMAND...]: the command starts the node, perhaps as its child.
+  local job node code=0
+  setpriv --pdeathsig KILL "$@" "$SERVER" --node=1 --bootstrap --data="ended$#" --http=$address \
+    --raft=127.0.0.1:0 2>"log$#" &
+  job=$!
+  until curl -f -so ready http://$address/readyz; do kill -0 $job; sleep 0.1; done
+  read -r node <"/proc/$job/task/$job/children" || true
+  exec 3<>"/dev/tcp/${address/://}"
+  printf 'PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n' >&3
+  read -r _ <&3
+  kill "${node:-$job}"
+  until grep -q 'a second one ends at once' "log$#"; do kill -0 $job; sleep 0.01; done
+  kill "${node:-$job}"
+  wait $job || code=$?
+  [ $code = 143 ]
+}
+ends_at_once
+container=(unshare --map-root-user --pid --kill-child)
+if "${container[@]}" true && [ -e /proc/$$/task/$$/children ]; then ends_at_once "${container[@]}"; fi
 
 # With the real program in the place where it is not installed.
 for unit in kvserver@.service kvserver-replace@.service; do
@@ -31,6 +66,8 @@ for unit in kvserver@.service kvserver-replace@.service; do
     systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/$unit" >security
   fi
 done
+# By default systemd gives up after five starts in ten seconds, as on a disk that is full for a while.
+grep -qx StartLimitIntervalSec=0 kvserver@.service
 if command -v promtool; then promtool check rules "$ops/alerts.yaml"; fi
 if docker compose version; then docker compose -f "$ops/compose.yaml" config -q; fi
 if python3 -c 'import yaml'; then
