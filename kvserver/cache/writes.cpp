@@ -97,11 +97,6 @@ bool takes_fingerprints(Backend& backend) {
   return backend.store().state().version >= 2 || backend.status().version.machine >= 2;
 }
 
-// A node that is joining, or has just started, may not have heard that the version was raised.
-bool may_lag_in_version(const Backend& backend) {
-  return !backend.position().leader || !backend.status().waiting_for.empty();
-}
-
 // It deletes, and stores nothing.
 bool frees_space(const Command& command) {
   const auto erases = [](const Operation& operation) {
@@ -157,7 +152,8 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
-  if (shape.fingerprint && !shape.sends_fingerprint && may_lag_in_version(backend_)) {
+  // This node may not have heard yet that the version was raised.
+  if (shape.fingerprint && !shape.sends_fingerprint) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     shape.sends_fingerprint = takes_fingerprints(backend_);
     if (shape.sends_fingerprint) {
