@@ -58,7 +58,7 @@ void Replica::receive(ServiceMessage message, Reply reply) {
   } else if (auto* chunk = std::get_if<Chunk>(&message.body)) {
     receiver_.received(from, std::move(*chunk));
   } else if (std::holds_alternative<SnapshotTurn>(message.body) && from == core_.leader()) {
-    take_snapshot_turn();
+    snapshots_.take_turn();
   } else if (std::holds_alternative<VersionRequest>(message.body)) {
     versions_.answer(from);
   } else if (const auto* versions = std::get_if<VersionReply>(&message.body)) {

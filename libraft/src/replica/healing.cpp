@@ -12,7 +12,7 @@ void Replica::tick_integrity(Instant now) {
   if (finding && !core_.is_restoring()) condemn(*finding);
   if (comparisons_.ended() != ended && !failure_) {
     tell_waiting();
-    verify_newest_snapshot();
+    snapshots_.verify_newest();
   }
   if (!healer_ || failure_) return;
   wake();
@@ -42,7 +42,6 @@ void Replica::condemn(const Comparisons::Finding& finding) {
       });
 }
 
-/// Begins to heal, or fails.
 void Replica::state_is_bad(const Error& why) {
   if (!may_heal(options_, *core_.membership().membership, why)) return fail(why);
   if (healer_ || failure_) return;
@@ -59,11 +58,10 @@ void Replica::lose_state(const Error& why) {
   healer_.emplace(why, options_, core_, ports_.transport, receiver_);
   core_.lose_machine();
   comparisons_.abandon();
-  to_apply_.clear();
+  applier_.drop_entries();
   if (core_.lacks_machine()) {
-    try_again_ = {};
-    machine_shortage_.reset();
-    newest_snapshot_.reset();
+    applier_.stop_waiting_for_space();
+    snapshots_.forget_newest();
   }
   sender_.forget();
   sender_.have_none();
@@ -98,7 +96,7 @@ void Replica::healed() {
 HealReply Replica::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (healer_ || core_.is_restoring()) return refuse("its own state is being replaced");
-  if (machine_shortage_) return refuse("its state machine waits for disk space");
+  if (applier_.shortage()) return refuse("its state machine waits for disk space");
   const bool compares = options_.integrity.compare;
   if (reached_ < request.minimum || (compares && comparisons_.ended() <= request.confirmed_after)) {
     if (!core_.leader_at_hand()) return refuse("it knows no leader");
@@ -111,8 +109,8 @@ HealReply Replica::help_to_heal(NodeId peer, const HealRequest& request) {
   }
   std::optional<SnapshotInfo> file = sender_.lend(peer, request.minimum);
   if (file) return {{}, std::move(file)};
-  if (now() < no_snapshot_before_) return refuse("it cannot write one");
-  start_snapshot();
+  if (!snapshots_.may_start(now())) return refuse("it cannot write one");
+  snapshots_.start();
   return {};
 }
 

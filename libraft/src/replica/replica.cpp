@@ -150,13 +150,16 @@ Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered 
       versions_(self.id, self.instance, options, ports.transport, connected_),
       comparisons_(
           {options_, core_, ports.transport, ports.worker, ports.driver, connected_, ports_.log}),
+      reached_(core_.applied_index()),
+      applier_(part(), comparisons_),
+      snapshots_(part(), files_queue_, sender_, std::move(newest)),
+      compaction_(part(), snapshots_, sender_),
       last_question_(core::Random(self.seed).next()),
       looked_at_clock_(ports.driver.now()),
-      applied_membership_(machine_->applied().membership),
-      reached_(core_.applied_index()),
-      newest_snapshot_(std::move(newest)),
-      durable_requested_(machine_->durable_index()) {
-  if (newest_snapshot_) static_cast<void>(sender_.have(*newest_snapshot_));
+      applied_membership_(machine_->applied().membership) {}
+
+Part Replica::part() {
+  return {*this, options_, ports_, core_, *machine_, machine_queue_, counters_, sizes_, reached_};
 }
 
 Replica::~Replica() = default;
@@ -247,7 +250,7 @@ void Replica::tick() {
   core_.disk_is_full(shortage().has_value(), now);
   core_.tick(now);
   expire();
-  if (try_again_ && now >= try_again_at_) std::exchange(try_again_, {})();
+  applier_.tick(now);
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
   sender_.tick();
   receiver_.tick();
@@ -298,7 +301,7 @@ void Replica::follow_preference() {
 void Replica::pump() {
   is_pumping_ = true;
   wake_peers();
-  if (!failure_) apply_next();
+  if (!failure_) applier_.apply_next();
   while (!failure_) {
     ask_leader();
     if (!core_.has_ready()) break;
@@ -329,8 +332,7 @@ void Replica::run_completions(std::size_t bytes_max) {
     untold_bytes_ -= next->bytes();
     tell(*next);
   }
-  const bool may_apply = !is_applying_ && !to_apply_.empty();
-  if (next != due.end() || may_apply) wake();
+  if (next != due.end() || applier_.has_work()) wake();
   completions_.insert(completions_.begin(), std::make_move_iterator(next),
                       std::make_move_iterator(due.end()));
 }
@@ -346,16 +348,16 @@ void Replica::carry_out(core::Ready& ready) {
   }
   if (ready.persist) persist(*ready.persist);
   if (failure_) return;
-  if (ready.restore) restore(*ready.restore);
+  if (ready.restore) replace_state(snapshots_.take_received(ready.restore->last.index));
   // Before applying, so that a worker reads meanwhile.
   for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
-  if (!ready.apply.empty()) apply(std::move(ready.apply));
+  if (!ready.apply.empty()) applier_.apply(std::move(ready.apply));
   for (const core::ReadGrant& grant : ready.reads) granted(grant);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
     if (healer_) {
       core_.snapshot_failed(wanted.to, now());
     } else if (!sender_.send(wanted)) {
-      start_snapshot();
+      snapshots_.start();
     }
   }
   if (ready.snapshot_wanted) receiver_.start(*ready.snapshot_wanted);
@@ -400,7 +402,7 @@ void Replica::fetch(const core::LogFetch& wanted) {
         }
         if (!*entries) {
           if (!wanted.peer) return no_entries_to_apply(wanted, entries->error());
-          no_entries_to_send(wanted.peer, entries->error());
+          compaction_.no_entries_to_send(wanted.peer, entries->error());
         }
         core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{}, now());
         wake();
@@ -473,7 +475,7 @@ void Replica::observe(const core::Note& note) {
       ports_.driver.membership_changed();
       break;
     case NoteKind::snapshot_failed:
-      verify_newest_snapshot();
+      snapshots_.verify_newest();
       break;
     case NoteKind::stranger_ignored:
       return disconnect_stranger(note.peer,
@@ -521,7 +523,7 @@ void Replica::fail(Error error) {
   wake_up();
   failure_ = error;
   comparisons_.abandon();
-  to_apply_.clear();
+  applier_.drop_entries();
   RAFT_LOG(ports_.log, error, "the group has failed: " + error.detail);
   give_up_all(error);
   ports_.driver.failed(group(), error);

@@ -3,9 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <limits>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -20,17 +18,20 @@
 #include "core/invariants.hpp"
 #include "protocol/hello.hpp"
 #include "protocol/service.hpp"
+#include "replica/applying.hpp"
 #include "replica/callers.hpp"
+#include "replica/compaction.hpp"
 #include "replica/comparisons.hpp"
 #include "replica/healer.hpp"
 #include "replica/leader_clock.hpp"
 #include "replica/log_sizes.hpp"
 #include "replica/machine.hpp"
-#include "replica/ports.hpp"
+#include "replica/part.hpp"
 #include "replica/preference.hpp"
 #include "replica/serial_queue.hpp"
 #include "replica/snapshot_receiver.hpp"
 #include "replica/snapshot_sender.hpp"
+#include "replica/snapshots.hpp"
 #include "replica/versions.hpp"
 #include "storage/snapshot_files.hpp"
 #include "util/log.hpp"
@@ -46,20 +47,10 @@ struct Self {
   std::string address = {};  ///< What others dial to reach it; empty: what the membership says.
 };
 
-struct Ports {
-  /// Drops messages that it cannot deliver, and reports lost connections to Replica::peer_lost().
-  Transport& transport;
-  Storage& storage;
-  Worker& worker;
-  Driver& driver;
-  storage::SnapshotFiles& files;
-  util::Log log;
-};
-
 /// Requests and events only feed the core and ask the driver for one pump() at the end of the turn.
 /// Callers' completions run in run_completions(), after the pump, never inside a request. Used by
 /// one thread; needs no lock, clock or thread of its own.
-class Replica {
+class Replica final : Owner {
  public:
   /// Restores the machine to the state on disk, then creates the replica. Blocks. Errors: corrupt,
   /// data_missing, newer_format, storage_failed, invalid_argument (options), and those of the
@@ -103,7 +94,7 @@ class Replica {
   /// Ends its sleep. `by`: a peer that is awake.
   void wake_up(NodeId by = {});
   /// Stops the replica for good: callers get the error, and no more messages are sent.
-  void fail(Error error);
+  void fail(Error error) override;
 
   // --- the turn ---
   void pump();
@@ -122,9 +113,9 @@ class Replica {
   const core::Core& core() const { return core_; }
   /// The leader that Driver::leader_changed() was told last.
   NodeId told_leader() const { return leader_; }
-  const std::optional<Error>& failure() const { return failure_; }
+  const std::optional<Error>& failure() const override { return failure_; }
   bool is_asleep() const { return asleep_since_.has_value(); }
-  bool is_healing() const { return healer_.has_value(); }
+  bool is_healing() const override { return healer_.has_value(); }
   const LoggedMembership& applied_membership() const { return applied_membership_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;
@@ -132,13 +123,12 @@ class Replica {
   bool is_idle() const;
 
  private:
-  struct OwnSnapshot;
-
   Replica(const Self& self, const GroupOptions& options, core::Recovered recovered,
           std::unique_ptr<Machine> machine, std::optional<SnapshotInfo> newest, const Ports& ports);
 
   // replica.cpp
-  Instant now();
+  Part part();
+  Instant now() override;
   void carry_out(core::Ready& ready);
   void send(const Message& message);
   void persist(const PersistWork& work);
@@ -153,26 +143,27 @@ class Replica {
   void follow_preference();
   void contradicted(NodeId by, const std::string& how);
   void disconnect_stranger(NodeId peer, const std::string& why);
-  void wake();
+  void wake() override;
   std::pair<std::size_t, std::size_t> voters_in_reach() const;
   Error no_leader() const;
 
-  // applying.cpp
-  void apply(std::vector<EntryPtr> entries);
-  void apply_next();
-  void apply_run(std::vector<EntryPtr> entries);
-  void commit_again();
-  void applied(std::vector<EntryPtr> entries, Result<std::vector<Outcome>> outcomes);
-  void machine_is_full(const Error& error, Duration pause, util::UniqueFunction<void()> again);
-  void tell_applied(const std::vector<EntryPtr>& entries, std::vector<Outcome> outcomes);
+  // advancing.cpp
+  bool takes_replies() const override;
+  void applied(const std::vector<EntryPtr>& entries, std::vector<Outcome> outcomes) override;
   void drop_overtaken(EntryId applied);
   void machine_reached(Index index);
+  void snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result);
+  void replace_state(const SnapshotInfo& file);
+  void restored(const SnapshotInfo& file) override;
+  void snapshot_taken(const Result<void>& result, Index upto) override;
+  void tell_durable_callers();
+  void maintain_log();
 
   // requests.cpp
   Instant default_deadline_from_now();
   Ticket start(Caller&& caller);
   std::optional<Error> reason_to_refuse(const Caller& caller) const;
-  std::optional<Error> shortage() const;
+  std::optional<Error> shortage() const override;
   std::optional<Error> reason_to_refuse(const Command& command) const;
   void begin(Ticket ticket);
   void begin(Ticket ticket, Proposal& proposal);
@@ -235,42 +226,11 @@ class Replica {
   // healing.cpp
   void tick_integrity(Instant now);
   void condemn(const Comparisons::Finding& finding);
-  void state_is_bad(const Error& why);
+  void state_is_bad(const Error& why) override;
   void lose_state(const Error& why);
   void release_callers_of_machine();
   void healed();
   HealReply help_to_heal(NodeId peer, const HealRequest& request);
-
-  // snapshots.cpp
-  void restore(const SnapshotMeta& meta);
-  void replace_state(const SnapshotInfo& file);
-  void restore_from(const SnapshotInfo& file);
-  void restored(const SnapshotInfo& file);
-  void snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result);
-  void start_snapshot();
-  void no_capture(const Error& error);
-  void write_snapshot(std::shared_ptr<Capture> capture);
-  void write_on(std::shared_ptr<OwnSnapshot> own);
-  void snapshot_written(const SnapshotInfo& written);
-  void snapshot_is_there(const SnapshotInfo& file);
-  void no_snapshot(const Error& error);
-  void end_taking(const Result<void>& result, Index upto);
-  void file_is_there(const SnapshotInfo& file);
-  void verify_newest_snapshot();
-  void no_entries_to_send(NodeId peer, const Error& error);
-  void maintain_log();
-  void drop_unreadable_entries(Index kept);
-  void give_snapshot_turns();
-  void take_snapshot_turn();
-  Duration time_to_write_snapshot() const;
-  void request_durable_if_due();
-  void request_durable(Index upto);
-  void tell_durable_callers();
-  bool is_log_long(Index since, std::uint64_t halves) const;
-  bool is_snapshot_due(std::uint64_t halves) const;
-  void shorten_log(Index upto);
-  void compact_log(Index base);
-  void remove_old_files();
 
   const Self self_;
   const GroupOptions options_;
@@ -285,6 +245,12 @@ class Replica {
   Versions versions_;
   Preference preference_{options_, core_, versions_};
   Comparisons comparisons_;
+  LogSizes sizes_{options_.retention.snapshot_log_bytes};
+  Counters counters_;
+  Index reached_;  ///< Applied by the machine, as known on this thread.
+  Applier applier_;
+  Snapshots snapshots_;
+  Compaction compaction_;
   std::optional<Healer> healer_;  ///< While the state is damaged.
 
   Callers callers_;
@@ -316,7 +282,6 @@ class Replica {
   bool is_address_told_ = false;
   Instant no_address_before_{};  ///< An update is under way.
   LoggedMembership applied_membership_;
-  Index reached_;      ///< Applied by the machine, as known on this thread.
   Term applied_term_;  ///< Of the last applied entry.
 
   std::optional<Instant> asleep_since_;
@@ -325,38 +290,10 @@ class Replica {
   Instant busy_at_{};  ///< The last request, entry or waking.
   Index last_when_busy_;
 
-  std::deque<EntryPtr> to_apply_;
-  bool is_applying_ = false;
-  std::optional<Error> machine_shortage_;   ///< Why the machine cannot commit: no space.
-  std::vector<EntryPtr> unwritten_;         ///< Executed by the machine, but not committed.
-  util::UniqueFunction<void()> try_again_;  ///< The machine's call, once there is space.
-  Instant try_again_at_{};
-  Duration restore_pause_{};  ///< Grows while restores fail: each may fill the disk before it does.
   std::optional<core::LogFetch> fetch_again_;  ///< A read that failed for lack of space.
   Instant fetch_again_at_{};
 
-  std::optional<SnapshotInfo> newest_snapshot_;  ///< Finished here, own or received.
-  std::map<Index, SnapshotInfo> received_;       ///< Received and not yet restored from.
-  bool taking_snapshot_ = false;
-  Duration snapshot_pause_{};  ///< Grows while own snapshots fail.
-  Instant no_snapshot_before_{};
-  Instant snapshot_begun_{};
-  Duration snapshot_took_{};  ///< The last own one.
-  Instant no_verifying_before_{};
-
-  // On the leader: the nodes that have yet to write a snapshot in this round, itself last.
-  std::deque<NodeId> snapshot_turns_;
-  Index snapshot_round_;  ///< Applied index at its start, for durable machines.
-  Instant next_snapshot_turn_{};
-
-  bool compacting_ = false;
-  Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
-  Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
-  bool requesting_durable_ = false;
-  Index durable_requested_;
-  LogSizes sizes_{options_.retention.snapshot_log_bytes};
   Instant last_maintenance_{};
-  Counters counters_;
   std::optional<Instant> absurd_term_logged_;
 };
 

@@ -139,7 +139,7 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
 }
 
 std::optional<Error> Replica::shortage() const {
-  return machine_shortage_ ? machine_shortage_ : ports_.storage.shortage();
+  return applier_.shortage() ? applier_.shortage() : ports_.storage.shortage();
 }
 
 std::optional<Error> Replica::reason_to_refuse(const Command& command) const {

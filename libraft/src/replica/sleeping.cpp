@@ -13,8 +13,8 @@ bool Replica::is_quiet(Instant now) const {
   return core_.commit() == last && reached_ == last && !core_.waits_for_disk() &&
          callers_.only_wait() && callers_.all(Awaited::comparison).empty() && !stopping_ &&
          !healer_ && (is_address_told_ || self_.address.empty()) && machine_queue_.is_idle() &&
-         files_queue_.is_idle() && !taking_snapshot_ && !compacting_ && sender_.is_idle() &&
-         receiver_.is_idle() && snapshot_turns_.empty() && !needs_to_wake(now);
+         files_queue_.is_idle() && snapshots_.is_idle() && compaction_.is_idle() &&
+         sender_.is_idle() && receiver_.is_idle() && !needs_to_wake(now);
 }
 
 /// The host asks a sleeping replica this once a second.
