@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -89,8 +89,8 @@ def empty_cluster() -> Iterator[Running]:
 
 
 @contextlib.contextmanager
-def kvserver(binary: str) -> Iterator[Running]:
-    with empty_cluster() as running, cluster.Cluster(binary, running.folder) as nodes:
+def kvserver(binary: str, flags: Sequence[str] = ()) -> Iterator[Running]:
+    with empty_cluster() as running, cluster.Cluster(binary, running.folder, flags=flags) as nodes:
         running.port = nodes.http[nodes.state()["leader"]]
         running.processes = list(nodes.processes.values())
         yield running

@@ -104,6 +104,13 @@ TEST_CASE("version 1 neither sends fingerprints nor abridges replies", "[http][o
   CHECK(decode_command(encode(touch, 7), 1).code() == raft::Errc::newer_format);
 }
 
+TEST_CASE("a node that has yet to hear of version 2 sends a fingerprint", "[http][once][version]") {
+  Remembering f(1);
+  f.backend.at_barrier = [&] { f.backend.state.version = {2, 2}; };
+  CHECK(f.send({Method::put, "/v1/kv/a", "1"}).status == 201);
+  CHECK(f.send({Method::put, "/v1/kv/a", "2"}).status == 422);
+}
+
 TEST_CASE("a remembered reply holds no value that was read", "[http][once]") {
   Remembering f;
   const std::string value = "secret" + std::string(GENERATE(0U, 500'000U), 'v');

@@ -276,6 +276,19 @@ TEST_CASE("shards in a ring are founded whatever the order of their starts", "[n
   }
 }
 
+TEST_CASE("a new node joins its other groups after the first one is erased", "[node][group-life]") {
+  GroupNodes nodes;
+  nodes.open(1);
+  nodes.open(2);
+  const raft::Founding both = nodes.list({1, 2});
+  nodes.start(2, 1, both);
+  nodes.start(2, 2, both);
+  nodes.erase(2, 1);
+  nodes.start(1, 2, both);
+  nodes.propose(2, 2, "founded");
+  CHECK(nodes.node(2).identity().cluster == nodes.node(1).identity().cluster);
+}
+
 TEST_CASE("groups that share no node are founded in the cluster that they name",
           "[node][group-life]") {
   GroupNodes nodes;

@@ -425,7 +425,8 @@ std::optional<Refused> Host::go_with(const Hello& hello) {
   const auto refuse = [](std::string why) {
     return Refused{Refusal::wrong_cluster, {}, {}, std::move(why)};
   };
-  if (identity_.identity()->joining.empty()) {
+  const auto awaits_founder = [](const auto& item) { return item.second->awaits_founder(); };
+  if (identity_.identity()->joining.empty() && std::ranges::none_of(groups_, awaits_founder)) {
     return refuse("this node belongs to no cluster yet");
   }
   const Result<void> adopted = adopt(identity_, hello.cluster);

@@ -69,6 +69,7 @@ class HostedGroup final {
   // --- for the host ---
   void tick();
   void receive(ServiceMessage message, Replica::Reply reply);
+  bool awaits_founder() const { return beginning_.awaits_founder(); }
   void claimed(const Hello& by) { beginning_.claimed(by); }
   void failed(const Error& why) { beginning_.failed(why); }
   void close();

@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""Measures how much a comparison of the replicas slows down writes.
+
+    tests/bench/comparison.py KVSERVER [--megabytes 500]
+
+Three nodes hold values of 2 KiB, with each store. Clients overwrite a few further keys at a quarter
+of their highest rate, before and during a comparison. Each second has its p99; shown are their
+median and the highest.
+"""
+import argparse
+import json
+import math
+import os
+import statistics
+import tempfile
+import time
+import urllib.request
+from itertools import islice
+
+from cluster import Cluster
+from large_state import VALUE_BYTES, p99_of
+
+
+def compare(cluster: Cluster) -> str:
+    """The verdict."""
+    url = f"http://127.0.0.1:{cluster.http[1]}/v1/cluster/compare?timeout=5m"
+    with urllib.request.urlopen(url, data=b"") as response:
+        return str(json.load(response)["verdict"])
+
+
+def measure(store: str, cluster: Cluster, binary: str, megabytes: int) -> None:
+    load = {"connections": 64, "value_bytes": VALUE_BYTES, "keys": 1000}
+    cluster.fill(megabytes * 1_000_000 // VALUE_BYTES, VALUE_BYTES)
+    with cluster.loading(binary, **load) as seconds:
+        quarter = int(statistics.mean(second["rate"] for second in islice(seconds, 5)) / 4)
+    time.sleep(5)  # The disk is still busy with that.
+    with cluster.loading(binary, rate=quarter, **load) as seconds:
+        before = list(islice(seconds, 15))
+        begun = time.monotonic()
+        verdict = compare(cluster)
+        took = time.monotonic() - begun
+        meanwhile = list(islice(seconds, math.ceil(took)))
+    failed = sum(second["failed"] for second in before + meanwhile)
+    print(f"{store:8} {verdict:>8} {took:6.1f} s {quarter:10} {failed:7.0f} {p99_of(before)} "
+          f"{p99_of(meanwhile)}", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("kvserver", type=os.path.abspath)
+    parser.add_argument("--megabytes", type=int, default=500)
+    args = parser.parse_args()
+    print("store     verdict     took   writes/s  failed    p99 before     meanwhile")
+    for store in ("memory", "rocksdb"):
+        with tempfile.TemporaryDirectory(prefix="comparison_") as folder:
+            flags = [f"--store={store}", "--max-data=0"]
+            with Cluster(args.kvserver, folder, flags=flags) as cluster:
+                measure(store, cluster, args.kvserver, args.megabytes)
+
+
+if __name__ == "__main__":
+    main()
