@@ -9,8 +9,6 @@ namespace {
 /// What callers get of their replies in one turn.
 constexpr std::size_t reply_bytes_at_once = std::size_t{1} << 20;
 
-constexpr std::size_t tick_stride_max = 4;
-
 /// The answer to a question about a group that does not run here. A node may be added before it
 /// starts the group. Absent: the message needs no answer.
 std::optional<ServiceMessage> not_begun(const ServiceMessage& question, NodeId own) {
@@ -278,16 +276,8 @@ void Host::tick() {
   if (shares_heartbeats() && heartbeats_.is_due(now)) send_heartbeats(now);
   const bool ticks_sleepers = now >= tick_sleepers_at_;
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
-  // The ticks of hundreds of busy groups would leave no time for their messages, so they take
-  // turns.
-  const std::size_t stride =
-      std::clamp<std::size_t>(std::exchange(awake_, 0) / 100, 1, tick_stride_max);
-  std::size_t turn = ++ticks_;
   for (const auto& [id, group] : groups_) {
-    const bool is_due = turn++ % stride == 0;
-    if (!group->is_asleep()) ++awake_;
-    if (group->is_asleep() ? ticks_sleepers : is_due || !group->bears_late_ticks(stride))
-      group->tick();
+    if (ticks_sleepers || !group->is_asleep()) group->tick();
   }
 }
 

@@ -52,10 +52,6 @@ class HostedGroup final {
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
   Status status() const;
-  /// Whether its heartbeats are on time if it gets only one of so many ticks.
-  bool bears_late_ticks(std::size_t stride) const {
-    return static_cast<std::size_t>(options_.timing.heartbeat / options_.timing.tick) > stride;
-  }
   bool is_asleep() const { return replica_ && replica_->is_asleep(); }
   const std::optional<Error>& failure() const {
     return replica_ ? replica_->failure() : beginning_.failure();
@@ -176,8 +172,6 @@ class Host : public TransportHandler, public Driver {
   Gatekeeper gatekeeper_;
   NodeHeartbeats heartbeats_;
   Instant tick_sleepers_at_{};
-  std::size_t ticks_ = 0;
-  std::size_t awake_ = 0;  ///< Groups, at the last tick.
   Directories connected_;
   std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.
   bool peers_changed_ = false;
