@@ -65,13 +65,18 @@ TEST_CASE("a group stops and starts again while the other one serves", "[node][g
 
 TEST_CASE("a group whose machine has failed claims no leadership and starts again",
           "[node][group-life]") {
+  std::atomic<bool> is_logged = false;
   GroupNodes nodes;
+  nodes.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
+    if (line.starts_with("group 2: the group has failed")) is_logged = true;
+  };
   form_shards(nodes);
   const std::uint64_t leader = nodes.group(1, 2).status().leader.value;
   const std::uint64_t other = leader % 3 + 1;
   nodes.machine(leader, 2).before_apply = [] { throw std::runtime_error("a hiccup"); };
   nodes.propose(other, 2, "second");
   nodes.run_until([&] { return nodes.failures(leader).contains(2); });
+  CHECK(is_logged);
   CHECK(nodes.group(leader, 2).status().role == raft::RoleNow::follower);
   CHECK_FALSE(nodes.group(leader, 2).status().leader);
   nodes.stop_group(leader, 2);

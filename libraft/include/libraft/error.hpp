@@ -33,7 +33,7 @@ enum class Errc : std::uint8_t {
   data_missing,      ///< A file of the data directory is gone. Restore it, or join anew.
   newer_format,      ///< The data or the cluster is of a newer version. Start that one.
   transferring,      ///< Not applied. Between nodes: leadership is being handed over.
-  machine_failed,    ///< The state machine threw or broke its contract. Final for this process.
+  machine_failed,    ///< The state machine threw or broke its contract. Its replica stops.
   version_too_old,   ///< Not applied. The request needs a newer version than the cluster runs.
   healing,           ///< Not applied. This replica's state is being replaced; ask another node.
 };

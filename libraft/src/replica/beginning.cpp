@@ -225,6 +225,7 @@ Result<void> Beginning::take_first_state() {
 /// repeats that. Blocks, and changes nothing in memory.
 Result<RecoveredLog> Beginning::found(const Gathering& founders) {
   const std::vector<Member>& members = founders.members();
+  const bool is_first = !ports_.identity.identity()->cluster && !founders.cluster();
   if (const ClusterVersion needed = founded_on_.version();
       founders.shared_version(needed) != needed) {
     return Error{Errc::newer_format, "the backup has version " + to_string(needed) +
@@ -257,9 +258,9 @@ Result<RecoveredLog> Beginning::found(const Gathering& founders) {
   });
   if (!named) return named.error();
   RAFT_LOG(ports_.log, warning,
-           "founded group " + to_string(options_.group) + " of the new cluster " +
-               to_string(cluster) + " in " + home_.folder + ", with the members " +
-               list_of(members) +
+           "founded group " + to_string(options_.group) +
+               (is_first ? " of the new cluster " : " of cluster ") + to_string(cluster) + " in " +
+               home_.folder + ", with the members " + list_of(members) +
                (founded_on_.last > Index{}
                     ? " and the state of entry " + to_string(founded_on_.base.last)
                     : ""));

@@ -54,7 +54,7 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
       parts_(parts),
       beginning_(options, host.driver().home(),
                  {host.identity(), host.driver().transport(), host, parts.worker, parts.store,
-                  parts.engine, host.log(), parts.take_backup, &host.founder_choice(),
+                  parts.engine, host.log(options.group), parts.take_backup, &host.founder_choice(),
                   &parts.machine, &parts.files}) {}
 
 Result<void> HostedGroup::open() {
@@ -73,7 +73,7 @@ Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovere
                   host_.driver().home().address};
   return Replica::open(self, options_, std::move(recovered), parts_.machine,
                        {host_.driver().transport(), parts_.storage, parts_.worker, host_,
-                        parts_.files, host_.log()});
+                        parts_.files, host_.log(id())});
 }
 
 void HostedGroup::install(std::unique_ptr<Replica> replica) {
@@ -177,6 +177,10 @@ Replica* Host::replica(GroupId group) const {
   return found == groups_.end() ? nullptr : found->second->replica();
 }
 
+util::Log Host::log(GroupId group) const {
+  return group == GroupId{} ? log_ : log_.prefixed("group " + to_string(group) + ": ");
+}
+
 // --- groups ---
 
 void Host::take_in(HostedGroup& group) {
@@ -233,7 +237,7 @@ void Host::failed(GroupId group, const Error& why) {
     if (failed->told_leader()) driver_.leader_changed(group, NodeId{}, failed->core().term());
   } else {
     groups_.at(group)->failed(why);
-    RAFT_LOG(log_, error, "the group has failed: " + why.detail);
+    RAFT_LOG(log(group), error, "the group has failed: " + why.detail);
   }
   driver_.failed(group, why);
 }

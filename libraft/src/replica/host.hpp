@@ -146,7 +146,8 @@ class Host : public TransportHandler, public Driver {
 
   HostDriver& driver() { return driver_; }
   IdentityKeeper& identity() { return identity_; }
-  const util::Log& log() const { return log_; }
+  /// Its lines name the group, unless that is the default one.
+  util::Log log(GroupId group) const;
 
  private:
   template <class Call>

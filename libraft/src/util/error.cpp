@@ -35,7 +35,7 @@ Texts texts(Errc code) {
     case Errc::timed_out:
       return {"timed_out", "it did not end in time; nothing was changed"};
     case Errc::removed:
-      return {"removed", "this node is no longer a member of the cluster"};
+      return {"removed", "this node is no longer a member of the group"};
     case Errc::storage_full:
       return {"storage_full",
               "space or descriptors are short; nothing was applied, service resumes by itself"};
@@ -53,7 +53,7 @@ Texts texts(Errc code) {
       return {"transferring",
               "leadership is being transferred; nothing was applied, try again in a moment"};
     case Errc::machine_failed:
-      return {"machine_failed", "the state machine failed; this process can no longer take part"};
+      return {"machine_failed", "the state machine failed; this replica has stopped"};
     case Errc::healing:
       return {"healing", "the state of this replica is damaged and is being replaced"};
     case Errc::version_too_old:

@@ -32,11 +32,17 @@ Log Log::named(std::string component) const {
   return log;
 }
 
+Log Log::prefixed(std::string prefix) const {
+  Log log = *this;
+  log.prefix_ = std::move(prefix);
+  return log;
+}
+
 bool Log::is_on(LogLevel level) const { return shared_ != nullptr && level >= shared_->level; }
 
 void Log::write(LogLevel level, std::string_view line) const {
   if (!is_on(level)) return;
-  const std::string safe = printable(line, line_bytes_max);
+  const std::string safe = prefix_ + printable(line, line_bytes_max);
   const std::lock_guard lock(shared_->one_at_a_time);
   try {
     shared_->sink(level, component_, safe);

@@ -17,6 +17,8 @@ class Log {
 
   /// The same sink under another component name.
   Log named(std::string component) const;
+  /// The same, with this text before each line.
+  Log prefixed(std::string prefix) const;
   bool is_on(LogLevel level) const;
   /// Control bytes are escaped and long lines cut, so that no input can forge a line.
   void write(LogLevel level, std::string_view line) const;
@@ -25,6 +27,7 @@ class Log {
   struct Shared;
   std::shared_ptr<Shared> shared_;
   std::string component_;
+  std::string prefix_;
 };
 
 }  // namespace raft::util
