@@ -75,11 +75,18 @@ TEST_CASE("a rename is durable with the next sync, and its data only with its ow
 }
 
 TEST_CASE("a power cut within a call falls before each of its steps", "[sandbox]") {
+  const bool is_relative = GENERATE(false, true);
   Outcomes outcomes;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     Folder folder({{{"a", {Kind::file, ""}}}}, false, seed);
     const auto image = folder.after_power_cut_in([&] {
-      fs::rename(folder.path() + "/a", folder.path() + "/b");
+      if (is_relative) {
+        const int base = ::open(folder.path().c_str(), O_RDONLY);
+        ::renameat(base, "a", base, "b");
+        ::close(base);
+      } else {
+        fs::rename(folder.path() + "/a", folder.path() + "/b");
+      }
       sync_file(folder.path());
     });
     outcomes.insert(image ? text_of(*image) : "the end");

@@ -33,6 +33,7 @@ enum class Bug : std::uint8_t {
   stores_the_date,
   does_not_reopen,
   salted_snapshots,
+  cannot_remember,
 };
 
 Bytes year() {
@@ -77,6 +78,10 @@ class Journal final : public DurableStateMachine {
       if (key.starts_with("meta/")) records.push_back({key.substr(5), value});
     }
     return records;
+  }
+  Bytes reply_to_remember(const AppliedEntry&, BytesView reply) const override {
+    if (bug_ == Bug::cannot_remember) throw std::runtime_error("nothing to remember");
+    return Bytes(reply);
   }
   Index durable_index() const override { return durable_; }
   void request_durable(Index) override {
@@ -319,6 +324,10 @@ TEST_CASE("a durable machine that is given as a volatile one is refused", "[sim]
   subject.machine = [&] { return std::make_unique<Journal>(folder.path(), Bug::none); };
   subject.command = some_command;
   CHECK_THAT(report_of(subject), Contains("give it as Subject::durable_machine"));
+}
+
+TEST_CASE("a store is asked what sessions remember", "[sim][stores]") {
+  CHECK_THAT(report_of(journal(Bug::cannot_remember)), Contains("nothing to remember"));
 }
 
 TEST_CASE("an apply that reads the date is found at the first seed", "[sim][stores]") {

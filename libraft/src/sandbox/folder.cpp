@@ -41,6 +41,12 @@ Registry& registry() {
   throw std::system_error(errno, std::generic_category(), "the simulator cannot " + what);
 }
 
+fs::path path_of(int descriptor) {
+  std::error_code ignored;
+  if (descriptor == AT_FDCWD) return fs::current_path(ignored);
+  return fs::read_symlink("/proc/self/fd/" + std::to_string(descriptor), ignored);
+}
+
 /// An append is cut at any byte, also one after a truncation. Of other changes each page survives
 /// or vanishes on its own.
 Bytes settle(const Bytes& synced, Bytes written, bool was_emptied, core::Random& random) {
@@ -103,8 +109,7 @@ class Folder::File {
   }
   /// What a power cut leaves of `now`, the present content.
   Bytes left_of(const Bytes& now, core::Random& random) const {
-    const bool was_emptied =
-        mark_ != nullptr && !now.empty() && BytesView(mark_, marker.size()) != marker;
+    const bool was_emptied = mark_ != nullptr && !now.empty() && !is_marked();
     return settle(synced_, now, was_emptied, random);
   }
 
@@ -119,6 +124,17 @@ class Folder::File {
     if (page == MAP_FAILED) fail("map a file of a store");
     mark_ = static_cast<char*>(page);
     marker.copy(mark_, marker.size());
+  }
+  /// The kernel reads the page for us: a thread of the store may truncate the file at any moment,
+  /// and to touch the page then would raise SIGBUS.
+  bool is_marked() const {
+    std::array<int, 2> pipe{};
+    if (::pipe2(pipe.data(), O_CLOEXEC) != 0) fail("open a pipe");
+    Bytes copy(marker.size(), '\0');
+    const bool is_read =
+        ::write(pipe[1], mark_, copy.size()) > 0 && ::read(pipe[0], copy.data(), copy.size()) > 0;
+    for (const int end : pipe) ::close(end);
+    return is_read && copy == marker;
   }
   void unmark() {
     if (mark_ != nullptr) ::munmap(std::exchange(mark_, nullptr), page_bytes);
@@ -185,9 +201,7 @@ void Folder::step() {
 bool Folder::sync(int descriptor) {
   const std::lock_guard lock(registry().mutex);
   if (registry().folders.empty()) return false;
-  std::error_code ignored;
-  Folder* const folder =
-      holding(fs::read_symlink("/proc/self/fd/" + std::to_string(descriptor), ignored));
+  Folder* const folder = holding(path_of(descriptor));
   struct stat status {};
   if (folder == nullptr || ::fstat(descriptor, &status) != 0) return false;
   folder->step();
@@ -199,10 +213,11 @@ bool Folder::sync(int descriptor) {
   return true;
 }
 
-int Folder::rename(const char* to, const std::function<int()>& real) {
+int Folder::rename(int base, const char* to, const std::function<int()>& real) {
   // Held during the rename, so that no listing misses both names.
   const std::lock_guard lock(registry().mutex);
-  if (Folder* const folder = holding(to)) folder->step();
+  if (registry().folders.empty()) return real();
+  if (Folder* const folder = holding(path_of(base) / to)) folder->step();
   return real();
 }
 

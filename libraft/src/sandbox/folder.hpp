@@ -47,7 +47,8 @@ class Folder {
   // --- for system_calls.cpp ---
   /// False: the descriptor belongs to no folder.
   static bool sync(int descriptor);
-  static int rename(const char* to, const std::function<int()>& real);
+  /// `to` is relative to the descriptor `base`, as for renameat().
+  static int rename(int base, const char* to, const std::function<int()>& real);
 
  private:
   class File;

@@ -52,8 +52,20 @@ extern "C" {
 
 [[gnu::weak, gnu::visibility("default")]] int rename(const char* from, const char* to) noexcept {
   static const auto real = hidden<int(const char*, const char*)>("rename");
-  return Folder::rename(to, [&] {
-    return real != nullptr ? real(from, to) : ::renameat(AT_FDCWD, from, AT_FDCWD, to);
+  if (real == nullptr) return ::renameat(AT_FDCWD, from, AT_FDCWD, to);
+  return Folder::rename(AT_FDCWD, to, [&] { return real(from, to); });
+}
+
+[[gnu::weak, gnu::visibility("default")]] int renameat(int from_folder, const char* from,
+                                                       int to_folder, const char* to) noexcept {
+  return ::renameat2(from_folder, from, to_folder, to, 0);
+}
+
+[[gnu::weak, gnu::visibility("default")]] int renameat2(int from_folder, const char* from,
+                                                        int to_folder, const char* to,
+                                                        unsigned flags) noexcept {
+  return Folder::rename(to_folder, to, [&] {
+    return static_cast<int>(::syscall(SYS_renameat2, from_folder, from, to_folder, to, flags));
   });
 }
 

@@ -55,6 +55,9 @@ class StoredMachine final : public DurableStateMachine {
   std::unique_ptr<SnapshotReader> capture_for_digest() override {
     return observed_.capture_for_digest();
   }
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
+    return observed_.reply_to_remember(entry, reply);
+  }
   void on_restored(Index last) override { machine_.on_restored(last); }
   bool has_prior_state() const override { return machine_.has_prior_state(); }
   bool may_block() const override { return observed_.may_block(); }
