@@ -129,4 +129,41 @@ TEST_CASE("damage that only a read has found ends the replica", "[replica][durab
   CHECK(group.replica({1}).failure()->detail == "a damaged file");
 }
 
+TEST_CASE("whichever call of a machine throws, the replica fails and answers",
+          "[replica][durable]") {
+  const std::string_view call = GENERATE("apply", "durable_index", "request_durable", "damage");
+  const bool is_memory = GENERATE(false, true);
+  MachineTraits traits;
+  traits.may_block = GENERATE(false, true);
+  CAPTURE(call, is_memory, traits.may_block);
+  NoWitness witness;
+  RegisterStore store;
+  HandGroup group(
+      1, {}, [&](NodeId) { return std::make_unique<DurableRegister>(witness, traits, store); });
+  group.propose(1);
+  store.on_call = [&](std::string_view called) {
+    if (called == call && is_memory) throw std::bad_alloc();
+    if (called == call) throw std::runtime_error("a hiccup");
+  };
+  Replica& replica = group.replica({1});
+  const auto told = HandGroup::nobody();
+  replica.take_snapshot(HandGroup::tell(told));
+  replica.propose({}, never, [](const Result<Applied>&) {});
+  group.run_for(seconds(1));
+  REQUIRE(replica.failure());
+  CHECK_THAT(replica.failure()->detail, Catch::Contains(is_memory ? "bad_alloc" : "a hiccup"));
+  CHECK(told->value().code() == Errc::machine_failed);
+}
+
+TEST_CASE("a replica that runs out of memory in a turn fails and answers", "[replica]") {
+  HandGroup group(3);
+  const NodeId leader = group.leader();
+  group.node(leader).outbox.lacks_memory = true;
+  const auto told = HandGroup::nobody();
+  group.replica(leader).read(ReadLevel::linearizable, never, {}, HandGroup::tell(told));
+  group.run_for(seconds(1));
+  CHECK(told->value().code() == Errc::machine_failed);
+  CHECK(group.replica(leader).status().role == RoleNow::follower);
+}
+
 }  // namespace raft::replica

@@ -18,7 +18,10 @@ namespace raft::test {
 /// Keeps what was sent, and delivers nothing.
 struct HandTransport : Transport {
   void set_peers(const std::map<NodeId, std::string>&) override {}
-  void send(GroupId, const Message& message) override { messages.push_back(message); }
+  void send(GroupId, const Message& message) override {
+    if (lacks_memory) throw std::bad_alloc();
+    messages.push_back(message);
+  }
   void send(GroupId, const ServiceMessage& message) override { services.push_back(message); }
   void send_bulk(GroupId, const ServiceMessage& message) override { bulk.push_back(message); }
   void flush() override {}
@@ -32,6 +35,7 @@ struct HandTransport : Transport {
 
   std::uint32_t version = 1;  ///< Of all connections.
   bool proves_all = true;
+  bool lacks_memory = false;
   std::vector<NodeId> disconnected;
   std::vector<Message> messages;
   std::vector<ServiceMessage> services;

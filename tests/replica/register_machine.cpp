@@ -162,7 +162,10 @@ void RegisterStore::power_cut(core::Random& random) {
   flush();
 }
 
-Bytes DurableRegister::apply(const AppliedEntry& entry) { return core_.apply(entry, state_); }
+Bytes DurableRegister::apply(const AppliedEntry& entry) {
+  store_.on_call("apply");
+  return core_.apply(entry, state_);
+}
 
 Result<void> DurableRegister::commit(Index applied, std::span<const MetaRecord> meta) {
   if (store_.is_full()) return Error{Errc::storage_full, "no space for registers"};

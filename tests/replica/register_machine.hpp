@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -117,6 +118,8 @@ class RegisterStore {
   void power_cut(core::Random& random);
 
   std::optional<Error> damage;  ///< What a read has found.
+  /// Hears the names of some calls of the machine, and may throw.
+  std::function<void(std::string_view)> on_call = [](std::string_view) {};
 
  private:
   std::deque<Version> versions_{Version{}};  ///< The flushed one first.
@@ -138,9 +141,18 @@ class DurableRegister final : public DurableStateMachine {
   bool may_block() const override { return core_.traits().may_block; }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
-  Index durable_index() const override { return store_.durable_index(); }
-  void request_durable(Index) override { flush_wanted_ = true; }
-  std::optional<Error> damage() const override { return store_.damage; }
+  Index durable_index() const override {
+    store_.on_call("durable_index");
+    return store_.durable_index();
+  }
+  void request_durable(Index) override {
+    store_.on_call("request_durable");
+    flush_wanted_ = true;
+  }
+  std::optional<Error> damage() const override {
+    store_.on_call("damage");
+    return store_.damage;
+  }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override;
 

@@ -54,15 +54,15 @@ class Call {
   /// What the handler throws leaves through the thread that runs the context, a little later, so
   /// that whatever the node is doing comes to its end.
   void complete(boost::system::error_code error, Args... args) {
-    if (!elsewhere_ && strand_.running_in_this_thread()) {
-      try {
+    try {
+      if (!elsewhere_ && strand_.running_in_this_thread()) {
         return run(std::move(handler_), work_, error, std::move(args)...);
-      } catch (...) {
-        return boost::asio::post(
-            strand_, [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
       }
+      boost::asio::dispatch(executor(), bind(error, std::move(args)...));
+    } catch (...) {
+      boost::asio::post(strand_,
+                        [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
     }
-    boost::asio::dispatch(executor(), bind(error, std::move(args)...));
   }
   /// For use within the initiating call, where the handler must not run.
   void complete_later(boost::system::error_code error, Args... args) {

@@ -30,8 +30,12 @@ void Compaction::request_durable_if_due() {
 void Compaction::request_durable(Index upto) {
   if (std::exchange(requesting_durable_, true)) return;
   durable_requested_ = upto;
-  machine_queue_.run([this, upto] { machine_.request_durable(upto); },
-                     [this] { requesting_durable_ = false; });
+  auto result = std::make_shared<Result<void>>();
+  machine_queue_.run([this, upto, result] { *result = machine_.request_durable(upto); },
+                     [this, result] {
+                       requesting_durable_ = false;
+                       if (!*result) owner_.fail(result->error());
+                     });
 }
 
 void Compaction::no_entries_to_send(NodeId peer, const Error& error) {

@@ -1,4 +1,5 @@
 // Requests that other nodes forward to this one, and answers to those that it has forwarded.
+#include <new>
 #include <utility>
 
 #include "protocol/limits.hpp"
@@ -14,7 +15,7 @@ std::uint8_t error_in(const Result<Applied>& result) {
 
 }  // namespace
 
-void Replica::receive(ServiceMessage message, Reply reply) {
+void Replica::receive(ServiceMessage message, Reply reply) try {
   const NodeId from = message.from;
   if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
     if (from == core_.leader()) sleep_asked_ = *sleep;
@@ -75,6 +76,8 @@ void Replica::receive(ServiceMessage message, Reply reply) {
     healer_->received(from, *help, now());
   }
   wake();
+} catch (const std::bad_alloc&) {
+  out_of_memory();
 }
 
 // --- forwarded requests: they travel one hop, or one could circle while leaders change

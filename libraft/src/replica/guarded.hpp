@@ -2,21 +2,17 @@
 #pragma once
 
 #include <exception>
-#include <new>
 #include <string>
 
 #include <libraft/error.hpp>
 
 namespace raft::replica {
 
-/// The result of `call`, or an error with this code and the text of its exception. bad_alloc is
-/// passed on: nothing can be promised without memory.
+/// The result of `call`, or an error with this code and the text of its exception.
 template <class Call>
 auto guarded(Errc code, const char* who, Call call) -> decltype(call()) {
   try {
     return call();
-  } catch (const std::bad_alloc&) {
-    throw;
   } catch (const std::exception& error) {
     return Error{code, std::string(who) + " threw: " + error.what()};
   } catch (...) {

@@ -1,7 +1,6 @@
 #include "replica/machine.hpp"
 
 #include <exception>
-#include <new>
 #include <stdexcept>
 #include <utility>
 
@@ -76,14 +75,31 @@ auto Machine::unless_failed(Call call) -> decltype(call()) {
   return result;
 }
 
-Index Machine::durable_index() const { return durable_ ? durable_->durable_index() : Index{}; }
+Index Machine::durable_index() {
+  if (!durable_) return {};
+  const auto index = guarded_machine([&]() -> Result<Index> { return durable_->durable_index(); });
+  if (!index) no_durable_index_ = index.error();
+  return index ? *index : Index{};
+}
 
-void Machine::request_durable(Index upto) {
-  if (durable_) durable_->request_durable(upto);
+Result<void> Machine::request_durable(Index upto) {
+  return guarded_machine([&]() -> Result<void> {
+    if (durable_) durable_->request_durable(upto);
+    return {};
+  });
 }
 
 std::optional<Error> Machine::damage() const {
-  return durable_ ? durable_->damage() : std::nullopt;
+  return no_durable_index_ ? no_durable_index_ : reported_damage();
+}
+
+std::optional<Error> Machine::reported_damage() const {
+  if (!durable_) return std::nullopt;
+  const auto found = guarded_machine([&]() -> Result<void> {
+    const std::optional<Error> damage = durable_->damage();
+    return damage ? Result<void>(*damage) : Result<void>();
+  });
+  return found ? std::nullopt : std::optional(found.error());
 }
 
 Result<void> Machine::load() {
@@ -167,8 +183,6 @@ Bytes Machine::apply_one(const Entry& entry, const Command& command) {
     return machine_.apply({entry.index, entry.term, entry.time, command.bytes, version()});
   } catch (const NewerFormat& unknown) {
     throw NewerFormat(with_command(unknown.what()));
-  } catch (const std::bad_alloc&) {
-    throw;
   } catch (const std::exception& error) {
     throw std::runtime_error(with_command(error.what()));
   } catch (...) {
@@ -234,7 +248,7 @@ Result<void> Machine::quarantine() {
 
 /// The machine may have found its damage after the restore was queued.
 Result<void> Machine::make_way_for_restore() {
-  const std::optional<Error> trouble = failure_ ? failure_ : damage();
+  const std::optional<Error> trouble = failure_ ? failure_ : reported_damage();
   if (!heals_ || !trouble || !is_damage(*trouble)) return {};
   Result<void> kept = quarantine();
   if (kept) failure_.reset();

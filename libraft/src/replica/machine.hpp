@@ -47,10 +47,10 @@ class Machine {
 
   bool may_block() const { return machine_.may_block(); }
   bool is_durable() const { return durable_ != nullptr; }
-  /// What survives a power cut; any thread. 0 for a volatile machine.
-  Index durable_index() const;
-  void request_durable(Index upto);
-  /// What reads have found. Any thread.
+  /// What survives a power cut; 0 for a volatile machine. The replica's thread may ask at any time.
+  Index durable_index();
+  Result<void> request_durable(Index upto);
+  /// What reads have found, or durable_index() has thrown. Asked as durable_index() is.
   std::optional<Error> damage() const;
 
   /// See Status::oldest_session. Any thread.
@@ -83,6 +83,7 @@ class Machine {
   template <class Call>
   auto unless_failed(Call call) -> decltype(call());
   Result<Capture> capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)());
+  std::optional<Error> reported_damage() const;
   Result<void> make_way_for_restore();
   ClusterVersion version() const { return applied_.membership.membership->version; }
   void follow_version();
@@ -97,6 +98,7 @@ class Machine {
   Sessions sessions_;
   SnapshotMeta applied_;
   std::optional<Error> failure_;
+  std::optional<Error> no_durable_index_;
   std::atomic<Duration> oldest_session_{};
   const bool heals_;
   bool is_quarantined_ = false;

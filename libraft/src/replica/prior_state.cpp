@@ -57,6 +57,7 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine, const Member& f
   if (own.durable_index() > Index{}) {
     if (const Result<void> loaded = own.load(); !loaded) return loaded.error();
   }
+  if (const std::optional<Error> damage = own.damage()) return *damage;
   Result<Capture> capture = own.capture();
   if (!capture) return capture.error();
   if (capture->meta.last.index == Index{}) {

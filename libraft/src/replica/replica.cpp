@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <new>
 #include <tuple>
 #include <utility>
 
@@ -178,7 +179,7 @@ Instant Replica::now() {
   return now;
 }
 
-void Replica::receive(const Message& message) {
+void Replica::receive(const Message& message) try {
   // No correct node gets that far ahead in one step; to adopt such a term would use up the numbers.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
   // A peer that sends one may send thousands: one line per pause tells their count.
@@ -206,6 +207,8 @@ void Replica::receive(const Message& message) {
     leader_clock_.heard(message, now);
   }
   wake();
+} catch (const std::bad_alloc&) {
+  out_of_memory();
 }
 
 /// A new connection may replace one whose end was never reported, for example after a power cut of
@@ -242,7 +245,7 @@ void Replica::refused(NodeId peer, const Refused& why) {
   fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
 }
 
-void Replica::tick() {
+void Replica::tick() try {
   if (failure_ || (asleep_since_ && !needs_to_wake(ports_.driver.now()))) return;
   if (const auto damage = machine_->damage(); damage && !healer_) state_is_bad(*damage);
   if (failure_) return;
@@ -259,12 +262,15 @@ void Replica::tick() {
   if (now - last_maintenance_ >= std::chrono::milliseconds(100)) {
     last_maintenance_ = now;
     if (!healer_) maintain_log();
+    if (failure_) return;
     tell_address();
     maintain_version();
     ask_for_comparison();
     follow_preference();
   }
   if (core_.has_ready() || callers_.waiting_for({Awaited::leader})) wake();
+} catch (const std::bad_alloc&) {
+  out_of_memory();
 }
 
 void Replica::maintain_version() {
@@ -298,7 +304,7 @@ void Replica::follow_preference() {
 
 // --- the turn ---
 
-void Replica::pump() {
+void Replica::pump() try {
   is_pumping_ = true;
   wake_peers();
   if (!failure_) applier_.apply_next();
@@ -314,6 +320,8 @@ void Replica::pump() {
   tell_waiting();
   sleep_if_idle();
   is_pumping_ = false;
+} catch (const std::bad_alloc&) {
+  out_of_memory();
 }
 
 void Replica::run_completions(std::size_t bytes_max) {
@@ -528,6 +536,12 @@ void Replica::fail(Error error) {
   give_up_all(error);
   ports_.driver.failed(group(), error);
   wake();
+}
+
+/// A step was left half done, so the replica cannot go on.
+void Replica::out_of_memory() {
+  is_pumping_ = false;
+  fail({Errc::machine_failed, "the process is out of memory"});
 }
 
 void Replica::stop() {

@@ -139,6 +139,7 @@ class Replica final : Owner {
   void observe(const core::Note& note);
   void fail_if_removed();
   void fail_if_too_old();
+  void out_of_memory();
   void maintain_version();
   void follow_preference();
   void contradicted(NodeId by, const std::string& how);
