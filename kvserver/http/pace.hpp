@@ -24,10 +24,10 @@ class Pace {
     moved_before_ = moved;
   }
 
-  /// Begins the next period if enough has moved.
-  bool is_slow(Clock::time_point now, std::uint64_t moved) {
+  /// Begins the next period if enough has moved. That may take so many `periods`.
+  bool is_slow(Clock::time_point now, std::uint64_t moved, int periods = 1) {
     if (moved - moved_before_ >= demanded_) begin(now, moved);
-    return now - since_ > grace_;
+    return now - since_ > periods * grace_;
   }
 
  private:

@@ -181,7 +181,8 @@ class Session final : public HttpSession,
   }
 
   void check_deadline() override {
-    if (sending_ && sending_pace_.is_slow(shared_->now, sent_)) {
+    const int periods = is_crowded() ? 1 : limits_.write_periods;
+    if (sending_ && sending_pace_.is_slow(shared_->now, sent_, periods)) {
       ++counters_.connections_slow;
       return close();
     }
@@ -554,10 +555,11 @@ class Session final : public HttpSession,
     if (in_.size() == 0 && in_.capacity() > rest_bytes_max && !receiving_) in_.shrink_to_fit();
   }
 
+  bool is_crowded() const { return counters_.reply_bytes_unsent > limits_.all_reply_bytes_max / 2; }
+
   bool has_room() const {
     // Where clients together leave too much unread, each may leave only a little.
-    const bool is_crowded = counters_.reply_bytes_unsent > limits_.all_reply_bytes_max / 2;
-    const std::size_t bytes_max = is_crowded ? rest_bytes_max : limits_.reply_bytes_max;
+    const std::size_t bytes_max = is_crowded() ? rest_bytes_max : limits_.reply_bytes_max;
     return is_closed() || out_.size() + sending_bytes_.size() - sent_ <= bytes_max;
   }
 

@@ -40,6 +40,9 @@ struct HttpLimits {
   /// came fast earlier buys no rest.
   raft::Duration body_grace = std::chrono::seconds(5);
   raft::Duration write_grace = std::chrono::seconds(10);
+  /// The kernel hides a reader's progress until it has taken 150 kB or more, so a reply gets so
+  /// many times `write_grace`, unless unread replies take half of `all_reply_bytes_max`.
+  int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
   /// Load balancers keep connections for a minute; this side is to be the more patient one.
   raft::Duration idle = std::chrono::seconds(75);

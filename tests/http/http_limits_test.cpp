@@ -86,6 +86,48 @@ TEST_CASE("a client that does not read its replies is cut", "[http][limits][H03]
   CHECK(f.counters.replies[static_cast<std::size_t>(kv::RouteClass::kv)][200] < 20);
 }
 
+TEST_CASE("a reader may pause for longer while few replies are unread", "[http][limits]") {
+  kv::HttpLimits limits = impatient();
+  limits.idle = limits.head_deadline = std::chrono::minutes(1);
+  limits.write_grace = std::chrono::milliseconds(100);
+  const bool is_crowded = GENERATE(false, true);
+  if (is_crowded) {
+    limits.all_reply_bytes_max = std::size_t{5} << 20;
+    limits.write_periods = 10'000;
+  }
+  const auto begun = std::chrono::steady_clock::now();
+  ServerFixture f(limits);
+  f.backend.put("k", std::string(std::size_t{4} << 20, 'v'));
+  RawClient client = f.client();
+  client.send(get("/v1/kv/k?consistency=stale"));
+  REQUIRE(f.run_until([&] { return f.counters.connections_slow == 1; }));
+  CHECK(std::chrono::steady_clock::now() - begun > (is_crowded ? 1 : 3) * limits.write_grace);
+}
+
+// Would catch kernel buffers so large that they hide a steady reader until it is cut off.
+TEST_CASE("the server notices a client that reads 10 kB a second", "[http][limits]") {
+  const kv::HttpLimits limits;
+  const auto seconds =
+      static_cast<std::size_t>(limits.write_periods * limits.write_grace / std::chrono::seconds(1));
+  ServerFixture f;
+  f.backend.put("k", std::string(std::size_t{4} << 20, 'v'));
+  RawClient client = f.client();
+  // The kernel doubles it, to the size that a new connection has, and does not let it grow.
+  client.socket().set_option(boost::asio::socket_base::receive_buffer_size(64 << 10));
+  client.send(get("/v1/kv/k?consistency=stale"));
+  REQUIRE(f.run_until([&] { return f.counters.reply_bytes_unsent != 0; }));
+  std::string bytes(10'000 * seconds, '\0');
+  for (int period = 0; period < 5; ++period) {
+    const std::uint64_t wanted = f.counters.bytes_sent + limits.bytes_per_second_min * seconds;
+    auto rest = boost::asio::buffer(bytes);
+    REQUIRE(f.run_until([&] {
+      boost::system::error_code would_block;
+      rest += client.socket().read_some(rest, would_block);
+      return rest.size() == 0 && f.counters.bytes_sent >= wanted;
+    }));
+  }
+}
+
 // Would catch: a thousand clients that ask for large values and read nothing, and all memory gone.
 TEST_CASE("what clients do not read is bounded over all of them", "[http][limits][H03]") {
   kv::HttpLimits limits = impatient();

@@ -274,6 +274,7 @@ TEST_CASE("what silent watchers have not read is bounded", "[http][watch]") {
   limits.all_reply_bytes_max = std::size_t{4} << 20;
   limits.sweep = std::chrono::milliseconds(5);
   limits.write_grace = std::chrono::seconds(2);
+  limits.write_periods = 1;
   limits.idle = limits.linger_pause = std::chrono::minutes(1);
   Watched f(limits);
   std::vector<std::unique_ptr<RawClient>> silent;
