@@ -28,21 +28,21 @@ std::uint64_t least_limit(const fs::path& root, fs::path group, const char* file
 
 }  // namespace
 
-std::uint64_t usable_memory() {
+std::uint64_t usable_memory(const std::string& root) {
   std::uint64_t usable = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
                          static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  std::ifstream groups("/proc/self/cgroup");
+  const fs::path mount = root + "/sys/fs/cgroup";
+  std::ifstream groups(root + "/proc/self/cgroup");
   // "0::/path" is version 2, "4:memory:/path" version 1.
   for (std::string line; std::getline(groups, line);) {
     const std::string path = line.substr(std::min(line.size(), line.find(":/") + 1));
     if (line.starts_with("0::")) {
       // Above memory.high the kernel throttles the process.
       for (const char* file : {"memory.max", "memory.high"}) {
-        usable = std::min(usable, least_limit("/sys/fs/cgroup", path, file));
+        usable = std::min(usable, least_limit(mount, path, file));
       }
     } else if (line.find(":memory:") != line.npos) {
-      const fs::path root = "/sys/fs/cgroup/memory";
-      usable = std::min(usable, least_limit(root, path, "memory.limit_in_bytes"));
+      usable = std::min(usable, least_limit(mount / "memory", path, "memory.limit_in_bytes"));
     }
   }
   return usable;

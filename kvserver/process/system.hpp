@@ -9,7 +9,8 @@
 namespace kv {
 
 /// The machine's memory, or what the process's control groups allow, if that is less. In bytes.
-std::uint64_t usable_memory();
+/// /proc and /sys are read below `root`.
+std::uint64_t usable_memory(const std::string& root = {});
 
 /// The limit on a store in so much memory. A node that installs a snapshot holds the new data
 /// beside the old, and a backup or snapshot keeps what is overwritten while it is read.

@@ -1,9 +1,12 @@
 // What the cache admits near its limit and on a short disk, over a fake cluster.
 #include <catch2/catch.hpp>
 #include <chrono>
+#include <filesystem>
+#include <fstream>
 
 #include "http/service_fixture.hpp"
 #include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/system.hpp"
 
 namespace http_test {
@@ -111,6 +114,27 @@ TEST_CASE("the default limit leaves memory for three copies of the data", "[http
   CHECK(default_data_limit(512 * mebibyte) == 128 * mebibyte);
   CHECK(default_data_limit(3200 * mebibyte) == 1024 * mebibyte);
   CHECK(default_data_limit(GENERATE(0U, 128U, 150U) * mebibyte) == 16 * mebibyte);
+}
+
+TEST_CASE("the usable memory is the least limit of the control groups", "[http][cache]") {
+  const auto folder = kv::TemporaryFolder::make();
+  REQUIRE(folder);
+  const std::string root = (*folder)->path();
+  const auto write = [&](const std::string& name, const char* text) {
+    std::filesystem::create_directories(std::filesystem::path(root + name).parent_path());
+    std::ofstream(root + name) << text << '\n';
+  };
+  write("/proc/self/cgroup", "0::/slice/unit");
+  write("/sys/fs/cgroup/slice/unit/memory.max", "9000");
+  write("/sys/fs/cgroup/slice/unit/memory.high", "max");
+  CHECK(usable_memory(root) == 9000);
+  write("/sys/fs/cgroup/slice/unit/memory.high", "8000");
+  CHECK(usable_memory(root) == 8000);
+  write("/sys/fs/cgroup/slice/memory.high", "7000");
+  CHECK(usable_memory(root) == 7000);
+  write("/proc/self/cgroup", "5:cpu:/other\n4:memory:/unit");
+  write("/sys/fs/cgroup/memory/unit/memory.limit_in_bytes", "6000");
+  CHECK(usable_memory(root) == 6000);
 }
 
 TEST_CASE("the default limit evicts nothing that version 1 has admitted", "[http][cache]") {
