@@ -36,7 +36,7 @@ Bytes derived_client(const Permit& permit, std::string_view kind, std::string_vi
   return name;
 }
 
-// Absent: not of the form "N". Weak tags are never given here, so none is taken.
+// Absent: not of the form "N".
 std::optional<Index> parse_tag(std::string_view text) {
   // A proxy that compresses makes tags weak. Ours name the very bytes all the same.
   if (text.starts_with("W/")) text.remove_prefix(2);

@@ -33,7 +33,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
     case Errc::session_expired:
       return {ProblemCode::session_expired,
               "this Idempotency-Key is below the window, or its client is not known; take another "
-              "name and count from 1",
+              "name and count from 1. Put quotes around a key that only looks like CLIENT:SEQUENCE",
               Effect::unknown};
     case Errc::conflict:
       return {ProblemCode::conflict, "a membership change is under way or the index did not match"};
