@@ -94,6 +94,29 @@ TEST_CASE("keys that are read on any node survive a scan", "[system][start][evic
         boost::json::array{{{"key", "old1"}}, {{"key", "old2"}}, {{"key", "old3"}}});
 }
 
+TEST_CASE("a limit that changes with the leader shows in the log", "[system][start][evict]") {
+  Cluster cluster("memory");
+  cluster.found(2);
+  const auto limit_of = [](int id) { return std::to_string(id) + "MiB"; };
+  for (const int id : {2, 1}) {
+    cluster.kill(id);
+    cluster.start_again(id, "--max-data=" + limit_of(id));
+    cluster.wait_ready(id);
+  }
+  for (const int leader : {1, 2}) {
+    const int follower = 3 - leader;
+    const std::string warning = "the limit on data is now " + limit_of(leader) +
+                                ", the leader's --max-data, but this node's is " +
+                                limit_of(follower);
+    wait_for(warning, [&] {
+      cluster.client(leader).post("/v1/cluster/leader", "{\"to\":" + std::to_string(leader) + "}");
+      return cluster.log(follower).find(warning) != std::string::npos;
+    });
+    CHECK_THAT(cluster.client(follower).get("/metrics").body,
+               Catch::Contains("kv_own_data_limit_bytes " + std::to_string(follower << 20) + "\n"));
+  }
+}
+
 TEST_CASE("a full cache says so, and the space of deleted keys returns", "[system][start][evict]") {
   Cluster cluster(any_store(), {"--max-data=16MiB", "--snapshot-log-bytes=4MiB"});
   cluster.found(1);

@@ -24,6 +24,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   write_secret(own, "first\n");
   Cluster cluster(any_store(), {"--token-file=" + tokens, "--join-token-file=" + own});
   cluster.found(2);  // With the token, as all that the cluster's clients do.
+  CHECK_THAT(cluster.log(2), Catch::Contains("starts: TLS is off, tokens are on"));
   HttpClient stranger(cluster.http(2));
   CHECK(stranger.get("/v1/kv/a").status == 401);
   CHECK(stranger.get("/readyz").status == 200);
