@@ -170,6 +170,26 @@ TEST_CASE("a new leader tells the store the time at once", "[http][cache][ttl]")
   CHECK(f.backend.commands == std::vector(2, encode(Command{})));
 }
 
+// Catches an eviction of the keys that a new leader has in its log and not yet in its store.
+TEST_CASE("a new leader lowers a default limit only once it has caught up", "[http][cache]") {
+  CacheFixture f({.data_bytes_max = 3000, .former_bytes_max = 50'000});
+  f.backend.state.version = {2, 2};
+  f.backend.apply({{Kind::set_limit, {}, "50000"}});
+  f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
+  f.backend.state.last_index = f.backend.state.applied.next().next();  // Its tick is one of them.
+  Housekeeper housekeeper(f.cache, 0);
+  housekeeper.start();
+  REQUIRE(run_until(f.context, [&] { return !f.backend.commands.empty(); }));
+  REQUIRE(f.backend.commands.front() == encode(Command{}));
+
+  const bool holds_more = GENERATE(true, false);
+  f.backend.put("late", std::string(holds_more ? 10'000U : 10U, 'v'));
+  if (holds_more) f.backend.where.term = {8};  // Else it would have nothing to propose.
+  REQUIRE(run_until(f.context, [&] { return f.backend.commands.size() == 2; }));
+  const Command lowering{{Kind::set_limit, {}, "3000"}};
+  CHECK(f.backend.commands.back() == encode(holds_more ? Command{} : lowering));
+}
+
 TEST_CASE("the marks of a node are bounded, and each command is well-formed",
           "[http][cache][evict]") {
   const std::size_t key_bytes = GENERATE(std::size_t{8}, key_bytes_max);

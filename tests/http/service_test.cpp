@@ -331,6 +331,23 @@ TEST_CASE("a request that needs a newer version names the old members", "[http][
   CHECK_THAT(refused.body, Catch::Contains("node 2 runs version 1"));
 }
 
+// A client takes 409 or 400 as final, though another node would serve its request.
+TEST_CASE("a node that its cluster has refused sends clients elsewhere", "[http][service]") {
+  Fixture f;
+  const raft::Errc why =
+      GENERATE(raft::Errc::conflict, raft::Errc::id_taken, raft::Errc::invalid_argument);
+  f.backend.failure = why;
+  CHECK(f.serve(Method::put, "/v1/kv/k", "v").status / 100 == 4);
+  f.backend.state.failure = raft::Error{why, "about this node"};
+  for (const Response& refused :
+       {f.serve(Method::put, "/v1/kv/k", "v"), f.serve(Method::get, "/v1/kv/k"),
+        f.serve(Method::get, "/v1/snapshot"), f.serve(Method::delete_, "/v1/cluster/members/2")}) {
+    CHECK(refused.status == 503);
+    CHECK(code(refused) == "draining");
+    CHECK(header(refused, "X-KV-Applied") == "no");
+  }
+}
+
 TEST_CASE("errors name another leader where one is known", "[http][service][O03]") {
   Fixture f;
   f.backend.failure = raft::Errc::not_leader;

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <atomic>
+#include <chrono>
 #include <fstream>
 #include <iterator>
 #include <thread>
@@ -153,8 +154,10 @@ TEST_CASE("a flush that finds no descriptor is made up for", "[kv][rocks][O01]")
   {
     const test_support::NoDescriptors none;
     driver.durable().request_durable({1});
-    while (!is_short) std::this_thread::yield();
+    const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (!is_short && std::chrono::steady_clock::now() < until) std::this_thread::yield();
   }
+  REQUIRE(is_short.load());
   driver.apply(put_command("b", "2"), {2});
   driver.commit({2});
   test::await_durable(driver.durable(), {2});

@@ -1,8 +1,11 @@
 // Groups stop, start again and are erased while their nodes and the other groups run.
+#include <boost/asio/executor_work_guard.hpp>
 #include <catch2/catch.hpp>
 #include <filesystem>
 
 #include "node/group_nodes.hpp"
+#include "node/group_ports.hpp"
+#include "storage/scripted_engine.hpp"
 
 using boost::system::error_code;
 using Catch::Contains;
@@ -116,6 +119,63 @@ TEST_CASE("the stop of a group waits for its machine, and answers what is pendin
     CHECK_FALSE(nodes.outcome([&](auto done) { nodes.node(1).async_stop({}, done); }));
     CHECK(stopped == error_code(Errc::stopped));
   }
+}
+
+// The flag is relaxed, so that ThreadSanitizer sees a worker that reads what the stop changes.
+TEST_CASE("the stop of a group waits for a backup that is being captured", "[node][group-life]") {
+  std::atomic<bool> is_capturing{false};
+  GroupNodes nodes;
+  test::Gate gate;
+  nodes.open(1);
+  nodes.start(1, 1, test::bootstrap(), true);
+  nodes.propose(1, 1, "first");
+  nodes.machine(1, 1).before_capture = [&, pass = gate.pass()] {
+    is_capturing.store(true, std::memory_order_relaxed);
+    pass();
+  };
+  raft::Group& group = nodes.group(1, 1);
+  std::optional<error_code> backed_up;
+  group.async_backup(raft::ReadLevel::stale, std::chrono::minutes(1),
+                     [&](error_code error, auto) { backed_up = error; });
+  nodes.run_until([&] { return is_capturing.load(std::memory_order_relaxed); });
+  std::optional<error_code> stopped;
+  nodes.node(1).async_stop_group({1}, {}, [&](error_code error) { stopped = error; });
+  nodes.run_until([&] { return group.status().failure.has_value(); });
+  CHECK_FALSE(backed_up);
+  CHECK_FALSE(stopped);
+  gate.open();
+  nodes.run_until([&] { return backed_up.has_value() && stopped.has_value(); });
+  CHECK(*backed_up == Errc::stopped);
+  CHECK_FALSE(*stopped);
+}
+
+// Catches a stop that waits for space which only another group needs.
+TEST_CASE("on a full disk a group that stops waits only for its own writes", "[node][group-life]") {
+  boost::asio::io_context context;
+  const test::TemporaryFolder folder;
+  raft::ScriptedEngine engine;
+  engine.answer(Errc::storage_full);
+  raft::storage::StorageThread thread(
+      engine, folder.path(),
+      {.low_bytes = 0, .reserve_bytes = 0, .retry_after = std::chrono::hours(1)});
+  const auto alive = std::make_shared<int>();
+  raft::storage::LogStore stores[] = {{engine, {1}}, {engine, {2}}};
+  raft::node::LogStorage writing(boost::asio::make_strand(context), alive, stores[0], thread);
+  raft::node::LogStorage idle(boost::asio::make_strand(context), alive, stores[1], thread);
+  raft::PersistWork vote;
+  vote.hard_state = raft::HardState{};
+  writing.write(vote, [](const auto&) {});
+  engine.wait_for_writes(1);
+
+  Strings ended;
+  writing.after_writes([&] { ended.emplace_back("writing"); });
+  idle.after_writes([&] { ended.emplace_back("idle"); });
+  const auto work = boost::asio::make_work_guard(context);
+  context.poll();
+  CHECK(ended == Strings{"idle"});
+  thread.wait_no_more();
+  while (ended.size() < 2) REQUIRE(context.run_one_for(raft::patience) == 1);
+  CHECK(ended == Strings{"idle", "writing"});
 }
 
 TEST_CASE("slow machines do not hold up that of another group", "[node][group-life]") {
@@ -232,6 +292,19 @@ TEST_CASE("a member that has erased its replica does not bootstrap a second hist
   CHECK(started.code() == Errc::conflict);
   nodes.start(1, 2, test::join(nodes.address(2)));
   nodes.run_until([&] { return nodes.words(1, 2) == Strings{"first"}; });
+}
+
+TEST_CASE("a volatile machine has no store to found a group on", "[node][group-life]") {
+  GroupNodes nodes;
+  test::Words words;
+  raft::Founding how = GENERATE(test::bootstrap(), waiting);
+  how.from_store = true;
+  const auto started = nodes.open(1).start_group({.group = {1}, .founding = how}, words);
+  REQUIRE_FALSE(started);
+  CHECK(started.code() == Errc::invalid_argument);
+  CHECK_THAT(started.error().detail, Contains("needs a DurableStateMachine"));
+  nodes.start(1, 1, test::bootstrap());
+  nodes.propose(1, 1, "first");
 }
 
 // The founder's term is the lowest: it was stopped before the others elected a leader.

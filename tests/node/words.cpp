@@ -28,7 +28,10 @@ raft::Bytes Words::apply(const raft::AppliedEntry& entry) {
   return std::to_string(words_.size());
 }
 
-std::unique_ptr<raft::SnapshotReader> Words::capture() { return read_words(words_); }
+std::unique_ptr<raft::SnapshotReader> Words::capture() {
+  if (before_capture) before_capture();
+  return read_words(words_);
+}
 
 raft::Result<void> Words::restore(raft::SnapshotReader& snapshot) {
   auto words = words_of(snapshot);

@@ -23,6 +23,7 @@ class Words final : public raft::StateMachine {
   const std::vector<std::string>& words() const { return words_; }
 
   std::function<void()> before_apply;
+  std::function<void()> before_capture;
 
  private:
   const bool blocks_;

@@ -1,6 +1,7 @@
 // The command raft-sim: a simulated cluster may take its process down, and the campaign must say
 // on which seed, go on, and remember what ran on what code.
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <catch2/catch.hpp>
 #include <csignal>
@@ -58,10 +59,15 @@ TEST_CASE("what a process wrote before it died is heard", "[sim][command]") {
 }
 
 TEST_CASE("a process that is no longer wanted is ended", "[sim][command]") {
-  const Apart process([](std::ostream& out) {
-    for (;;) out << "still there\n";
-  });
-  SUCCEED("the destructor comes back");
+  pid_t child = 0;
+  {
+    Apart process([](std::ostream& out) {
+      out << getpid() << '\n';
+      for (;;) pause();
+    });
+    child = std::stoi(process.read());
+  }
+  CHECK(waitpid(child, nullptr, WNOHANG) == -1);  // Neither running nor a zombie.
 }
 
 // The numbers of a run go through a pipe: one that gets lost there would be missing in every table.
