@@ -258,7 +258,10 @@ class App {
       const bool is_usage = group.code() == raft::Errc::invalid_argument;
       const int code = is_usage ? exit_code::usage : exit_code_of(group.code());
       const bool is_conflict = group.code() == raft::Errc::conflict;
-      shutdown_.fail(code, group.error().detail + (is_conflict ? conflict_advice : advice(code)));
+      const raft::ClusterId target = options.founding.cluster;
+      const bool joins_another = is_conflict && target && target != node_->identity().cluster;
+      shutdown_.fail(code, group.error().detail +
+                               (joins_another ? conflict_advice : advice(code, is_conflict)));
       co_return false;
     }
     group_ = *group;

@@ -25,12 +25,19 @@ raft::Result<StoreKind> choose_store(const std::string& data, std::optional<Stor
   if (!has_folder && !is_begun) return asked.value_or(StoreKind::memory);
   const StoreKind present = has_folder ? StoreKind::rocksdb : StoreKind::memory;
   if (asked.value_or(present) == present) return present;
+  // Only the folder tells the stores apart, so its loss looks like a store in memory.
+  const std::string if_lost = has_folder
+                                  ? ""
+                                  : ". If it was begun with --store=rocksdb and has lost " + data +
+                                        "/kv, create that directory empty instead, and the node "
+                                        "heals from the other members";
   return raft::Error{
       raft::Errc::invalid_argument,
       "--store=" + std::string(to_string(*asked)) + ": " + data +
           " was begun with --store=" + std::string(to_string(present)) +
           "; leave --store out, or, to change it, remove this member from the cluster, "
-          "empty the directory and join again"};
+          "empty the directory and join again" +
+          if_lost};
 }
 
 }  // namespace kv

@@ -22,6 +22,7 @@ TEST_CASE("a directory keeps the store that it was begun with", "[http][data]") 
   const auto other = choose(StoreKind::rocksdb, true);
   CHECK(other.code() == raft::Errc::invalid_argument);
   CHECK(other.error().detail.find("--store=memory") != std::string::npos);
+  CHECK_THAT(other.error().detail, Catch::Contains("has lost " + path + "/kv"));
 
   std::filesystem::create_directory(path + "/kv");
   for (const bool is_begun : {false, true}) {

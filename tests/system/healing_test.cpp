@@ -165,6 +165,26 @@ TEST_CASE("the only copy of the data is never set aside", "[system][healing]") {
   CHECK_FALSE(fs::exists(cluster.data(1) / "kv.damaged"));
 }
 
+TEST_CASE("the store of another cluster is refused with advice that helps", "[system][healing]") {
+  Cluster ours("rocksdb");
+  Cluster theirs("rocksdb");
+  for (Cluster* cluster : {&ours, &theirs}) {
+    cluster->found(1);
+    for (int key = 0; key < (cluster == &ours ? 20 : 1); ++key) {
+      REQUIRE(cluster->client(1).put("/v1/kv/" + std::to_string(key), "x").status == 201);
+    }
+    REQUIRE(cluster->stop(1) == Ended{0, 0});
+  }
+  fs::remove_all(ours.data(1) / "kv");
+  fs::rename(theirs.data(1) / "kv", ours.data(1) / "kv");
+  ours.restart(1);
+  constexpr int identity_refused = 78;
+  CHECK(ours.wait_end(1) == Ended{identity_refused, 0});
+  CHECK_THAT(ours.log(1), Catch::Contains("put back this node's own store") &&
+                              Catch::Contains(" replace ") &&
+                              !Catch::Contains("instead of --join"));
+}
+
 TEST_CASE("nodes compare their data by themselves, and leadership follows priority",
           "[system][healing]") {
   Cluster cluster("memory", {"--compare-every=1s"});
