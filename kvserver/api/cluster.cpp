@@ -79,11 +79,20 @@ asio::awaitable<void> add(Service& service, Call& call, const raft::Member& memb
 }
 
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
+// A leader that is removed leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
   auto changed = co_await service.cache().finish(
       call.access, service.cache().backend().change_membership(change));
-  const bool is_cut_off = !changed && changed.code() == raft::Errc::unknown_outcome;
-  if (is_cut_off && service.cache().backend().status().is_removed) co_return raft::Result<void>();
+  if (changed || changed.code() != raft::Errc::unknown_outcome) co_return changed;
+  if (service.cache().backend().status().is_removed) co_return raft::Result<void>();
+  if (change.remove.empty()) co_return changed;
+  try {
+    const auto now = co_await service.cache().members(call.access);
+    const auto is_gone = [&](raft::NodeId id) { return now.membership->find(id) == nullptr; };
+    if (std::ranges::all_of(change.remove, is_gone)) co_return raft::Result<void>();
+  } catch (const Refusal&) {
+    // The outcome stays unknown.
+  }
   co_return changed;
 }
 

@@ -88,7 +88,9 @@ TEST_CASE("a removed leader leaves and the others go on", "[system][membership]"
   Cluster cluster(any_store());
   cluster.found();
   const int leader = cluster.wait_leader();
-  remove_member(cluster, leader);
+  const int through = GENERATE(true, false) ? leader : cluster.some_follower();
+  CHECK(cluster.client(through).erase("/v1/cluster/members/" + std::to_string(leader)).status ==
+        204);
   REQUIRE(cluster.wait_end(leader) == Ended{identity_refused, 0});
   const int next = cluster.wait_leader();
   REQUIRE(cluster.client(next).put("/v1/kv/after", "x").status == 201);
