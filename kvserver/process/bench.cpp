@@ -282,19 +282,18 @@ po::options_description describe(Load& load) {
   po::options_description flags("kvserver bench HOST:PORT[,HOST:PORT...]", 100, 60);
   flags.add_options()("servers", po::value(&load.servers)->required(), "--http addresses of nodes")(
       "rate", po::value(&load.rate)->default_value(1000, "1000"),
-      "requests a second, whether or not the ones before are answered; 0: on each connection the "
-      "next one as soon as the last is answered")(
-      "seconds", po::value(&load.seconds)->default_value(10), "how long")(
-      "connections", po::value(&load.connections)->default_value(64), "to all nodes together")(
+      "requests per second, open-loop; 0: closed-loop, for the highest throughput")(
+      "seconds", po::value(&load.seconds)->default_value(10), "duration of the run")(
+      "connections", po::value(&load.connections)->default_value(64), "connections in total")(
       "reads", po::value(&load.reads)->default_value(0),
-      "percent of the requests; the rest writes")(
-      "value-bytes", po::value(&load.value_bytes)->default_value(128), "of each value")(
-      "mixed-sizes", po::bool_switch(&load.mixes_sizes), "values of any size up to that")(
-      "keys", po::value(&load.keys)->default_value(100'000), "how many different ones")(
+      "percentage of reads; the rest are writes")(
+      "value-bytes", po::value(&load.value_bytes)->default_value(128), "size of each value")(
+      "mixed-sizes", po::bool_switch(&load.mixes_sizes), "use random sizes up to --value-bytes")(
+      "keys", po::value(&load.keys)->default_value(100'000), "number of distinct keys")(
       "token-file", po::value(&load.token_file), "file with a token that may write")(
-      "tls", po::bool_switch(&load.uses_tls), "the nodes want TLS")(
-      "tls-ca", po::value(&load.authority), "PEM file with the authority of their certificates")(
-      "help,h", "print this, and end");
+      "tls", po::bool_switch(&load.uses_tls), "connect with TLS")(
+      "tls-ca", po::value(&load.authority), "PEM file with the CA of the nodes' certificates")(
+      "help,h", "print this help, and exit");
   return flags;
 }
 

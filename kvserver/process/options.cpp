@@ -199,51 +199,49 @@ struct Flag {
 constexpr Flag flags[] = {
     {"http", "127.0.0.1:6000", read_address<&Options::http>, "address for clients, HOST:PORT"},
     {"raft", "127.0.0.1:7000", read_address<&Options::raft>, "address for other nodes, HOST:PORT"},
-    {"node", "", read_node, "this node's id, a number from 1; needed"},
-    {"data", "", read_path<&Options::data>, "data directory; empty: data/node-ID"},
+    {"node", "", read_node, "this node's id, a number from 1; required"},
+    {"data", "", read_path<&Options::data>, "data directory; default: data/node-ID"},
     {"bootstrap", "false", read_switch<&Options::bootstrap>,
-     "found a new cluster; only on its very first node"},
+     "create a new cluster; give it to the first node only"},
     {"restore", "", read_path<&Options::restore>,
-     "with --bootstrap: begin with this backup, a file from GET /v1/snapshot"},
+     "with --bootstrap: start from this backup, a file from GET /v1/snapshot"},
     {"join", "", read_join,
-     "join a cluster: HTTP addresses A,B,C of any of its nodes; wait: wait to be added"},
+     "join a cluster through the HTTP addresses A,B,C of its nodes, or 'wait' to be added"},
     {"join-timeout", "30s", read_duration<&Options::join_timeout, 100, 86'400'000>,
      "how long joining may take"},
     {"join-token-file", "", read_path<&Options::join_token_file>,
-     "file with a token of that cluster that has the right admin"},
+     "file with an admin token of the cluster to join"},
     {"store", "", read_store,
-     "memory or rocksdb: where the keys are kept; empty: what the data directory was begun with, "
+     "memory or rocksdb: where the keys are kept; default: the data directory's store, or "
      "memory for a new one"},
-    {"dev", "false", read_switch<&Options::dev>, "one node with temporary data, to try things out"},
+    {"dev", "false", read_switch<&Options::dev>, "run a single node with temporary data"},
     {"token-file", "", read_path<&Options::token_file>,
-     "file with the tokens of clients, lines RIGHT TOKEN; RIGHT is read, write or admin"},
+     "file with the tokens of clients, lines ROLE TOKEN; ROLE is read, write or admin"},
     {"tls-cert", "", read_tls_file<&raft::TlsFiles::certificate>,
-     "PEM file with this node's certificate; both ports then use TLS"},
+     "PEM file with this node's certificate; clients must then use HTTPS"},
     {"tls-key", "", read_tls_file<&raft::TlsFiles::key>, "PEM file with its private key"},
     {"tls-ca", "", read_tls_file<&raft::TlsFiles::authority>,
-     "PEM file with the authority that signed the certificates of all nodes; without it TLS is for "
-     "the --http port alone"},
+     "PEM file with the cluster's CA; turns on mutual TLS between nodes"},
     {"insecure", "false", read_switch<&Options::insecure>,
-     "accept a --raft address that other machines can reach, without TLS"},
+     "allow a --raft address other than loopback without TLS"},
     {"advertise-http", "", read_advertised<&Options::advertise_http>,
-     "what clients are told to dial; empty: --http"},
+     "address that clients are told to use; default: --http"},
     {"allow-host", "", read_host_names,
-     "further names A,B,C under which clients may call this node, such as a load balancer's"},
+     "further host names A,B,C that clients may use, such as a load balancer's"},
     {"advertise-raft", "", read_advertised<&Options::advertise_raft>,
-     "what other nodes dial; empty: --raft"},
+     "address that other nodes dial; default: --raft"},
     {"idle-timeout", "75s", read_duration<&Options::idle_timeout, 100, 86'400'000>,
-     "connections of clients are closed after so long without a request"},
+     "how long an idle client connection stays open"},
     {"max-value", "1MiB", read_size<&Options::value_bytes_max, 1, std::size_t{4} << 20>,
      "largest value"},
     {"max-data", "", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,
-     "bound on keys and values, above which keys with a ttl are evicted; 0: none; empty: a third "
-     "of "
-     "the memory beyond 128MiB, none with --store=rocksdb"},
+     "limit on the data, above which keys with a ttl are evicted; 0: no limit; default: a third "
+     "of the memory beyond 128MiB, or no limit with --store=rocksdb"},
     {"default-ttl", "0", read_default_ttl,
-     "time to live for writes that name none, which makes them evictable; 0: for ever"},
+     "time to live for writes that name none, which makes them evictable; 0: no expiry"},
     {"snapshot-log-bytes", "64MiB",
      read_size<&Options::snapshot_log_bytes, std::size_t{4} << 10, std::size_t{1} << 40>,
-     "a snapshot is due after this much log"},
+     "amount of log that triggers a snapshot"},
     {"log-cache-bytes", "32MiB",
      read_size<&Options::log_cache_bytes, std::size_t{64} << 10, std::size_t{1} << 36>,
      "newest part of the log kept in memory for followers that lag"},
@@ -251,26 +249,26 @@ constexpr Flag flags[] = {
      read_size<&Options::watch_history_bytes, ChangeHistory::bytes_max_usual, std::size_t{1} << 36>,
      "newest changes kept in memory for watchers"},
     {"election-timeout", "500ms", read_duration<&Options::election_timeout, 50, 60'000>,
-     "a follower waits one to two of these for its leader"},
+     "a follower campaigns after one to two times this without a leader"},
     {"heartbeat", "50ms", read_duration<&Options::heartbeat, 10, 60'000>,
-     "how often a leader makes itself heard"},
+     "interval of the leader's heartbeats"},
     {"send-to-all", "false", read_switch<&Options::send_to_all>,
-     "as leader, send entries to all nodes at once, not first to the quickest majority"},
+     "turn off thrifty replication: send entries to all followers at once"},
     {"priority", "1", read_priority,
      "leadership moves to the healthy voter with the highest; 0: lead only if no other node can"},
     {"compare-every", "1h", read_compare_every,
      "how often all nodes verify and compare their data; 0: only on POST /v1/cluster/compare"},
     {"hold-version", "", read_hold_version,
-     "keep the cluster at this version or below, so that nodes can go back to that release"},
+     "keep the cluster at this version or below during an upgrade, to allow a downgrade"},
     {"log-level", "info", read_log_levels,
      "debug, info, warning or error; by component: raft=debug,http=warning,info"},
     {"log-format", "text", read_log_format, "text or json"},
-    {"config", "", nullptr, "file with lines NAME = VALUE; flags and KVSERVER_NAME go first"},
-    {"print-config", "false", check_switch, "print every setting and where it comes from, and end"},
+    {"config", "", nullptr, "file with lines NAME = VALUE; flags and KVSERVER_NAME override it"},
+    {"print-config", "false", check_switch, "print every setting with its source, and exit"},
     {"check-config", "false", check_switch,
-     "check the settings and the files that they name, and end"},
-    {"version", "false", nullptr, "print the version, and end"},
-    {"help,h", "false", nullptr, "print this, and end"},
+     "check the settings and the files that they name, and exit"},
+    {"version", "false", nullptr, "print the version, and exit"},
+    {"help,h", "false", nullptr, "print this help, and exit"},
 };
 
 po::options_description describe() {
@@ -516,15 +514,14 @@ void warn_of_secrets(const Settings& settings, std::vector<std::string>& warning
 EarlyExit help(const po::options_description& description) {
   std::ostringstream text;
   text << version_line() << ": a replicated key-value store\n\n"
-       << "  kvserver --node=1 --bootstrap                                        the first node\n"
+       << "  kvserver --node=1 --bootstrap            start the first node of a cluster\n"
        << "  kvserver --node=2 --http=127.0.0.1:6001 --raft=127.0.0.1:7001 \\\n"
-       << "           --join=127.0.0.1:6000                                       another one\n"
-       << "  kvserver --dev                                                       just to try\n"
-       << "  kvserver inspect --data=DIR              what a stopped node has, and what is wrong\n"
-       << "  kvserver replace [--then-exit] FLAGS     a damaged node joins anew under its id\n"
-       << "  kvserver bench HOST:PORT                 how long running nodes take to answer\n"
-       << "  kvserver recover --data=DIR --keep=ID    a new cluster from one node, if most are "
-          "lost\n\n"
+       << "           --join=127.0.0.1:6000           add another node\n"
+       << "  kvserver --dev                           run a single node with temporary data\n"
+       << "  kvserver inspect --data=DIR              verify a stopped node's data, or a backup\n"
+       << "  kvserver replace [--then-exit] FLAGS     rejoin after data was corrupted or lost\n"
+       << "  kvserver recover --data=DIR --keep=ID    recover from the loss of a majority\n"
+       << "  kvserver bench HOST:PORT                 measure throughput and latency\n\n"
        << description;
   return {exit_code::success, text.str()};
 }

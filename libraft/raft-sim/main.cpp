@@ -21,22 +21,24 @@ constexpr int exit_usage = 64;
 options::options_description description() {
   options::options_description all("raft-sim: clusters of libraft under seeded faults");
   auto add = all.add_options();
-  add("help", "this text");
-  add("seed", options::value<std::uint64_t>(), "one seed");
-  add("seeds", options::value<std::string>(), "A..B: all of them");
-  add("jobs", options::value<std::uint64_t>()->default_value(1), "so many at a time");
-  add("nodes", options::value<std::uint64_t>()->default_value(5), "at the beginning");
-  add("steps", options::value<std::uint64_t>()->default_value(500), "operations of clients");
+  add("help", "prints this help");
+  add("seed", options::value<std::uint64_t>(), "runs one seed");
+  add("seeds", options::value<std::string>(), "runs the seeds A..B");
+  add("jobs", options::value<std::uint64_t>()->default_value(1), "seeds that run in parallel");
+  add("nodes", options::value<std::uint64_t>()->default_value(5), "initial number of nodes");
+  add("steps", options::value<std::uint64_t>()->default_value(500), "number of client operations");
   add("only", options::value<std::string>(), "only these faults: crash,drop,...; see --faults");
   add("faults", "lists the faults");
   add("trace", "prints every event of one seed: time in us, node, role, term, commit/applied");
   add("hashes", "prints the hash of each seed's trace and nothing else");
   add("shrink", "reduces a failing seed, or script, to a small script");
-  add("shrink-runs", options::value<std::uint64_t>()->default_value(1000), "at most so many");
+  add("shrink-runs", options::value<std::uint64_t>()->default_value(1000),
+      "limit on runs of --shrink");
   add("replay", options::value<std::string>(), "runs a script");
-  add("resume", options::value<std::string>(), "keeps what was done in this file, and goes on");
+  add("resume", options::value<std::string>(),
+      "records progress in this file, and resumes from it");
   add("label", options::value<std::string>(),
-      "what runs here, for reports and that file: a commit");
+      "names the campaign in reports and that file, such as a commit");
   return all;
 }
 
