@@ -174,6 +174,7 @@ class App {
       const bool is_usage = kind.code() == raft::Errc::invalid_argument;
       return {is_usage ? exit_code::usage : exit_code::storage, kind.error().detail};
     }
+    store_kind_ = *kind;
     const std::uint64_t usual =
         *kind == StoreKind::memory ? default_data_limit(usable_memory()) : 0;
     data_bytes_max_ = options_.data_bytes_max.value_or(usual);
@@ -218,6 +219,8 @@ class App {
     if (const auto held = options_.hold_version) options.hold_version = {*held, *held};
     options.integrity.compare = true;
     options.integrity.compare_every = options_.compare_every;
+    // A store on disk reads each byte twice, since it also verifies its files.
+    if (store_kind_ == StoreKind::rocksdb) options.integrity.compare_bytes_per_second /= 2;
     options.integrity.heal = true;
     options.priority = options_.priority;
     options.probe_members = true;
@@ -395,6 +398,7 @@ class App {
   const Launch launch_;
   const bool quarantines_store_;
   bool is_store_damaged_ = false;
+  StoreKind store_kind_ = StoreKind::memory;
   Failure store_damage_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const raft::LogWriter log_;
