@@ -78,6 +78,13 @@ asio::awaitable<void> add(Service& service, Call& call, const raft::Member& memb
   throw Refusal(added.error(), Attempt{});
 }
 
+bool has_taken_effect(const raft::MembershipChange& change, const raft::Membership& members) {
+  const std::vector<raft::NodeId> voters = members.voters();
+  const auto is_gone = [&](raft::NodeId id) { return members.find(id) == nullptr; };
+  const auto votes = [&](raft::NodeId id) { return std::ranges::count(voters, id) != 0; };
+  return std::ranges::all_of(change.remove, is_gone) && std::ranges::all_of(change.promote, votes);
+}
+
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
 // A leader that is removed leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
@@ -88,8 +95,8 @@ Backend::Task<> change_members(Service& service, Call& call, const raft::Members
   if (change.remove.empty()) co_return changed;
   try {
     const auto now = co_await service.cache().members(call.access);
-    const auto is_gone = [&](raft::NodeId id) { return now.membership->find(id) == nullptr; };
-    if (std::ranges::all_of(change.remove, is_gone)) co_return raft::Result<void>();
+    const bool is_committed = now.index <= service.cache().backend().status().commit;
+    if (is_committed && has_taken_effect(change, *now.membership)) co_return raft::Result<void>();
   } catch (const Refusal&) {
     // The outcome stays unknown.
   }

@@ -152,8 +152,9 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
-  // This node may not have heard yet that the version was raised.
-  if (shape.fingerprint && !shape.sends_fingerprint) {
+  // This node may not have heard yet that the version was raised. Without space it cannot learn
+  // that, but still forwards writes.
+  if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     shape.sends_fingerprint = takes_fingerprints(backend_);
     if (shape.sends_fingerprint) {

@@ -111,6 +111,13 @@ TEST_CASE("a node that has yet to hear of version 2 sends a fingerprint", "[http
   CHECK(f.send({Method::put, "/v1/kv/a", "2"}).status == 422);
 }
 
+TEST_CASE("a node without space forwards a write of version 1 at once", "[http][once][version]") {
+  Remembering f(1);
+  f.backend.state.storage_full = true;
+  CHECK(f.send({Method::delete_, "/v1/kv/a"}).status == 204);
+  CHECK(f.backend.barriers == 0);
+}
+
 TEST_CASE("a remembered reply holds no value that was read", "[http][once]") {
   Remembering f;
   const std::string value = "secret" + std::string(GENERATE(0U, 500'000U), 'v');

@@ -139,6 +139,7 @@ void Replica::maintain_log() {
     tell_durable_callers();
     compaction_.request_durable_if_due();
   }
+  if (failure_) return;
   const auto asking = callers_.waiting_up_to({Awaited::snapshot, reached_.value});
   compaction_.maintain(snapshots_.maintain(asking.has_value()));
 }

@@ -189,6 +189,11 @@ Result<void> Beginning::agree_to(NodeId founder) const {
   return ports_.choice->agree(founder, ports_.driver.now());
 }
 
+bool Beginning::awaits_founder(ClusterId cluster) const {
+  if (!gathering_ || gathering_->is_founder() || failure_) return false;
+  return !wanted_cluster() || wanted_cluster() == cluster;
+}
+
 bool Beginning::may_found() const {
   return gathering_->is_founder() && gathering_->is_complete() &&
          ports_.driver.now() >= no_founding_before_;

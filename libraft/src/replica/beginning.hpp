@@ -80,8 +80,8 @@ class Beginning {
   void close() { life_.reset(); }
 
   const std::optional<Error>& failure() const { return failure_; }
-  /// Whether another node is to found the group with this one.
-  bool awaits_founder() const { return gathering_ && !gathering_->is_founder() && !failure_; }
+  /// Whether another node is to found the group with this one, and may do so in that cluster.
+  bool awaits_founder(ClusterId cluster) const;
   /// What this node waits for before it takes part in the group; empty once it does.
   std::string waiting_for() const;
 

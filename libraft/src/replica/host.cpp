@@ -419,7 +419,9 @@ std::optional<Refused> Host::go_with(const Hello& hello) {
   const auto refuse = [](std::string why) {
     return Refused{Refusal::wrong_cluster, {}, {}, std::move(why)};
   };
-  const auto awaits_founder = [](const auto& item) { return item.second->awaits_founder(); };
+  const auto awaits_founder = [&](const auto& item) {
+    return item.second->awaits_founder(hello.cluster);
+  };
   if (identity_.identity()->joining.empty() && std::ranges::none_of(groups_, awaits_founder)) {
     return refuse("this node belongs to no cluster yet");
   }

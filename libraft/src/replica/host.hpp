@@ -65,7 +65,7 @@ class HostedGroup final {
   // --- for the host ---
   void tick();
   void receive(ServiceMessage message, Replica::Reply reply);
-  bool awaits_founder() const { return beginning_.awaits_founder(); }
+  bool awaits_founder(ClusterId of) const { return beginning_.awaits_founder(of); }
   void claimed(const Hello& by) { beginning_.claimed(by); }
   void failed(const Error& why) { beginning_.failed(why); }
   void close();

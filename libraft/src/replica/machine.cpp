@@ -83,10 +83,12 @@ Index Machine::durable_index() {
 }
 
 Result<void> Machine::request_durable(Index upto) {
-  return guarded_machine([&]() -> Result<void> {
+  Result<void> asked = guarded_machine([&]() -> Result<void> {
     if (durable_) durable_->request_durable(upto);
     return {};
   });
+  if (!asked) condemn(asked.error());
+  return asked;
 }
 
 std::optional<Error> Machine::damage() const {

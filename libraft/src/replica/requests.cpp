@@ -442,6 +442,9 @@ void Replica::answer(Ticket ticket, Result<Applied>&& result) {
     result = Error{Errc::unknown_outcome, result.error().detail};
   }
   if (std::holds_alternative<Proposal>(caller.request)) count(caller, result);
+  // If memory runs out, the caller must still have its function.
+  if (completions_.size() == completions_.capacity())
+    completions_.reserve(2 * completions_.size() + 1);
   complete(std::move(caller.done), std::move(result));
   callers_.remove(ticket);
 }
