@@ -91,7 +91,8 @@ asio::awaitable<void> Housekeeper::tick() {
 }
 
 // Far from the limit the marks stay here, for when the data comes near it. Near the limit they take
-// a twentieth of the time at most. One that is lost only makes a key look less used.
+// a twentieth of the time at most, and a sixtieth when there are so many that they would slow down
+// the reads. One that is lost only makes a key look less used.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);
@@ -114,7 +115,8 @@ asio::awaitable<void> Housekeeper::propose_marks() {
     const auto begun = std::chrono::steady_clock::now();
     const auto applied = co_await backend_.propose(std::move(command), options);
     const raft::Duration taken = std::chrono::steady_clock::now() - begun;
-    pause = applied ? std::clamp(19 * taken, marks_interval, pause_max) : pause_max;
+    const int rests = commands.empty() ? 19 : 59;
+    pause = applied ? std::clamp(rests * taken, marks_interval, pause_max) : pause_max;
   }
 }
 

@@ -20,7 +20,7 @@ KEY_BYTES = 2 * (128 + 6) + 128  # What --max-data counts for a key with a ttl.
 def read_rate(binary: str, flags: list[str]) -> float:
     with peers.kvserver(binary, flags) as running:
         requests = side_by_side.kvserver_requests("v" * 128)
-        side_by_side.wrk(running, requests["write"], KEYS, 256, 12)
+        side_by_side.wrk(running, requests["write"], KEYS, 256, 9)
         return side_by_side.wrk(running, requests["read"], KEYS, 64, 5).rate
 
 
