@@ -69,7 +69,13 @@ struct HandDriver final : replica::Driver {
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
+  bool shares_heartbeats() const override { return lets_sleep; }
+  std::optional<replica::LastHeartbeat> last_heartbeat(NodeId) override {
+    if (!lets_sleep) return std::nullopt;
+    return replica::LastHeartbeat{time.time_since_epoch(), time, time};
+  }
 
+  bool lets_sleep = false;
   Instant time{std::chrono::hours(1)};
   int wakes = 0;
   std::set<NodeId> judged_again;

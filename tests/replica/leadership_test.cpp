@@ -209,4 +209,25 @@ TEST_CASE("a group whose nodes all have priority 0 has a leader", "[leadership]"
   CHECK(t.term() == term);
 }
 
+TEST_CASE("a leader counts the answers that came while it slept", "[replica][sleep]") {
+  const Timing timing;
+  HandGroup group(3);
+  group.connect();
+  const NodeId id = group.leader();
+  group.run_for(3 * timing.election_timeout);
+  replica::Replica& leader = group.replica(id);
+  while (!leader.core().has_ready()) {  // Until heartbeats are due.
+    group.node(id).driver.time += timing.tick;
+    leader.tick();
+  }
+  for (const NodeId each : group.ids()) group.node(each).driver.lets_sleep = true;
+  group.settle();
+  REQUIRE(leader.is_asleep());
+  group.node(id).driver.lets_sleep = false;
+  group.isolate(id);
+  leader.wake_up();
+  group.run_for(timing.election_timeout - timing.heartbeat / 2);
+  CHECK(leader.core().is_leader());
+}
+
 }  // namespace raft::test::leadership

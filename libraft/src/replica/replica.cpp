@@ -198,7 +198,11 @@ void Replica::receive(const Message& message) try {
   if (failure_) return;
   // The last heartbeats are answered when the leader sleeps already.
   const bool is_echo = std::holds_alternative<HeartbeatReply>(message.body);
-  if (asleep_since_ && is_echo && message.term == core_.term()) return;
+  if (asleep_since_ && is_echo && message.term == core_.term()) {
+    if (core_.is_leader())
+      echoes_.insert_or_assign(message.from, std::pair(message, ports_.driver.now()));
+    return;
+  }
   sleep_asked_.reset();
   wake_up(message.from);
   const Instant now = this->now();

@@ -87,6 +87,7 @@ void Replica::wake_up(NodeId by) {
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
+    hear_echoes();
   } else {
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(core_.leader());
     core_.stood_still(std::max(heard ? heard->silent_since : now, *since) - *since);
@@ -95,6 +96,18 @@ void Replica::wake_up(NodeId by) {
   }
   std::erase(to_wake_, by);
   wake();
+}
+
+/// After a short sleep, the answers that came during it are the latest that peers have given.
+void Replica::hear_echoes() {
+  for (const auto& [id, echo] : std::exchange(echoes_, {})) {
+    const auto& [message, at] = echo;
+    const core::Leader* const leader = core_.leader_state();
+    if (leader == nullptr) return;
+    const auto peer = leader->peers.find(id);
+    if (peer == leader->peers.end() || at <= peer->second.last_heard) continue;
+    core_.receive(message, at, ports_.transport.is_proven(id));
+  }
 }
 
 /// Also after a failure, of which sleeping peers would never learn otherwise.
