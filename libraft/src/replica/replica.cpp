@@ -199,8 +199,7 @@ void Replica::receive(const Message& message) try {
   // The last heartbeats are answered when the leader sleeps already.
   const bool is_echo = std::holds_alternative<HeartbeatReply>(message.body);
   if (asleep_since_ && is_echo && message.term == core_.term()) {
-    if (core_.is_leader())
-      echoes_.insert_or_assign(message.from, std::pair(message, ports_.driver.now()));
+    if (core_.is_leader()) echoes_.insert_or_assign(message.from, message);
     return;
   }
   sleep_asked_.reset();

@@ -223,7 +223,7 @@ class Replica final : Owner {
   bool needs_to_wake(Instant now) const;
   bool may_peers_sleep(Instant now) const;
   void sleep_if_idle();
-  void hear_echoes();
+  void hear_echoes(Instant since);
   void wake_peers();
 
   // healing.cpp
@@ -289,8 +289,7 @@ class Replica final : Owner {
 
   std::optional<Instant> asleep_since_;
   std::optional<SleepRequest> sleep_asked_;  ///< By the leader, in this turn.
-  /// Each peer's last answer to a heartbeat during the sleep, and when it came.
-  std::map<NodeId, std::pair<Message, Instant>> echoes_;
+  std::map<NodeId, Message> echoes_;  ///< Each peer's last answer to a heartbeat during the sleep.
   std::vector<NodeId> to_wake_;
   Instant busy_at_{};  ///< The last request, entry or waking.
   Index last_when_busy_;

@@ -87,7 +87,7 @@ void Replica::wake_up(NodeId by) {
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
-    hear_echoes();
+    hear_echoes(*since);
   } else {
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(core_.leader());
     core_.stood_still(std::max(heard ? heard->silent_since : now, *since) - *since);
@@ -99,14 +99,15 @@ void Replica::wake_up(NodeId by) {
 }
 
 /// After a short sleep, the answers that came during it are the latest that peers have given.
-void Replica::hear_echoes() {
-  for (const auto& [id, echo] : std::exchange(echoes_, {})) {
-    const auto& [message, at] = echo;
+/// They count as of its beginning, and only as signs of life: no read waits for their rounds.
+void Replica::hear_echoes(Instant since) {
+  for (auto& [id, echo] : std::exchange(echoes_, {})) {
     const core::Leader* const leader = core_.leader_state();
     if (leader == nullptr) return;
     const auto peer = leader->peers.find(id);
-    if (peer == leader->peers.end() || at <= peer->second.last_heard) continue;
-    core_.receive(message, at, ports_.transport.is_proven(id));
+    if (peer == leader->peers.end() || since <= peer->second.last_heard) continue;
+    std::get<HeartbeatReply>(echo.body).mark.round = {};
+    core_.receive(echo, since, ports_.transport.is_proven(id));
   }
 }
 
