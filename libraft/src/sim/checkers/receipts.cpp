@@ -121,9 +121,11 @@ void check_answer(Ghost& ghost, WatchedNode& node, const Receipt& receipt, const
   };
   const bool is_stale = message.term != receipt.before.term || mark.session != before.session;
   if (is_stale) {
-    // A process that has stood still moves this instant forward for all peers, but not up to now.
-    const bool is_heard =
-        peer->last_heard != before.last_heard && peer->last_heard == node.core->now();
+    // A replica that has stood still or slept moves this instant forward, like all its timers.
+    const Duration moved = look_at(*node.core).deadline - receipt.before.deadline;
+    const bool is_heard = peer->last_heard != before.last_heard &&
+                          peer->last_heard != before.last_heard + moved &&
+                          peer->last_heard == node.core->now();
     if (peer->match != before.match || peer->acked_round != before.acked_round || is_heard) {
       violated("T6", " believes a stale answer: ");
     }
