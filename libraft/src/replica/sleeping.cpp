@@ -99,7 +99,7 @@ void Replica::wake_up(NodeId by) {
 }
 
 /// After a short sleep, the answers that came during it are the latest that peers have given.
-/// They count as of its beginning, and only as signs of life: no read waits for their rounds.
+/// They count as of its beginning, and without their rounds: they confirm no read and no lease.
 void Replica::hear_echoes(Instant since) {
   for (auto& [id, echo] : std::exchange(echoes_, {})) {
     const core::Leader* const leader = core_.leader_state();
