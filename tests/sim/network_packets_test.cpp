@@ -140,6 +140,21 @@ TEST_CASE("the last two under way can be swapped", "[sim][network]") {
   CHECK(world.effects.of(Fault::reorder) == 1);
 }
 
+// Catches: a connection that stays open and silent long after the last fault.
+TEST_CASE("the end of a connection waits for a straggler only briefly", "[sim][network]") {
+  const auto packet = [](Duration due, sim::Packet::Then then = sim::Packet::Then::more) {
+    return sim::Packet{.bytes = "frame", .due = due, .then = then};
+  };
+  const auto end = GENERATE(sim::Packet::Then::broken, sim::Packet::Then::closed);
+  sim::Pipe pipe;
+  pipe.push_aside(packet(1s));
+  pipe.push_aside(packet(30s));
+  pipe.push(packet(1ms, end));
+  CHECK(pipe.pop().due == 1s);
+  CHECK(pipe.next_due() < 3s);
+  CHECK(pipe.pop().then == end);
+}
+
 // Catches: a limit that only concerns large frames, both directions, or that outlives its healing.
 TEST_CASE("a large frame on a slow link holds up what is behind it", "[sim][network]") {
   Two world(1);

@@ -1,6 +1,7 @@
 #include "sim/network/pipe.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "sim/network/path.hpp"
@@ -10,9 +11,11 @@ namespace raft::sim {
 
 void Pipe::push(Packet packet) {
   packet.due = std::max(packet.due, last_due_);
-  // Nothing may arrive after the end of the connection.
+  // The end of a connection waits for stragglers, but holds up all else meanwhile. So the wait is
+  // shorter than the silence after which a system gives up; later ones are lost with the end.
+  constexpr Duration wait_max = std::chrono::seconds(2);
   if (packet.then != Packet::Then::more && !empty()) {
-    packet.due = std::max(packet.due, packets_.back().due);
+    packet.due = std::clamp(packets_.back().due, packet.due, packet.due + wait_max);
   }
   last_due_ = packet.due;
   auto before = packets_.end();
