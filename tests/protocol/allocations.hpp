@@ -12,4 +12,13 @@ class LargestAllocation {
   std::size_t bytes() const;
 };
 
+/// While it lives, allocations of more than so many bytes fail.
+class AllocationLimit {
+ public:
+  explicit AllocationLimit(std::size_t bytes);
+  ~AllocationLimit();
+  AllocationLimit(const AllocationLimit&) = delete;
+  AllocationLimit& operator=(const AllocationLimit&) = delete;
+};
+
 }  // namespace raft

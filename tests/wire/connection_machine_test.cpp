@@ -64,6 +64,21 @@ TEST_CASE("messages of several groups arrive in order", "[wire][connection]") {
   }
 }
 
+// Half a frame would end the connection, which the other groups share.
+TEST_CASE("a message for which there is no memory leaves nothing behind", "[wire][connection]") {
+  Pair pair = established();
+  const ServiceMessage large{{1}, {2}, ProposeReply{{}, 0, {}, Bytes(1 << 20, 'x')}};
+  REQUIRE(pair.dialler.send({}, to_2()));
+  {
+    const AllocationLimit limit(1 << 19);
+    CHECK_THROWS_AS(pair.dialler.send({}, large), std::bad_alloc);
+  }
+  REQUIRE(pair.dialler.send({}, to_2()));
+  feed(pair.listener, pair.dialler.take_output(), 0);
+  CHECK_FALSE(pair.listener.is_closed());
+  CHECK(pair.listener.take_events().size() == 2);
+}
+
 TEST_CASE("service messages flow on every connection, both ways", "[wire][connection]") {
   for (const Purpose purpose : {Purpose::control, Purpose::bulk, Purpose::introduce}) {
     Pair pair = established(purpose);

@@ -1,6 +1,7 @@
 #include "wire/connection_machine.hpp"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 #include <variant>
 
@@ -232,8 +233,16 @@ bool ConnectionMachine::takes_reply(const Bytes& reply) const {
 template <class SomeMessage>
 bool ConnectionMachine::queue(FrameType type, GroupId group, const SomeMessage& message) {
   if (!is_established()) return false;
-  const std::size_t start = begin_frame(output_, version_, type, group);
-  if (const std::uint32_t needed = encode(message, output_, version_); needed > version_) {
+  const std::size_t start = output_.size();
+  std::uint32_t needed = 0;
+  try {
+    begin_frame(output_, version_, type, group);
+    needed = encode(message, output_, version_);
+  } catch (const std::bad_alloc&) {
+    output_.resize(start);  // The other groups go on using this connection.
+    throw;
+  }
+  if (needed > version_) {
     output_.resize(start);
     refuse({Refusal::version,
             {},
