@@ -85,13 +85,23 @@ bool has_taken_effect(const raft::MembershipChange& change, const raft::Membersh
   return std::ranges::all_of(change.remove, is_gone) && std::ranges::all_of(change.promote, votes);
 }
 
+// Whether it is this change that has removed this node. A node may be told of its removal without
+// getting the entry.
+bool has_removed_this_node(const raft::MembershipChange& change, const raft::Status& status) {
+  if (!status.is_removed || std::ranges::count(change.remove, status.id) == 0) return false;
+  const bool is_all = change.remove.size() == 1 && change.promote.empty();
+  return is_all || has_taken_effect(change, *status.membership.membership);
+}
+
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
 // A leader that is removed leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
   auto changed = co_await service.cache().finish(
       call.access, service.cache().backend().change_membership(change));
   if (changed || changed.code() != raft::Errc::unknown_outcome) co_return changed;
-  if (service.cache().backend().status().is_removed) co_return raft::Result<void>();
+  if (has_removed_this_node(change, service.cache().backend().status())) {
+    co_return raft::Result<void>();
+  }
   if (change.remove.empty()) co_return changed;
   try {
     const auto now = co_await service.cache().members(call.access);

@@ -619,6 +619,18 @@ TEST_CASE("a removal without an answer succeeds only if it is committed", "[http
   CHECK((answer.status == 204) == (is_removed && is_committed));
 }
 
+TEST_CASE("a node that is removed meanwhile claims no other removal", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}, {2}, {3}});
+  f.backend.state.id = {1};
+  f.backend.state.is_removed = true;
+  f.backend.refusal = raft::Error{raft::Errc::unknown_outcome, "this node was removed"};
+  if (GENERATE(false, true)) f.backend.set_members({{2}, {3}});  // It has that entry.
+  CHECK(f.serve(Method::delete_, "/v1/cluster/members/2").status == 503);
+  const char* voters = R"([{"id":3,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"}])";
+  CHECK(f.serve(Method::put, "/v1/cluster/members", voters).status == 503);
+}
+
 // What a follower knows may be of long ago.
 TEST_CASE("who is a member is asked behind a barrier", "[http][service]") {
   Fixture f;
