@@ -175,6 +175,7 @@ class App {
       return {is_usage ? exit_code::usage : exit_code::storage, kind.error().detail};
     }
     store_kind_ = *kind;
+    mark_store(data_, *kind);
     const std::uint64_t usual =
         *kind == StoreKind::memory ? default_data_limit(usable_memory()) : 0;
     data_bytes_max_ = options_.data_bytes_max.value_or(usual);

@@ -22,8 +22,8 @@ namespace {
 namespace fs = std::filesystem;
 
 // What a node keeps in its folder.
-constexpr std::array<const char*, 7> our_names{"LOCK",      "identity", "store",     "log",
-                                               "snapshots", "kv",       "kv.damaged"};
+constexpr std::array<const char*, 8> our_names{
+    "LOCK", "identity", "store", "log", "snapshots", "kv", "kv.damaged", "kv.required"};
 
 Failure cannot(const std::string& what, const std::string& path, int error) {
   const bool forbidden = error == EACCES || error == EPERM;

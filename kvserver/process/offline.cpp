@@ -12,6 +12,7 @@
 #include <libraft/offline.hpp>
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/store.hpp"
+#include "kvserver/kv/store_choice.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -58,7 +59,9 @@ int fail(const raft::Error& error) { return fail(exit_code_of(error.code), error
 
 // Reads all keys of --store=rocksdb, and checks that the log continues where they end.
 Result<void> check_store(const std::string& folder, const raft::Inspection& found) {
-  const Result<Index> applied = Store::verify(folder);
+  std::error_code ignored;
+  const bool is_there = std::filesystem::exists(folder, ignored);
+  const Result<Index> applied = is_there ? Store::verify(folder) : Index{};
   if (!applied) return applied.error();
   if (found.groups.empty()) return {};
   const raft::GroupFiles& log = found.groups.begin()->second;
@@ -66,7 +69,8 @@ Result<void> check_store(const std::string& folder, const raft::Inspection& foun
   const bool has_snapshot = std::ranges::any_of(log.snapshots, [&](const raft::SnapshotFile& file) {
     return file.last.index.next() >= log.first;
   });
-  const std::string store = "the store " + folder + " ends at entry " + raft::to_string(*applied);
+  const std::string store = "the store " + folder +
+                            (is_there ? " ends at entry " + raft::to_string(*applied) : " is gone");
   if (*applied > log.last) {
     return raft::Error{raft::Errc::corrupt,
                        store + ", but the log at " + raft::to_string(log.last)};
@@ -154,10 +158,8 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
     return fail(failure.exit_code, failure.text);
   }
 
-  // Only --store=rocksdb has a folder of its own.
-  const auto machine = std::filesystem::exists(data + "/kv", ignored)
-                           ? raft::MachineKind::is_durable
-                           : raft::MachineKind::is_volatile;
+  const auto machine = store_in(data) == StoreKind::rocksdb ? raft::MachineKind::is_durable
+                                                            : raft::MachineKind::is_volatile;
   auto found = raft::inspect(data, machine);
   if (!found) return fail(found.error());
   // A store of the first release is read when it is converted.

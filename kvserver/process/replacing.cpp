@@ -20,6 +20,7 @@
 #include <libraft/offline.hpp>
 #include "kvserver/http/client.hpp"
 #include "kvserver/kv/command.hpp"
+#include "kvserver/kv/store_choice.hpp"
 #include "kvserver/process/exit_code.hpp"
 
 namespace kv {
@@ -210,9 +211,7 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   log.warning("replacing " + node + ": the cluster has removed the former member");
 
   const auto has_store = [](const std::string& folder) {
-    std::error_code ignored;
-    return std::filesystem::exists(folder + "/kv", ignored) ||
-           std::filesystem::exists(folder + "/kv.damaged", ignored);
+    return store_in(folder) == StoreKind::rocksdb;
   };
   if (!options.store && std::ranges::any_of(folders, has_store)) options.store = StoreKind::rocksdb;
   if (content_of(options.data) == FolderContent::data) {

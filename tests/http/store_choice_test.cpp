@@ -32,4 +32,19 @@ TEST_CASE("a directory keeps the store that it was begun with", "[http][data]") 
   }
 }
 
+TEST_CASE("a member keeps its store on disk when that folder is lost", "[http][data]") {
+  const auto folder = TemporaryFolder::make();
+  REQUIRE(folder);
+  const std::string& path = (*folder)->path();
+  mark_store(path, StoreKind::rocksdb);
+  CHECK(*choose_store(path, {}, true) == StoreKind::rocksdb);
+  CHECK(*choose_store(path, StoreKind::rocksdb, true) == StoreKind::rocksdb);
+  CHECK(choose_store(path, StoreKind::memory, true).code() == raft::Errc::invalid_argument);
+
+  // The mark is all that is left of a former member.
+  CHECK(*choose_store(path, {}, false) == StoreKind::memory);
+  mark_store(path, StoreKind::memory);
+  CHECK(*choose_store(path, {}, true) == StoreKind::memory);
+}
+
 }  // namespace kv

@@ -154,6 +154,25 @@ TEST_CASE("a node whose store does not open waits for its peers, and heals", "[s
   CHECK_FALSE(files_in(cluster.data(3) / "kv.damaged", "MANIFEST").empty());
 }
 
+TEST_CASE("a node that has lost its store heals into a new one on disk", "[system][healing]") {
+  Cluster cluster("rocksdb", small_log);
+  cluster.found();
+  fill(cluster);
+  REQUIRE(cluster.stop(3) == Ended{0, 0});
+  const fs::path store = cluster.data(3) / "kv";
+  fs::remove_all(store);
+  SECTION("but not beside a disk that is not mounted") {
+    fs::create_symlink(cluster.data(3) / "unmounted" / "kv", store);
+    cluster.restart(3);
+    CHECK(cluster.wait_end(3) == Ended{74, 0});
+    fs::remove(store);
+  }
+  SECTION("at once") {}
+  cluster.restart(3);
+  require_healed(cluster, 3);
+  CHECK_FALSE(files_in(store, "MANIFEST").empty());
+}
+
 TEST_CASE("the only copy of the data is never set aside", "[system][healing]") {
   Cluster cluster("rocksdb", small_log);
   cluster.found(1);

@@ -111,6 +111,10 @@ TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
     take_earlier("kv");
     check_refused("but the log begins at");
   }
+  SECTION("a store that is gone") {
+    fs::remove_all(cluster.data(1) / "kv");
+    check_refused("/kv is gone, but the log begins at");
+  }
   SECTION("a store that is newer than the log's end") {
     take_earlier("log");
     take_earlier("identity");
