@@ -18,7 +18,6 @@ class Host {
   Host(test::Nodes& nodes, std::uint64_t id) : nodes_(nodes), id_(id) {}
 
   void start(raft::Founding how = {}) {
-    machines_.push_back(std::make_unique<DurableWords>(disk));
     raft::NodeOptions options;
     options.id = {id_};
     options.data_dir = folder_.path() + "/data";
@@ -26,13 +25,18 @@ class Host {
     auto opened = raft::Node::open(nodes_.context(), options);
     REQUIRE(opened);
     node = *std::move(opened);
+    const auto started = start_group(std::move(how));
+    if (!started) FAIL(started.error().detail);
+    group = *started;
+  }
+
+  raft::Result<raft::Group*> start_group(raft::Founding how) {
+    machines_.push_back(std::make_unique<DurableWords>(disk));
     raft::GroupOptions settings;
     settings.founding = std::move(how);
     settings.retention.snapshot_log_entries = 20;
     settings.retention.trailing_entries = 5;
-    const auto started = node->start_group(settings, machine());
-    if (!started) FAIL(started.error().detail);
-    group = *started;
+    return node->start_group(settings, machine());
   }
 
   DurableWords& machine() { return *machines_.back(); }
@@ -120,4 +124,49 @@ TEST_CASE("a newcomer's durable machine is restored from a snapshot", "[node][du
   second.start();
   nodes.run_until([&] { return second.machine().words().size() == 60; });
   CHECK(second.machine().words() == first.machine().words());
+}
+
+TEST_CASE("a durable replica leaves and comes back, but not on its former store",
+          "[node][durable]") {
+  test::Nodes nodes;
+  const auto await = [&](auto start) {
+    std::optional<error_code> told;
+    start([&](error_code error) { told = error; });
+    nodes.run_until([&] { return told.has_value(); });
+    REQUIRE(*told == error_code());
+  };
+  Host first(nodes, 1);
+  Host second(nodes, 2);
+  const auto await_voters = [&](std::size_t count) {
+    nodes.run_until([&] {
+      const raft::Status status = first.group->status();
+      const raft::Membership& members = *status.membership.membership;
+      return !members.is_joint() && members.voters().size() == count &&
+             status.membership.index <= status.commit;
+    });
+  };
+  first.start(test::bootstrap());
+  REQUIRE(first.propose("first") == "1");
+  second.start(test::join(first.node->address()));
+  await_voters(2);
+  nodes.run_until([&] { return second.machine().words().size() == 1; });
+  await([&](auto done) { second.group->async_take_snapshot(done); });
+
+  await([&](auto done) { first.group->async_change_membership({.remove = {{2}}}, done); });
+  await_voters(1);
+  await([&](auto done) { second.node->async_stop_group({}, {}, done); });
+  REQUIRE(second.node->erase_group({}));
+  const int away = GENERATE(1, 60);  // It comes back by the log, or by a snapshot.
+  for (int i = 0; i < away; ++i) first.propose("away");
+
+  const auto refused = second.start_group(test::join(first.node->address()));
+  REQUIRE_FALSE(refused);
+  CHECK_THAT(refused.error().detail, Catch::Contains("store"));
+  CHECK(second.disk.read().words == std::vector<std::string>{"first"});
+
+  second.disk.write({});
+  REQUIRE(second.start_group(test::join(first.node->address())));
+  await_voters(2);
+  first.propose("back");
+  nodes.run_until([&] { return second.machine().words() == first.machine().words(); });
 }

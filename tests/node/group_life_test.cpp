@@ -80,6 +80,7 @@ TEST_CASE("a group whose machine has failed claims no leadership and starts agai
   nodes.propose(other, 2, "second");
   nodes.run_until([&] { return nodes.failures(leader).contains(2); });
   CHECK(is_logged);
+  CHECK_FALSE(nodes.told_leader(leader, 2));
   CHECK(nodes.group(leader, 2).status().role == raft::RoleNow::follower);
   CHECK_FALSE(nodes.group(leader, 2).status().leader);
   nodes.stop_group(leader, 2);

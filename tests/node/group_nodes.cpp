@@ -18,6 +18,11 @@ raft::Node& GroupNodes::open(std::uint64_t id) {
   own.on_failure = [failures = &host->failures](raft::GroupId group, const raft::Error& why) {
     failures->emplace(group.value, why.code);
   };
+  own.on_leader_change = [host = host.get()](raft::GroupId group, raft::NodeId leader, raft::Term) {
+    INFO("a failed group tells of a leader");
+    CHECK_FALSE(host->failures.contains(group.value));
+    host->leaders[group.value] = leader;
+  };
   auto node = raft::Node::open(context_, own);
   if (!node) FAIL("node " << id << ": " << node.error().detail);
   host->node = *std::move(node);

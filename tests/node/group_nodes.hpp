@@ -75,6 +75,11 @@ class GroupNodes {
     return hosts_.at(id)->failures;
   }
 
+  /// As on_leader_change told it last.
+  raft::NodeId told_leader(std::uint64_t id, std::uint64_t group) const {
+    return hosts_.at(id)->leaders.at(group);
+  }
+
   void run_until(const std::function<bool()>& condition);
   /// Gives `start` a handler, and runs until that is called.
   template <class Start>
@@ -107,6 +112,7 @@ class GroupNodes {
   struct Host {
     std::map<std::uint64_t, std::unique_ptr<Part>> parts;
     std::map<std::uint64_t, raft::Errc> failures;
+    std::map<std::uint64_t, raft::NodeId> leaders;
     std::unique_ptr<raft::Node> node;  ///< Last: it uses the machines.
   };
 

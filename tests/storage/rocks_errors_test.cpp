@@ -280,6 +280,22 @@ TEST_CASE("writers of tables share one rate, whatever they ask for", "[storage][
   CHECK(std::chrono::steady_clock::now() - begun >= storage::time_to_grow(7 * request_bytes));
 }
 
+// RocksDB's own limiter aborts if its rate falls between the cut of a request and the request, and
+// lets a flush that waits behind a merge sleep on when the merge ends.
+TEST_CASE("a flush ends beside a merge and beside a change of the rate", "[storage][rocks]") {
+  const auto limiter = storage::common_options(nullptr).rate_limiter;
+  const std::int64_t burst = limiter->GetSingleBurstBytes();
+  const auto write = [&](rocksdb::Env::IOPriority priority, int requests) {
+    for (int i = 0; i < requests; ++i) limiter->Request(burst, priority, nullptr);
+  };
+  std::jthread beside;
+  SECTION("the merge ends first") { beside = std::jthread(write, rocksdb::Env::IO_LOW, 2); }
+  SECTION("the rate is lowered") { limiter->SetBytesPerSecond(1); }
+  write(rocksdb::Env::IO_HIGH, 16);
+  CHECK(limiter->GetSingleBurstBytes() == burst);
+  CHECK(limiter->GetBytesPerSecond() == storage::growth_per_second);
+}
+
 TEST_CASE("a database folder that cannot be made is named", "[storage][rocks][errors]") {
   storage::RocksOptions options;
   options.folder = "/proc/no-such-folder/log";
