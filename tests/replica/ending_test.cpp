@@ -155,6 +155,82 @@ TEST_CASE("whichever call of a machine throws, the replica fails and answers",
   CHECK(told->value().code() == Errc::machine_failed);
 }
 
+TEST_CASE("a machine that has thrown is not asked for a flush", "[replica][durable]") {
+  NoWitness witness;
+  RegisterStore store;
+  HandGroup group(1, {}, [&](NodeId) {
+    return std::make_unique<DurableRegister>(witness, MachineTraits{true, 0}, store);
+  });
+  group.propose(1);
+  group.hold_jobs({1});
+  store.on_call = [&](std::string_view called) {
+    CHECK(called != "request_durable");
+    if (called == "apply") throw std::runtime_error("a hiccup");
+  };
+  group.replica({1}).propose({}, never, [](const Result<Applied>&) {});
+  group.settle();
+  group.replica({1}).take_snapshot([](const Result<void>&) {});
+  group.release_jobs();
+  group.settle();
+  CHECK(group.replica({1}).failure());
+}
+
+TEST_CASE("a flush is refused after a capture for a backup has thrown", "[replica][durable]") {
+  NoWitness witness;
+  RegisterStore store;
+  HandGroup group(1, {}, [&](NodeId) {
+    return std::make_unique<DurableRegister>(witness, MachineTraits{}, store);
+  });
+  group.run_for(seconds(1));
+  group.propose(1);
+  store.on_call = [](std::string_view called) {
+    if (called == "capture") throw std::runtime_error("a hiccup");
+  };
+  group.replica({1}).back_up();
+  const auto told = HandGroup::nobody();
+  group.replica({1}).take_snapshot(HandGroup::tell(told));
+  group.run_for(seconds(1));
+  CHECK(told->value().code() == Errc::machine_failed);
+}
+
+TEST_CASE("a caller is answered once if memory runs out meanwhile", "[replica]") {
+  HandGroup group(3);
+  HandNode& node = group.node(group.leader());
+  int answers = 0;
+  node.replica->read(ReadLevel::linearizable, node.driver.time, {},
+                     [&](const Result<void>&) { ++answers; });
+  node.driver.next_wake_throws = true;
+  node.replica->tick();
+  node.replica->run_completions();
+  CHECK(node.replica->failure());
+  CHECK(answers == 1);
+}
+
+// Swallowed, it would leave a group that has ended without telling anybody.
+TEST_CASE("a replica that runs out of memory while it fails throws", "[replica][durable]") {
+  NoWitness witness;
+  RegisterStore store;
+  HandGroup group(1, {}, [&](NodeId) {
+    return std::make_unique<DurableRegister>(witness, MachineTraits{}, store);
+  });
+  group.propose(1);
+  group.node({1}).driver.next_wake_throws = true;
+  store.damage = Error{Errc::corrupt, "a damaged file"};
+  CHECK_THROWS_AS(group.replica({1}).tick(), std::bad_alloc);
+}
+
+TEST_CASE("the time in which a leader stood still is no round trip", "[replica]") {
+  HandGroup group(3);
+  HandNode& leader = group.node(group.leader());
+  const NodeId follower = group.follower();
+  group.isolate(follower);
+  group.run_for(2 * GroupOptions{}.timing.heartbeat);
+  leader.driver.time += seconds(60);
+  group.heal();
+  group.run_for(2 * GroupOptions{}.timing.heartbeat);
+  CHECK(leader.replica->core().leader_state()->peers.at(follower).round_trip < seconds(1));
+}
+
 TEST_CASE("a replica that runs out of memory in a turn fails and answers", "[replica]") {
   HandGroup group(3);
   const NodeId leader = group.leader();

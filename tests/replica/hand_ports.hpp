@@ -65,7 +65,10 @@ struct HandWorker final : replica::Worker {
 
 struct HandDriver final : replica::Driver {
   Instant now() override { return time; }
-  void wake(GroupId) override { ++wakes; }
+  void wake(GroupId) override {
+    if (std::exchange(next_wake_throws, false)) throw std::bad_alloc();
+    ++wakes;
+  }
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
@@ -76,6 +79,7 @@ struct HandDriver final : replica::Driver {
   }
 
   bool lets_sleep = false;
+  bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
   int wakes = 0;
   std::set<NodeId> judged_again;

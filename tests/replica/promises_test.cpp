@@ -51,6 +51,7 @@ struct WatchedRegister final : StateMachine {
   Result<void> restore(SnapshotReader& snapshot) override {
     ++restores;
     restored_on_worker += on_worker();
+    if (is_full) return Error{Errc::storage_full, "no space"};
     return registers.restore(snapshot);
   }
   bool may_block() const override { return false; }
@@ -58,6 +59,7 @@ struct WatchedRegister final : StateMachine {
 
   VolatileRegister registers;
   const HandWorker* worker = nullptr;
+  bool is_full = false;
   int restores = 0;
   int restored_on_worker = 0;
   int applied_on_worker = 0;
@@ -322,6 +324,129 @@ TEST_CASE("a restore runs on a worker, and applies wait for it", "[replica][snap
   CHECK(machines[behind]->applied_on_worker == 0);
   CHECK(machines[behind]->registers.state().hash ==
         machines[group.leader()]->registers.state().hash);
+}
+
+// Tried again behind the newer one, it would set the state back, or take the newer one's next turn.
+TEST_CASE("a restore without space is not repeated once a newer snapshot is there",
+          "[replica][snapshot][space]") {
+  NoWitness witness;
+  GroupOptions options;
+  options.retention.trailing_entries = 0;
+  options.retention.snapshot_log_bytes = 1;
+  HandGroup group(3, options, [&](NodeId) { return std::make_unique<WatchedRegister>(witness); });
+  HandNode& node = group.node(group.follower());
+  auto& machine = static_cast<WatchedRegister&>(*node.machine);
+  std::uint64_t proposed = 0;
+  const auto install_snapshot = [&] {
+    group.isolate(node.id);
+    const Index behind = Index{proposed + 10};
+    const Index before = node.replica->core().log().base().last.index;
+    // The leader keeps entries for a peer that has had a snapshot, until that one is silent.
+    while (group.replica(group.leader()).core().log().base().last.index <= behind) {
+      REQUIRE(proposed < 500);
+      group.propose(++proposed);
+      group.run_for(milliseconds(100));
+    }
+    group.heal();
+    const auto is_installed = [&] { return node.replica->core().log().base().last.index > before; };
+    REQUIRE(group.run_until([&] {
+      while (!node.worker.waiting.empty() && !is_installed()) node.worker.run_one();
+      return is_installed();
+    }));
+    group.settle();
+  };
+  group.hold_jobs(node.id);
+  install_snapshot();
+  REQUIRE(node.worker.waiting.size() == 1);
+  auto older = std::exchange(node.worker.waiting, {});
+  install_snapshot();
+  node.worker.run_all();
+
+  machine.is_full = true;
+  node.worker.waiting = std::move(older);
+  node.worker.run_one();
+  REQUIRE(machine.restores == 1);
+  group.run_for(seconds(3));  // The newer one takes long.
+  machine.is_full = GENERATE(false, true);
+  node.worker.run_one();
+  REQUIRE(machine.restores == 2);
+  machine.is_full = false;
+  group.release_jobs();
+  group.propose(++proposed);
+  CHECK(group.run_until([&] { return machine.registers.state().executed.size() == proposed; }));
+  CHECK_FALSE(node.replica->failure());
+}
+
+// It can capture only a state that is older than its log, and a volatile one may be half replaced.
+TEST_CASE("a leader whose restore waits for space lets a peer wait for its snapshot",
+          "[replica][snapshot][space]") {
+  const bool is_durable = GENERATE(false, true);
+  CAPTURE(is_durable);
+  NoWitness witness;
+  std::map<NodeId, RegisterStore> stores;
+  GroupOptions options;
+  options.retention.trailing_entries = 0;
+  options.retention.snapshot_log_bytes = 1;
+  HandGroup group(5, options, [&](NodeId id) -> std::unique_ptr<StateMachine> {
+    if (!is_durable) return std::make_unique<WatchedRegister>(witness);
+    return std::make_unique<DurableRegister>(witness, MachineTraits{false, 0}, stores[id]);
+  });
+  group.propose(1);
+  group.run_for(seconds(1));
+  std::vector<NodeId> followers = group.ids();
+  std::erase(followers, group.leader());
+  HandNode& node = group.node(followers[0]);
+  Replica& peer = group.replica(followers[1]);
+  const auto set_full = [&](bool is_full) {
+    stores[node.id].set_full(is_full);
+    if (!is_durable) static_cast<WatchedRegister&>(*node.machine).is_full = is_full;
+  };
+  group.isolate(followers[0]);
+  group.isolate(followers[1]);
+  for (std::uint64_t number = 2; number <= 30; ++number) {
+    group.propose(number);
+    for (auto& [id, store] : stores) store.flush();
+    group.run_for(milliseconds(100));
+  }
+  group.heal();
+  group.isolate(followers[1]);
+  group.hold_jobs(node.id);
+  const auto is_installed = [&] {
+    return node.replica->core().log().base().last.index > Index{10};
+  };
+  REQUIRE(group.run_until([&] {
+    while (!node.worker.waiting.empty() && !is_installed()) node.worker.run_one();
+    return is_installed();
+  }));
+  // It campaigns once it has refused the peer's shorter log. The other two only vote.
+  const NodeId former = group.leader();
+  group.heal();
+  group.isolate(former);
+  for (const NodeId id : followers) group.replica(id).peer_lost(former);
+  for (int ticks = 0; !node.replica->core().is_leader(); ++ticks) {
+    REQUIRE(ticks < 1000);
+    for (const NodeId id : followers) group.node(id).driver.time += milliseconds(10);
+    node.replica->tick();
+    peer.tick();
+    group.settle();
+  }
+  REQUIRE(node.replica->core().leader_state()->peers.at(followers[1]).state ==
+          core::Progress::State::snapshot);
+
+  set_full(true);
+  group.release_jobs();
+  group.settle();
+  group.run_for(milliseconds(500));
+  const auto read = HandGroup::nobody();
+  node.replica->read(
+      ReadLevel::stale, never, [](Index) {}, HandGroup::tell(read));
+  group.settle();
+  CHECK(read->value().has_value() == is_durable);
+
+  set_full(false);
+  const Index committed = node.replica->status().commit;
+  CHECK(group.run_until([&] { return peer.status().applied >= committed; }, seconds(60)));
+  CHECK(group.run_until([&] { return node.replica->status().applied >= committed; }));
 }
 
 // --- removed ---

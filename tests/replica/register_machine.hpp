@@ -137,7 +137,10 @@ class DurableRegister final : public DurableStateMachine {
   bool take_flush_wanted() { return std::exchange(flush_wanted_, false); }
 
   Bytes apply(const AppliedEntry& entry) override;
-  std::unique_ptr<SnapshotReader> capture() override { return core_.capture(state_); }
+  std::unique_ptr<SnapshotReader> capture() override {
+    store_.on_call("capture");
+    return core_.capture(state_);
+  }
   bool may_block() const override { return core_.traits().may_block; }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;

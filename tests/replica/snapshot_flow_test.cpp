@@ -176,21 +176,67 @@ TEST_CASE("replicas write their snapshots one after the other, the leader last",
 }
 
 TEST_CASE("a snapshot on request covers all that was applied at the call", "[replica][snapshot]") {
-  HandGroup group(1);
-  Replica& only = group.replica(group.leader());
-  group.propose(1);
-  group.hold_jobs(NodeId{1});
-  only.take_snapshot([](const Result<void>&) {});
-  group.propose(2);
-  const Index applied = only.status().applied;
+  Behind nodes(short_log());
+  HandGroup& group = nodes.group;
+  group.heal();
+  REQUIRE(group.run_until([&] { return nodes.is_caught_up(); }));
+  const NodeId id = GENERATE(true, false) ? nodes.leader : nodes.behind;
+  HandNode& node = group.node(id);
+  nodes.propose(1);
+  group.hold_jobs(id);
+  SECTION("while an earlier request is served") {
+    REQUIRE(group.run_until([&] { return nodes.is_caught_up(); }));
+    node.replica->take_snapshot([](const Result<void>&) {});
+  }
+  SECTION("while one is written because the log is long") {
+    nodes.propose(20);
+    REQUIRE(group.run_until([&] { return !node.worker.waiting.empty(); }));
+  }
+  nodes.propose(1);
+  REQUIRE(group.run_until([&] { return nodes.is_caught_up(); }));
+  const Index applied = nodes.status(id).applied;
   std::optional<Index> covered;
-  only.take_snapshot([&](const Result<void>& result) {
+  node.replica->take_snapshot([&](const Result<void>& result) {
     REQUIRE(result);
-    covered = group.node(NodeId{1}).files.newest([](EntryId) { return true; }, {}).value()->index;
+    covered = node.files.newest([](EntryId) { return true; }, {}).value()->index;
   });
   group.release_jobs();
   REQUIRE(group.run_until([&] { return covered.has_value(); }));
   CHECK(covered == applied);
+}
+
+TEST_CASE("a failed read of entries that a snapshot has replaced does no harm",
+          "[replica][snapshot]") {
+  NoWitness witness;
+  GroupOptions options = short_log();
+  options.retention.snapshot_log_bytes = 1 << 20;
+  const auto machine = [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
+  };
+  HandGroup group(3, options, machine);
+  const NodeId behind = group.follower();
+  HandNode& node = group.node(behind);
+  group.isolate(behind);
+  group.hold_jobs(behind);
+  group.restart(behind, options, machine(behind));
+  group.settle();
+  // The read of the committed entries, which a slow worker begins only after the snapshot.
+  REQUIRE(node.worker.waiting.size() == 1);
+  auto late = std::exchange(node.worker.waiting, {});
+  group.release_jobs();
+  for (std::uint64_t number = 1; number <= 20; ++number) group.propose(number);
+  group.run_for(seconds(1));
+  group.heal();
+  REQUIRE(
+      group.run_until([&] { return node.replica->status().counters.snapshots_installed == 1; }));
+
+  node.storage.unreadable =
+      Error{GENERATE(Errc::storage_failed, Errc::corrupt, Errc::storage_full), "no read"};
+  node.worker.waiting.push_back(std::move(late.front()));
+  group.propose(21);
+  group.run_for(seconds(1));
+  CHECK_FALSE(node.replica->failure());
+  CHECK(node.replica->status().applied == group.replica(group.leader()).status().applied);
 }
 
 // Catches a leader that offers the same corrupt file for ever, while it seems healthy.

@@ -68,7 +68,8 @@ class StateMachine {
   virtual std::unique_ptr<SnapshotReader> capture() = 0;
 
   /// Replaces the whole state by a capture of another node or of an earlier process. Called again
-  /// after a crash in the middle. An error stops the replica. For a capture of a newer version,
+  /// after a crash in the middle. An error stops the replica, except storage_full: then nothing
+  /// reads or captures the state until a later call succeeds. For a capture of a newer version,
   /// throw NewerFormat.
   virtual Result<void> restore(SnapshotReader& snapshot) = 0;
 

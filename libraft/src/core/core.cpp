@@ -271,7 +271,10 @@ void Core::stood_still(Duration duration) {
   last_leader_contact_ += duration;
   for (Staged& batch : staged_) batch.taken += duration;
   if (Leader* leader = leading()) {
-    for (auto& [id, peer] : leader->peers) peer.last_heard += duration;
+    for (auto& [id, peer] : leader->peers) {
+      peer.last_heard += duration;
+      peer.heartbeat_sent.reset();
+    }
   }
 }
 

@@ -108,6 +108,7 @@ void Applier::stop_waiting_for_space() {
 void Applier::restore(const SnapshotInfo& file) {
   try_again_ = {};
   to_apply_.clear();
+  ++restores_;
   restore_from(file);
 }
 
@@ -123,10 +124,12 @@ void Applier::restore_from(const SnapshotInfo& file) {
         }
         *result = machine_.restore(contents->meta(), contents->head_records(), *contents);
       },
-      [this, result, file] {
+      [this, result, file, number = restores_] {
         if (owner_.failure()) return;
         if (*result) return restored(file);
         if (result->code() != Errc::storage_full) return owner_.fail(result->error());
+        // A newer snapshot is next in the queue, and this one must not be restored after it.
+        if (number != restores_) return;
         restore_pause_ = longer(restore_pause_);
         machine_is_full(result->error(), restore_pause_, [this, file] { restore_from(file); });
       });

@@ -2,6 +2,7 @@
 // when the machine has no disk space.
 #pragma once
 
+#include <cstdint>
 #include <deque>
 #include <optional>
 #include <vector>
@@ -46,6 +47,7 @@ class Applier : Part {
   util::UniqueFunction<void()> try_again_;  ///< The machine's call, once there is space.
   Instant try_again_at_{};
   Duration restore_pause_{};
+  std::uint64_t restores_ = 0;  ///< Calls of restore().
 };
 
 }  // namespace raft::replica

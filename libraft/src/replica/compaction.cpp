@@ -34,7 +34,7 @@ void Compaction::request_durable(Index upto) {
   machine_queue_.run([this, upto, result] { *result = machine_.request_durable(upto); },
                      [this, result] {
                        requesting_durable_ = false;
-                       if (!*result) owner_.fail(result->error());
+                       if (!*result) owner_.state_is_bad(result->error());
                      });
 }
 

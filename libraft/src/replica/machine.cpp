@@ -83,6 +83,7 @@ Index Machine::durable_index() {
 }
 
 Result<void> Machine::request_durable(Index upto) {
+  if (failure_) return *failure_;
   Result<void> asked = guarded_machine([&]() -> Result<void> {
     if (durable_) durable_->request_durable(upto);
     return {};
@@ -211,6 +212,12 @@ Result<Bytes> Capture::read(std::size_t max) {
   return guarded_machine([&] { return reader->read(max); });
 }
 
+Result<void> Machine::check_whole() const {
+  if (!is_torn_) return {};
+  if (failure_) return *failure_;
+  return Error{Errc::storage_full, "the state machine waits for space to finish a restore"};
+}
+
 Result<Capture> Machine::capture() { return capture(&StateMachine::capture); }
 
 Result<Capture> Machine::capture_for_digest() { return capture(&StateMachine::capture_for_digest); }
@@ -219,6 +226,7 @@ Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::
   if (!outcomes_.empty()) {
     return Error{Errc::storage_full, "the state machine has no space for what was applied last"};
   }
+  if (const Result<void> whole = check_whole(); !whole) return whole.error();
   auto reader = unless_failed([&]() -> Result<std::unique_ptr<SnapshotReader>> {
     auto frozen = (machine_.*freeze)();
     if (!frozen) return Error{Errc::machine_failed, "the state machine captured nothing"};
@@ -284,12 +292,13 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
     if (result) machine_.on_restored(meta.last.index);
     return result;
   });
+  is_torn_ = !restored && !durable_;
   if (!restored) {
     const Error& error = restored.error();
     const std::string why = error.detail.empty() ? message(error.code) : error.detail;
     return Error{error.code, why + " (snapshot at " + to_string(meta.last) + ")"};
   }
-  // Only after success: if the disk is full, the machine keeps its old state.
+  // Only after success: if the disk is full, a durable machine keeps its old state.
   sessions_ = std::move(sessions);
   applied_ = meta;
   is_quarantined_ = false;

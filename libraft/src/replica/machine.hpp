@@ -68,7 +68,9 @@ class Machine {
   Result<std::vector<Outcome>> apply(std::span<const EntryPtr> entries);
   /// Commits again after storage_full. Returns the missing outcomes, and errors as apply().
   Result<std::vector<Outcome>> commit();
-  /// storage_full: executed entries must be committed first.
+  /// Whether the state may be read: a volatile machine's is unknown after a failed restore.
+  Result<void> check_whole() const;
+  /// storage_full: executed entries must be committed first, or a restore be repeated.
   Result<Capture> capture();
   Result<Capture> capture_for_digest();
   /// The state is wrong, for a reason that the machine does not know. Only a restore reaches it
@@ -76,7 +78,7 @@ class Machine {
   void condemn(const Error& why);
   /// Has a durable machine keep its files for inspection, once until the next restore.
   Result<void> quarantine();
-  /// All or nothing. Errors: corrupt, and the machine's own.
+  /// All or nothing, but see check_whole(). Errors: corrupt, and the machine's own.
   Result<void> restore(const SnapshotMeta& meta, BytesView records, SnapshotReader& reader);
 
  private:
@@ -102,6 +104,7 @@ class Machine {
   std::atomic<Duration> oldest_session_{};
   const bool heals_;
   bool is_quarantined_ = false;
+  bool is_torn_ = false;
 
   // Since the last commit. Of two records of one key the later counts.
   bool membership_changed_ = false;

@@ -423,8 +423,8 @@ void Replica::fetch(const core::LogFetch& wanted) {
 /// Reads may need space: a log that was closed because of a full disk must be opened. Tried again.
 void Replica::no_entries_to_apply(const core::LogFetch& wanted, const Error& error) {
   constexpr Duration pause = std::chrono::milliseconds(200);
-  if (error.code != Errc::storage_full) return fail(error);
   if (wanted.first != core_.handed_out().next()) return;  // A snapshot has taken their place.
+  if (error.code != Errc::storage_full) return fail(error);
   fetch_again_ = wanted;
   fetch_again_at_ = now() + pause;
 }
@@ -541,9 +541,11 @@ void Replica::fail(Error error) {
   wake();
 }
 
-/// A step was left half done, so the replica cannot go on.
+/// A step was left half done, so the replica cannot go on. If that step was its failure, callers
+/// and driver may never hear of it, so the exception ends the node.
 void Replica::out_of_memory() {
   is_pumping_ = false;
+  if (failure_) throw std::bad_alloc();
   fail({Errc::machine_failed, "the process is out of memory"});
 }
 

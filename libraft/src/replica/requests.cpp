@@ -256,7 +256,9 @@ void Replica::serve(Ticket ticket) {
   callers_.wait_for(ticket, {Awaited::function});
   auto result = std::make_shared<Result<void>>();
   machine_queue_.run(
-      [run, result] {
+      [this, run, result] {
+        *result = machine_->check_whole();
+        if (!*result) return;
         // A read changes no state, so an exception fails this read only.
         *result = guarded(Errc::invalid_argument, "the read", [&]() -> Result<void> {
           run->function(run->index);
@@ -445,8 +447,9 @@ void Replica::answer(Ticket ticket, Result<Applied>&& result) {
   // If memory runs out, the caller must still have its function.
   if (completions_.size() == completions_.capacity())
     completions_.reserve(2 * completions_.size() + 1);
-  complete(std::move(caller.done), std::move(result));
+  AnyDone done = std::move(caller.done);
   callers_.remove(ticket);
+  complete(std::move(done), std::move(result));
 }
 
 void Replica::count(const Caller& caller, const Result<Applied>& result) {

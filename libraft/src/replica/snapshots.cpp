@@ -208,8 +208,9 @@ SnapshotInfo Snapshots::take_received(Index last) {
 void Snapshots::file_is_there(const SnapshotInfo& file) {
   if (newest_ && newest_->meta.last.index > file.meta.last.index) return;
   newest_ = file;
-  // A waiting peer may need a newer snapshot than this one.
-  if (!sender_.have(file)) start();
+  // A waiting peer may need a newer snapshot than this one. If the machine has no newer state, the
+  // peer waits for the snapshot that is being restored.
+  if (!sender_.have(file) && reached_ > file.meta.last.index) start();
 }
 
 /// A transfer has failed. If this node's file is the cause, every further one would fail too, and
