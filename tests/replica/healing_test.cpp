@@ -201,6 +201,32 @@ TEST_CASE("damage heals, whichever call finds it", "[healing]") {
   CHECK(t.text[damaged].quarantined.size() == 1);
 }
 
+// A backup of it would be valid and empty.
+TEST_CASE("a store that a restore has set aside is not read before the restore ends", "[healing]") {
+  Text text;
+  DurableText store(text);
+  replica::Machine machine(store, /*heals=*/true);
+  const replica::Capture sound = machine.capture().value();
+  const auto restore = [&] {
+    return machine.restore(sound.meta, sound.records, *snapshot_of("whole"));
+  };
+  text.is_full = true;
+  REQUIRE(restore().code() == Errc::storage_full);
+  CHECK(machine.capture());
+
+  text.damage = Error{Errc::corrupt, "a rotten block"};
+  REQUIRE(restore().code() == Errc::storage_full);
+  REQUIRE(text.quarantined.size() == 1);
+  text.damage.reset();
+  REQUIRE(restore().code() == Errc::storage_full);
+  CHECK_FALSE(machine.check_whole());
+  CHECK_FALSE(machine.capture());
+
+  text.is_full = false;
+  REQUIRE(restore());
+  CHECK(machine.capture());
+}
+
 TEST_CASE("a digest that cannot be read heals", "[healing]") {
   Texts t(false);
   t.text[t.follower].is_rotten = true;

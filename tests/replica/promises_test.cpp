@@ -433,9 +433,11 @@ TEST_CASE("a leader whose restore waits for space lets a peer wait for its snaps
   REQUIRE(node.replica->core().leader_state()->peers.at(followers[1]).state ==
           core::Progress::State::snapshot);
 
+  const std::uint64_t taken = node.replica->status().counters.snapshots_taken;
   set_full(true);
   group.release_jobs();
   group.settle();
+  CHECK(node.replica->status().counters.snapshots_taken == taken);
   group.run_for(milliseconds(500));
   const auto read = HandGroup::nobody();
   node.replica->read(

@@ -205,6 +205,32 @@ TEST_CASE("a snapshot on request covers all that was applied at the call", "[rep
   CHECK(covered == applied);
 }
 
+// A transfer that finds too little space removes its file, from which the machine is restored.
+TEST_CASE("an offer in the turn in which its snapshot is installed begins no transfer",
+          "[replica][snapshot]") {
+  Behind nodes(short_log());
+  HandNode& node = nodes.group.node(nodes.behind);
+  nodes.group.hold_jobs(node.id);
+  nodes.group.heal();
+  const auto has_all = [&] {
+    const Status status = nodes.status(node.id);
+    return status.receiving_bytes > 0 && status.receiving_bytes == status.receiving_bytes_total;
+  };
+  REQUIRE(nodes.group.run_until([&] {
+    while (!node.worker.waiting.empty() && !has_all()) node.worker.run_one();
+    return has_all();
+  }));
+  SnapshotOffer again{{}, *nodes.peer().offered};
+  again.mark.session = {nodes.peer().session.value + 1};
+  node.replica->receive({nodes.leader, node.id, nodes.core().term(), again});
+  node.worker.run_all();
+  node.replica->pump();
+  REQUIRE(node.replica->core().is_restoring());
+  CHECK(nodes.status(node.id).receiving_bytes_total == 0);
+  nodes.group.release_jobs();
+  CHECK(nodes.group.run_until([&] { return nodes.is_caught_up(); }));
+}
+
 TEST_CASE("a failed read of entries that a snapshot has replaced does no harm",
           "[replica][snapshot]") {
   NoWitness witness;

@@ -16,6 +16,7 @@ namespace raft::test {
 struct Text {
   std::string content;
   bool is_rotten = false;  ///< Captures and commits find that.
+  bool is_full = false;    ///< A durable machine's restore finds that.
   std::optional<Error> damage;
   Index applied;
   std::map<Bytes, Bytes> meta;
@@ -80,6 +81,7 @@ class DurableText final : public DurableStateMachine {
   std::optional<Error> damage() const override { return text_.damage; }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override {
+    if (text_.is_full) return Error{Errc::storage_full, "no space"};
     text_.restore(snapshot).value();
     text_.meta.clear();
     return commit(applied, meta);

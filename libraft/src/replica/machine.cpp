@@ -251,6 +251,7 @@ void Machine::condemn(const Error& why) {
 
 Result<void> Machine::quarantine() {
   if (!durable_ || is_quarantined_) return {};
+  is_torn_ = true;
   Result<void> kept = guarded_machine([&] { return durable_->quarantine_state(); });
   is_quarantined_ = kept.has_value();
   return kept;
@@ -292,7 +293,7 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
     if (result) machine_.on_restored(meta.last.index);
     return result;
   });
-  is_torn_ = !restored && !durable_;
+  is_torn_ = !restored && (is_torn_ || !durable_);
   if (!restored) {
     const Error& error = restored.error();
     const std::string why = error.detail.empty() ? message(error.code) : error.detail;

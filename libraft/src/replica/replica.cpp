@@ -371,7 +371,10 @@ void Replica::carry_out(core::Ready& ready) {
       snapshots_.start();
     }
   }
-  if (ready.snapshot_wanted) receiver_.start(*ready.snapshot_wanted);
+  // An earlier transfer may have brought it since the offer, and its file is in use.
+  if (ready.snapshot_wanted && ready.snapshot_wanted->snapshot.meta.last.index > core_.commit()) {
+    receiver_.start(*ready.snapshot_wanted);
+  }
 }
 
 /// After a failure, above all of a sync, a replica sends nothing until its process restarts (D5).

@@ -56,7 +56,9 @@ Snapshots::Snapshots(const Part& part, SerialQueue& files_queue, SnapshotSender&
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones.
 void Snapshots::start() {
-  if (is_taking_ || owner_.failure() || owner_.is_healing()) return;
+  // Until a restore ends, the machine's state is older than the log's beginning and helps nobody.
+  // Peers and callers that wait get the restored snapshot.
+  if (is_taking_ || owner_.failure() || core_.is_restoring()) return;
   is_taking_ = true;
   auto capture = std::make_shared<Result<Capture>>(Errc::stopped);
   machine_queue_.run([this, capture] { *capture = machine_.capture(); },
@@ -208,9 +210,8 @@ SnapshotInfo Snapshots::take_received(Index last) {
 void Snapshots::file_is_there(const SnapshotInfo& file) {
   if (newest_ && newest_->meta.last.index > file.meta.last.index) return;
   newest_ = file;
-  // A waiting peer may need a newer snapshot than this one. If the machine has no newer state, the
-  // peer waits for the snapshot that is being restored.
-  if (!sender_.have(file) && reached_ > file.meta.last.index) start();
+  // A waiting peer may need a newer snapshot than this one.
+  if (!sender_.have(file)) start();
 }
 
 /// A transfer has failed. If this node's file is the cause, every further one would fail too, and
