@@ -444,6 +444,12 @@ TEST_CASE("a leader whose restore waits for space lets a peer wait for its snaps
       ReadLevel::stale, never, [](Index) {}, HandGroup::tell(read));
   group.settle();
   CHECK(read->value().has_value() == is_durable);
+  if (!is_durable) {
+    const auto snapshot = HandGroup::nobody();
+    node.replica->take_snapshot(HandGroup::tell(snapshot));
+    group.run_for(milliseconds(200));
+    CHECK(snapshot->value().code() == Errc::storage_full);
+  }
 
   set_full(false);
   const Index committed = node.replica->status().commit;

@@ -140,6 +140,7 @@ void Replica::maintain_log() {
     compaction_.request_durable_if_due();
   }
   if (failure_) return;
+  if (core_.is_restoring() && applier_.shortage()) snapshot_taken(*applier_.shortage(), reached_);
   const auto asking = callers_.waiting_up_to({Awaited::snapshot, reached_.value});
   compaction_.maintain(snapshots_.maintain(asking.has_value()));
 }
