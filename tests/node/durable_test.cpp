@@ -152,7 +152,9 @@ TEST_CASE("a durable replica leaves and comes back, but not on its former store"
   nodes.run_until([&] { return second.machine().words().size() == 1; });
   await([&](auto done) { second.group->async_take_snapshot(done); });
 
-  await([&](auto done) { first.group->async_change_membership({.remove = {{2}}}, done); });
+  raft::MembershipChange removal;
+  removal.remove = {{2}};
+  await([&](auto done) { first.group->async_change_membership(removal, done); });
   await_voters(1);
   await([&](auto done) { second.node->async_stop_group({}, {}, done); });
   REQUIRE(second.node->erase_group({}));
