@@ -516,6 +516,7 @@ TEST_CASE("all voters are replaced at once", "[http][service]") {
 TEST_CASE("a node that removes itself says that it is done", "[http][service]") {
   Fixture f;
   f.backend.set_members({{1}, {2}});
+  f.backend.state.id = {1};
   f.backend.refusal = raft::Error{raft::Errc::unknown_outcome};
   CHECK(f.serve(Method::delete_, "/v1/cluster/members/1").status == 503);
   f.backend.state.is_removed = true;
