@@ -56,7 +56,7 @@ Snapshots::Snapshots(const Part& part, SerialQueue& files_queue, SnapshotSender&
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones.
 void Snapshots::start() {
-  // Until a restore ends, the machine's state is older than the log's beginning and helps nobody.
+  // Until a restore ends, the machine's state is older than the log's beginning and of no use.
   // Peers and callers that wait get the restored snapshot.
   if (is_taking_ || owner_.failure() || core_.is_restoring()) return;
   is_taking_ = true;
