@@ -101,7 +101,8 @@ class Group {
   /// thread if it may block), at a state that the level allows, and completes with (error_code, its
   /// result). The result is default-constructed beside an error. Once the operation has completed,
   /// `function` neither runs nor will run: the operation waits for one that is running. Errors: as
-  /// async_read_barrier; invalid_argument if `function` throws.
+  /// async_read_barrier; invalid_argument if `function` throws; storage_full while a restore that
+  /// has begun to replace the state waits for space.
   template <class Function, class Token>
   auto async_read(ReadLevel level, Duration deadline, Function function, Token&& token) {
     using Value = std::invoke_result_t<Function&>;

@@ -68,9 +68,9 @@ class StateMachine {
   virtual std::unique_ptr<SnapshotReader> capture() = 0;
 
   /// Replaces the whole state by a capture of another node or of an earlier process. Called again
-  /// after a crash in the middle. An error stops the replica, except storage_full: then nothing
-  /// reads or captures the state until a later call succeeds. For a capture of a newer version,
-  /// throw NewerFormat.
+  /// after a crash in the middle. An error stops the replica, except storage_full: then libraft
+  /// calls again, and runs no read function and no capture until that succeeds. For a capture of a
+  /// newer version, throw NewerFormat.
   virtual Result<void> restore(SnapshotReader& snapshot) = 0;
 
   /// Whether apply or capture may hold their thread for more than a millisecond. Then they run on

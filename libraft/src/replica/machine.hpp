@@ -68,8 +68,8 @@ class Machine {
   Result<std::vector<Outcome>> apply(std::span<const EntryPtr> entries);
   /// Commits again after storage_full. Returns the missing outcomes, and errors as apply().
   Result<std::vector<Outcome>> commit();
-  /// Whether the state may be read. It may not from quarantine(), or from a failed restore of a
-  /// volatile machine, until a restore succeeds.
+  /// An error if the state must not be read: after quarantine() or a volatile machine's failed
+  /// restore, until a restore succeeds.
   Result<void> check_whole() const;
   /// storage_full: executed entries must be committed first, or a restore be repeated.
   Result<Capture> capture();

@@ -371,7 +371,8 @@ void Replica::carry_out(core::Ready& ready) {
       snapshots_.start();
     }
   }
-  // An earlier transfer may have brought it since the offer, and its file is in use.
+  // An earlier transfer may have installed this snapshot since the offer. A second one could remove
+  // the file from which the machine is restored.
   if (ready.snapshot_wanted && ready.snapshot_wanted->snapshot.meta.last.index > core_.commit()) {
     receiver_.start(*ready.snapshot_wanted);
   }
@@ -544,8 +545,8 @@ void Replica::fail(Error error) {
   wake();
 }
 
-/// A step was left half done, so the replica cannot go on. If that step was its failure, callers
-/// and driver may never hear of it, so the exception ends the node.
+/// A step was left half done, so the replica cannot go on. A failed replica throws instead: the
+/// step may have been fail() itself, and then its callers and its driver have not been told.
 void Replica::out_of_memory() {
   is_pumping_ = false;
   if (failure_) throw std::bad_alloc();
