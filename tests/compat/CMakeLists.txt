@@ -1,26 +1,40 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1)
+set(releases aa8bf2e c412ef1 b8cf9d4)
 
-# compat_program(NAME SOURCE LIBRARY) makes a program of a user of the library.
-function(compat_program name source library)
+# compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
+# <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
+function(compat_program name source)
   add_executable(${name} EXCLUDE_FROM_ALL ${source})
-  target_link_libraries(${name} PRIVATE ${library} libraft_flags)
+  target_link_libraries(${name} PRIVATE ${ARGN} libraft_flags)
   target_compile_options(${name} PRIVATE ${test_options})
   add_dependencies(compat_programs ${name})
+  file(STRINGS ${source} includes_all REGEX "^#include <libraft/raft.hpp>")
+  if(name STREQUAL library_user)
+    target_precompile_headers(${name} PRIVATE <libraft/raft.hpp>)
+  elseif(includes_all)
+    target_precompile_headers(${name} REUSE_FROM library_user)
+  endif()
 endfunction()
 
-# compat_test(NAME PORTS SCRIPT ARGUMENT...): tests that name the same PORTS do not run together.
+# compat_test(NAME PORTS SCRIPT [QUICK] ARGUMENT...): tests that name the same PORTS do not run
+# together.
 function(compat_test name ports script)
-  raft_register(compat.${name} COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN}
-    PROPERTIES RESOURCE_LOCK compat.${ports} SKIP_RETURN_CODE 77)
+  cmake_parse_arguments(TEST "QUICK" "" "" ${ARGN})
+  list(FILTER ARGN INCLUDE REGEX "^QUICK$")
+  raft_register(compat.${name} ${ARGN}
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${TEST_UNPARSED_ARGUMENTS}
+    PROPERTIES RESOURCE_LOCK compat.${ports})
 endfunction()
 
 add_custom_target(compat_programs)
 add_dependencies(raft_tests compat_programs)
 
-raft_test(compat_test SOURCES interface_test.cpp USES libraft::raft)
+raft_test(compat_test SOURCES interface_test.cpp interface_b8cf9d4_test.cpp USES libraft::raft)
 
+find_package(RocksDB REQUIRED)
+compat_program(library_user library_user.cpp libraft::raft)
+compat_program(groups_user groups_user.cpp libraft::raft)
 compat_program(aa8bf2e_counter examples/aa8bf2e/counter.cpp libraft::raft)
 compat_program(aa8bf2e_readme examples/aa8bf2e/readme.cpp libraft::raft)
 compat_program(aa8bf2e_simulate_my_machine examples/aa8bf2e/simulate_my_machine.cpp libraft::sim)
@@ -28,12 +42,19 @@ compat_program(c412ef1_counter examples/c412ef1/counter.cpp libraft::raft)
 compat_program(c412ef1_readme examples/c412ef1/readme.cpp libraft::raft)
 compat_program(c412ef1_simulate_my_machine examples/c412ef1/simulate_my_machine.cpp libraft::sim)
 compat_program(c412ef1_three_nodes examples/c412ef1/three_nodes.cpp libraft::raft)
-compat_program(library_user library_user.cpp libraft::raft)
+compat_program(b8cf9d4_readme examples/b8cf9d4/readme.cpp libraft::raft)
+compat_program(b8cf9d4_rocksdb_node examples/b8cf9d4/rocksdb_node.cpp libraft::raft)
+compat_program(b8cf9d4_shards examples/b8cf9d4/shards.cpp libraft::raft)
+compat_program(b8cf9d4_simulate_an_upgrade examples/b8cf9d4/simulate_an_upgrade.cpp libraft::sim)
+compat_program(b8cf9d4_simulate_rocksdb examples/b8cf9d4/simulate_rocksdb.cpp
+  libraft::sim RocksDB::rocksdb-shared)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}
-    opens_library.py $<TARGET_FILE:library_user> ${release})
+    opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
+compat_test(groups.b8cf9d4 library.b8cf9d4
+  opens_library.py $<TARGET_FILE:groups_user> b8cf9d4 groups)
 
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
@@ -51,9 +72,14 @@ add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
 foreach(release ${releases})
-  compat_test(opens.${release} stored.${release} opens.py ${server} ${release})
+  compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
+endforeach()
+# The checks of b8cf9d4 include all those of c412ef1, and one of them starts a stored node.
+foreach(release aa8bf2e b8cf9d4)
   compat_test(surface.${release} surface surface.py ${server} ${release})
 endforeach()
+set_property(TEST ${test_prefix}compat.surface.b8cf9d4
+  APPEND PROPERTY RESOURCE_LOCK compat.stored.b8cf9d4)
 foreach(part damage offline)
   compat_test(converts.${part} stored.aa8bf2e converts.py ${part} ${server})
 endforeach()
@@ -64,15 +90,18 @@ if(TARGET fault_shim)
   endforeach()
 endif()
 
-# With the real server of the release before.
-set(previous ${CMAKE_CURRENT_BINARY_DIR}/c412ef1)
-raft_register(compat.build.c412ef1
-  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release c412ef1 ${previous}
-  PROPERTIES FIXTURES_SETUP c412ef1 SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 2400)
-compat_test(converts.previous stored.aa8bf2e converts.py previous ${server} ${previous}/kvserver)
-foreach(store memory rocksdb)
-  compat_test(rolling.${store} rolling.${store} rolling.py ${server} ${previous}/kvserver ${store})
+# With the real servers of the releases that can share a cluster with this one.
+foreach(release c412ef1 b8cf9d4)
+  set(folder ${CMAKE_CURRENT_BINARY_DIR}/${release})
+  raft_register(compat.build.${release}
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${folder}
+    PROPERTIES FIXTURES_SETUP ${release} PROCESSORS 2 TIMEOUT 2400)
+  foreach(store memory rocksdb)
+    set(name rolling.${release}.${store})
+    compat_test(${name} rolling.${store} rolling.py ${server} ${release} ${folder}/kvserver ${store})
+    set_property(TEST ${test_prefix}compat.${name} PROPERTY FIXTURES_REQUIRED ${release})
+  endforeach()
 endforeach()
-foreach(name converts.previous rolling.memory rolling.rocksdb)
-  set_property(TEST ${test_prefix}compat.${name} PROPERTY FIXTURES_REQUIRED c412ef1)
-endforeach()
+compat_test(converts.previous stored.aa8bf2e
+  converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)
+set_property(TEST ${test_prefix}compat.converts.previous PROPERTY FIXTURES_REQUIRED c412ef1)

@@ -23,7 +23,7 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import (FIXTURES, SKIPPED, Node, Wrong, environment, expect, library_port, unpack,
+from nodes import (FIXTURES, Node, Wrong, environment, expect, library_port, skip, unpack,
                    wait_for, wait_ready)
 from opens import check_keys
 
@@ -300,8 +300,7 @@ def main(top, part, program, *more):
     if part == "library":
         return library(top, program, *more)
     if part == "previous" and not os.path.exists(*more):
-        print("skipped: there is no kvserver of c412ef1")
-        return SKIPPED
+        return skip("there is no kvserver of c412ef1")
     chosen = SUBJECTS[:2] if part in ("damage", "full") else SUBJECTS
     subjects = [Subject(program, top, *subject) for subject in chosen]
     if part == "damage":

@@ -11,10 +11,10 @@ MEMBERS = ["127.0.0.1:24677", "127.0.0.1:24678", "127.0.0.1:24679"]
 
 
 def main(programs, release, folder):
-    def start(name, *words):
+    def start(name, *words, cwd=folder):
         program = os.path.join(os.path.abspath(programs), f"{release}_{name}")
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        return subprocess.Popen([program, *words], cwd=folder, text=True, **pipes)
+        return subprocess.Popen([program, *words], cwd=cwd, text=True, **pipes)
 
     def output(process, text=""):
         try:
@@ -28,6 +28,20 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    if release == "b8cf9d4":
+        counters, shards = (tempfile.mkdtemp(dir=folder) for _ in range(2))
+        for run in (1, 2):
+            check(start("readme"), f"{run}\n")
+            node = start("rocksdb_node", "1", "127.0.0.1:0", "new", cwd=counters)
+            check(node, f"{5 * run}\n1\n1\n", "add kept 5\nadd brief 1\ndel brief\n")
+        for wanted, commands in (
+            ("ok\nok\n1\n", "place users 1\nput users ada 36\ngroups\n"),
+            ("= 36\nok\nno such shard\n", "get users ada\ndrop users\nget users ada\n"),
+        ):
+            check(start("shards", "1", MEMBERS[0], cwd=shards), wanted, commands)
+        for name, seeds in (("simulate_an_upgrade", "1..3"), ("simulate_rocksdb", "1..2")):
+            expect(output(start(name, seeds)), f"{name} printed nothing")
+        return
     for run in (1, 2):
         check(start("counter"), f"{run}\n")
         # That of c412ef1 repeats its session.

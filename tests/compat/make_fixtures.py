@@ -1,12 +1,13 @@
 #!/usr/bin/env -S python3 -B
-"""make_fixtures.py KVSERVER LIBRARY_USER RELEASE: freezes what that release stores.
+"""make_fixtures.py KVSERVER LIBRARY_USER GROUPS_USER RELEASE: freezes what that release stores.
 
-Both programs are built with the release. Fixtures that exist in fixtures/RELEASE are left alone.
-For each store there are three clusters:
+The programs are built with the release. Fixtures that exist in fixtures/RELEASE are left alone.
+For each store there are these clusters:
 
 plain      has no snapshot file and a log with table files, and was stopped in order
 compacted  has snapshots, a shortened log and a member that began with a snapshot, and was killed
 edges      has a member with a snapshot and no entry, and a node that has begun to join
+cache      is one node with tokens and an eviction order, raised from version 1; from b8cf9d4 on
 """
 import base64
 import concurrent.futures
@@ -21,8 +22,32 @@ import tarfile
 import tempfile
 import time
 
-from nodes import (FIXTURES, HOST, RELEASES, Node, expect, library_port, path_of, wait_for,
-                   wait_ready, wait_voters)
+from nodes import (FIXTURES, HOST, RELEASES, VERSIONS, Node, bearer, expect, library_port, path_of,
+                   wait_for, wait_ready, wait_voters)
+
+ADMIN, CI, WEB, READER = (name.ljust(32, "0") for name in ("admin", "ci", "web", "reader"))
+TOKENS = f"""# These tokens protect nothing but this fixture.
+admin {ADMIN}
+write {CI} prefix=ci/  # This token has two lines.
+write {CI} prefix=shared%20files/
+write {WEB} prefix=web/
+read {READER} prefix=ci/
+"""
+# token, request, status
+RIGHTS = [
+    (CI, "GET /v1/kv/ci/job", 200),
+    (CI, "GET /v1/kv?prefix=shared%20files/", 200),
+    (CI, "GET /v1/kv/web/page", 403),
+    (CI, "GET /v1/kv", 403),
+    (WEB, "DELETE /v1/kv/ci/job", 403),
+    (WEB, "GET /v1/snapshot", 403),
+    (READER, "GET /v1/kv/ci/job", 200),
+    (READER, "DELETE /v1/kv/ci/job", 403),
+    ("unknown".ljust(32, "0"), "GET /v1/kv/ci/job", 401),
+]
+MAX_DATA = 48 << 10
+KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
+COST = 1024  # Of each evictable key, against MAX_DATA.
 
 
 def text(data):
@@ -153,6 +178,60 @@ class Writer:
             )
             self.put(b"refused", method.encode())
 
+    def remembered(self, once, method, key, value=b"", query="", token=None, target=None):
+        """A write with an Idempotency-Key, whose whole response a retry must get again."""
+        headers = {"Idempotency-Key": once, **bearer(token)}
+        path = target or path_of(key)
+        reply = self.ask(method, f"{path}?{query}" if query else path, value, headers)
+        self.sessions.append(
+            {
+                "idempotency_key": once,
+                "token": token,
+                "method": method,
+                "target": path,
+                "query": query and "&" + query,
+                "value": text(value),
+                "status": reply.status,
+                "etag": reply.headers["ETag"],
+                "body": text(reply.body),
+            }
+        )
+        return int(reply.headers["X-Raft-Index"])
+
+    def fingerprints(self):
+        """Each part of a request that enters its fingerprint, and each form of a key."""
+        uuid = "0b7f6a52-3c1d-4e89-a0f4-5d2c9e817b63"
+        self.note(b"job", b"1", self.remembered(uuid, "PUT", b"job", b"1", "cas=0&ttl=8760h"), True)
+        self.remembered('"order:4711"', "POST", b"job", query="op=touch&ttl=8000h")
+        self.note(b"sum", b"5", self.remembered("adder:1", "POST", b"sum", query="op=incr&by=5"))
+        operations = [
+            {"op": "put", "key": "pair", "value": "2"},
+            {"op": "get", "key": "sum"},
+            {"op": "delete", "key": "never"},
+        ]
+        body = json.dumps(operations).encode()
+        self.note(b"pair", b"2", self.remembered("adder:2", "POST", b"", body, target="/v1/batch"))
+
+    def compare(self):
+        verdict = self.ask("POST", "/v1/cluster/compare").json()["verdict"]
+        expect(verdict == "equal", f"the replicas are {verdict}")
+
+    def stored_bytes(self):
+        return sum(
+            (KEY_OVERHEAD + len(key)) * (1 + item["expires"]) + len(item["value"])
+            for key, item in self.items.items()
+        )
+
+    def put_evictable(self, names):
+        """Later keys expire earlier, so that the order of use differs from that of deadlines."""
+        for name in names:
+            key = b"order/" + name.encode()
+            value = bytes(COST - 2 * (KEY_OVERHEAD + len(key)))
+            self.put(key, value, f"?ttl={8760 - len(self.items)}h")
+
+    def put_permanent(self, key, cost):
+        self.put(key, bytes(cost - KEY_OVERHEAD - len(key)))
+
     def misleading_delete(self):
         """In the format of c412ef1, aa8bf2e's command to delete this key deletes "victim"."""
         key = bytes(6) + b"\x06\x00" + bytes(4) + b"victim"
@@ -220,15 +299,18 @@ def pack(folder, archive):
 
 def make(binary, release, store, shape, port, out):
     is_cache, compacted = release != "aa8bf2e", shape == "compacted"
+    is_versioned = VERSIONS[release] >= 2
     flags = [f"--store={store}", "--election-timeout=2s"] + ["--max-data=64MiB"] * is_cache
     with tempfile.TemporaryDirectory() as folder:
         nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3)]
         one, writer = nodes[0], Writer(nodes[0])
         flags += ["--snapshot-log-bytes=64KiB"] * compacted
         try:
-            wait_ready([one.start("--bootstrap", *flags)])
+            wait_ready([one.start("--bootstrap", *flags, *["--priority=2"] * is_versioned)])
             wait_voters([one, nodes[1].start(f"--join={one.http}", *flags)])
             writer.every_kind(b"early/", is_cache)
+            if is_versioned:
+                writer.fingerprints()
             # More than a memtable: the log gets table files.
             for _ in range(0 if compacted else 18):
                 writer.put(b"mebibyte", bytes(2**20))
@@ -238,6 +320,8 @@ def make(binary, release, store, shape, port, out):
                     break
             wait_voters([*nodes[:2], nodes[2].start(f"--join={one.http}", *flags)])
             writer.every_kind(b"late/", is_cache)
+            if is_versioned:
+                writer.compare()
             writer.delete(b"early/text"), writer.put(b"early/changed", b"4")
             last = one.status()["applied"]
             wait_for(
@@ -329,6 +413,70 @@ def make_edges(binary, release, store, port, out):
     writer.save(facts, os.path.join(out, name + ".json"))
 
 
+def write_eviction_order(writer, early):
+    """Fills the cache. Returns the keys that it must evict next, in the documented order."""
+    # From half of the limit on, keys enter the queues.
+    writer.put_permanent(b"ballast", MAX_DATA // 2 + COST - writer.stored_bytes())
+    used, unused = ["touched", "read", "rewritten"], [f"new-{n}" for n in (3, 1, 4, 2, 6, 5, 8, 7)]
+    writer.put_evictable([*reversed(used), *unused[:2]])
+    writer.ask("POST", path_of(b"order/touched") + "?op=touch&ttl=7000h")
+    commit = writer.node.status()["commit"]
+    writer.ask("GET", path_of(b"order/read"))
+    wait_for([writer.node], lambda: writer.node.status()["commit"] > commit, "a read mark", 20)
+    writer.put_evictable(["rewritten", *unused[2:]])
+    # Keys in no queue go by their deadlines. New keys are a scan, so they go before the used ones.
+    order = [b"order/" + name.encode() for name in (*reversed(early), *unused, *used)]
+    writer.put_permanent(b"filling", MAX_DATA + COST // 2 - writer.stored_bytes())
+    writer.gone(order[0])
+    for key in order[1:]:  # Reading them by name would change the order.
+        del writer.items[key]
+    return [key.decode() for key in order[1:]]
+
+
+def make_cache(binary, release, store, port, out):
+    name, limit = f"{store}-cache", f"--max-data={MAX_DATA}"
+    if not (out / "tokens").exists():
+        (out / "tokens").write_text(TOKENS)
+    with tempfile.TemporaryDirectory() as folder:
+        node = Node(binary, folder, 1, port)
+        writer, flags = Writer(node), [f"--store={store}", limit, node.use_tokens(out / "tokens")]
+        try:
+            wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
+            early = ["early-b", "early-c", "early-a", "early-d"]
+            writer.put_evictable(early)
+            node.stop()
+            wait_ready([node.start(*flags)])
+            wait_for([node], lambda: node.status()["cluster_version"] > 1, "a new version", 20)
+            # Tokens with other prefixes do not share an Idempotency-Key.
+            for token, key in ((CI, b"ci/job"), (WEB, b"web/page"), (ADMIN, b"plain")):
+                for once in ("client:1", "f3a9c1"):
+                    index = writer.remembered(once, "PUT", key, once.encode(), token=token)
+                    writer.note(key, once.encode(), index)
+            order = write_eviction_order(writer, early)
+            (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
+            status = node.status()
+        finally:
+            code = node.stop()
+        expect(code == 0, f"exit code {code}")
+        pack(folder, out / f"{name}.tar.xz")
+    facts = {
+        "release": release,
+        "store": store,
+        "archive": name + ".tar.xz",
+        "backup": name + ".backup",
+        "backup_port": port + 2,
+        "cluster": status["cluster"],
+        "stopped_by": "SIGTERM",
+        "last_index_at_least": status["applied"],
+        "nodes": [{"id": 1, "http_port": port, "raft_port": port + 1}],
+        "flags": [limit],
+        "token_file": "tokens",
+        "rights": [dict(zip(("token", "request", "status"), row)) for row in RIGHTS],
+        "eviction": {"prefix": "order/", "cost_of_each": COST, "order": order},
+    }
+    writer.save(facts, out / f"{name}.json")
+
+
 def begin_to_join(node, member, contact, flags):
     """The node gets the answer that a member gave while it was up, and then reaches no member."""
 
@@ -346,7 +494,7 @@ def begin_to_join(node, member, contact, flags):
     wait_for([node], lambda: member.raft.encode() in identity.read_bytes(), "it joins", 20)
 
 
-def main(binary, library_user, release):
+def main(binary, library_user, groups_user, release):
     out = FIXTURES / release
     out.mkdir(exist_ok=True)
     number = RELEASES.index(release)
@@ -356,11 +504,15 @@ def main(binary, library_user, release):
                 make(binary, release, store, shape, 24500 + 40 * number + 20 * at + offset, out)
         if not (out / f"{store}-edges.json").exists():
             make_edges(binary, release, store, 24900 + 20 * number + 10 * at, out)
-    if not (out / "library.tar.xz").exists():
-        with tempfile.TemporaryDirectory() as folder:
-            subprocess.run([library_user, "write", folder, str(library_port(release))], check=True)
-            pack(folder, out / "library.tar.xz")
+        if VERSIONS[release] >= 2 and not (out / f"{store}-cache.json").exists():
+            make_cache(binary, release, store, 24506 + 40 * number + 20 * at, out)
+    programs = [("library", library_user)] + [("groups", groups_user)] * (VERSIONS[release] >= 2)
+    for name, program in programs:
+        if not (out / f"{name}.tar.xz").exists():
+            with tempfile.TemporaryDirectory() as folder:
+                subprocess.run([program, "write", folder, str(library_port(release))], check=True)
+                pack(folder, out / f"{name}.tar.xz")
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:]) if len(sys.argv) == 4 else sys.exit(__doc__)
+    main(*sys.argv[1:]) if len(sys.argv) == 5 else sys.exit(__doc__)

@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import socket
 import subprocess
 import tarfile
@@ -11,9 +12,11 @@ import time
 import urllib.parse
 
 HOST = "127.0.0.1"
-RELEASES = ["aa8bf2e", "c412ef1"]  # The oldest first.
+# The releases, the oldest first, and the newest cluster version that each can run.
+VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2}
+RELEASES = list(VERSIONS)
 FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
-SKIPPED = 77  # The exit code that CMakeLists.txt names to ctest.
+SKIPPED = 77  # The exit code of a test that cannot run.
 
 
 class Wrong(Exception):
@@ -28,6 +31,21 @@ class Reply(collections.namedtuple("Reply", "status headers body")):
 def expect(holds, what):
     if not holds:
         raise Wrong(what)
+
+
+def skip(reason):
+    """Says why a test cannot run, and returns its exit code."""
+    print(f"skipped: {reason}", flush=True)
+    return SKIPPED
+
+
+def since(release):
+    """That release and all later ones."""
+    return tuple(RELEASES[RELEASES.index(release):])
+
+
+def bearer(token):
+    return {"Authorization": f"Bearer {token}"} if token else {}
 
 
 def path_of(key):
@@ -70,6 +88,15 @@ class Node:
         self.http, self.raft = f"{HOST}:{port}", f"{HOST}:{port + 1}"
         self.log = os.path.join(folder, f"node-{number}.log")
         self.process = None
+        self.token = None  # For requests that name none.
+
+    def use_tokens(self, source):
+        """Copies a token file, since a checkout may be group-writable, and returns the flag."""
+        copy = pathlib.Path(self.folder, "tokens")
+        copy.touch(0o600)
+        copy.write_bytes(source.read_bytes())
+        self.token = re.search(r"^admin (\S+)", copy.read_text(), re.M)[1]
+        return "--token-file=tokens"
 
     def start(self, *flags, **variables):
         words = [
@@ -112,7 +139,7 @@ class Node:
     def ask(self, method, target, body=None, headers=None, timeout=60):
         connection = self.connect(timeout)
         try:
-            connection.request(method, target, body, headers or {})
+            connection.request(method, target, body, {**bearer(self.token), **(headers or {})})
             reply = connection.getresponse()
             return Reply(reply.status, reply.headers, reply.read())
         finally:

@@ -3,7 +3,8 @@
 
 Each fixture of the release is unpacked to a temporary folder and its nodes are started. Every node
 must show exactly the expected keys, values, ETags and versions, remember the sessions, and take one
-more write. Each backup is restored into the other store than it came from and checked likewise.
+more write. Where the fixture has tokens or an eviction order, those must act as the writer expects.
+Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
 Exit code 0: whole. 1: not. 2: the check could not be made. The last line says which.
@@ -18,7 +19,8 @@ import signal
 import sys
 import tempfile
 
-from nodes import Node, Wrong, expect, is_free, path_of, unpack, wait_ready
+from nodes import (FIXTURES, VERSIONS, Node, Wrong, bearer, expect, is_free, path_of, unpack,
+                   wait_for, wait_ready)
 
 SECONDS_MAX = 400
 started = []
@@ -59,22 +61,58 @@ def check_keys(node, expected):
         )
 
 
+def check_session(node, once, has_fingerprint):
+    """A repeated request gets its first answer. The keys show later that it changes nothing."""
+    where = f"node {node.number}: the session {once['idempotency_key']} "
+    headers = {"Idempotency-Key": once["idempotency_key"], **bearer(once.get("token"))}
+    path = once.get("target") or path_of(base64.b64decode(once["key"]))
+    reply = node.ask(
+        once.get("method", "PUT"),
+        path + "?timeout=50s" + once.get("query", ""),
+        base64.b64decode(once["value"]),
+        headers,
+    )
+    expect(
+        (reply.status, reply.headers["ETag"]) == (once["status"], once["etag"]),
+        where + f"is answered with {reply.status} {reply.headers['ETag']}, "
+        f"not {once['status']} {once['etag']}",
+    )
+    if "body" in once:
+        expect(reply.body == base64.b64decode(once["body"]), where + f"answers {reply.body[:200]}")
+    if has_fingerprint:
+        path = path if path.startswith("/v1/kv/") else "/v1/kv/other"
+        status = node.ask("PUT", path + "?timeout=50s", b"another request", headers).status
+        expect(status == 422, where + f"answers another request with {status}")
+
+
+def check_eviction(node, prefix, cost_of_each, order):
+    """Each permanent key of the same cost evicts the next key. Lists do not count as uses."""
+
+    def left():
+        page = node.ask("GET", f"/v1/kv?keys=true&timeout=50s&prefix={prefix}").json()
+        return {item["key"] for item in page["items"]}
+
+    expect(left() == set(order), f"the evictable keys are {sorted(left())}")
+    for number, victim in enumerate(order):
+        key, before = f"pushing/{number}", set(order[number:])
+        reply = node.ask("PUT", f"/v1/kv/{key}?timeout=50s", bytes(cost_of_each - 128 - len(key)))
+        expect(reply.status == 201, f"the write that should evict {victim} is {reply.status}")
+        wait_for([node], lambda: left() != before, f"{victim} is evicted", 50)
+        evicted = before - left()
+        expect(evicted == {victim}, f"{sorted(evicted)} is evicted in place of {victim}")
+    node.ask("DELETE", "/v1/kv?prefix=pushing/&timeout=50s")
+
+
 def check(nodes, expected):
     wait_ready(nodes)
-    # A repeated request gets its first answer. The keys show that it changes nothing.
+    if "eviction" in expected:
+        check_eviction(nodes[0], **expected["eviction"])
+    for right in expected.get("rights", []):
+        status = nodes[0].ask(*right["request"].split(), None, bearer(right["token"])).status
+        expect(status == right["status"], f"{right} is answered with {status}")
     for node in nodes:
         for once in expected["sessions"]:
-            reply = node.ask(
-                once.get("method", "PUT"),
-                path_of(base64.b64decode(once["key"])) + "?timeout=50s" + once.get("query", ""),
-                base64.b64decode(once["value"]),
-                {"Idempotency-Key": once["idempotency_key"]},
-            )
-            expect(
-                (reply.status, reply.headers["ETag"]) == (once["status"], once["etag"]),
-                f"node {node.number}: the session {once['idempotency_key']} is answered with "
-                f"{reply.status} {reply.headers['ETag']}, not {once['status']} {once['etag']}",
-            )
+            check_session(node, once, VERSIONS[expected["release"]] >= 2)
     for node in nodes:
         check_keys(node, expected)
     reply = nodes[-1].ask("PUT", "/v1/kv/one-more?timeout=50s", b"new")
@@ -90,13 +128,17 @@ def check(nodes, expected):
         )
 
 
+def backup_port(expected):
+    return expected.get("backup_port", expected["nodes"][0]["http_port"] + 6)
+
+
 def run(binary, top, path, is_backup):
     with open(path) as file:
         expected = json.load(file)
     name = expected["backup" if is_backup else "archive"]
     source, folder = os.path.join(os.path.dirname(path), name), tempfile.mkdtemp(dir=top)
     if is_backup:
-        nodes = [Node(binary, folder, 1, expected["nodes"][0]["http_port"] + 6)]
+        nodes = [Node(binary, folder, 1, backup_port(expected))]
         other = "rocksdb" if expected["store"] == "memory" else "memory"
         flags = ["--bootstrap", f"--restore={source}", f"--store={other}"]
     else:
@@ -104,6 +146,9 @@ def run(binary, top, path, is_backup):
         nodes, flags = [
             Node(binary, folder, n["id"], n["http_port"]) for n in expected["nodes"]
         ], []
+    flags += expected.get("flags", [])
+    if "token_file" in expected:
+        flags.append(nodes[0].use_tokens(FIXTURES / expected["release"] / expected["token_file"]))
     started.extend(nodes)
     try:
         check([node.start(*flags) for node in nodes], expected)
@@ -128,8 +173,7 @@ def main(binary, release):
     for path in paths:
         with open(path) as file:
             expected = json.load(file)
-        first = expected["nodes"][0]["http_port"]
-        for port in range(first, first + 8):
+        for port in range(expected["nodes"][0]["http_port"], backup_port(expected) + 2):
             if not is_free(port):
                 return 2, f"not checked: port {port} is in use"
         jobs += [(path, False)] + [(path, True)] * ("backup" in expected)

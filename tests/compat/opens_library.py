@@ -1,5 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""opens_library.py LIBRARY_USER RELEASE: does the library open, whole, what that release stored?"""
+"""opens_library.py PROGRAM RELEASE FIXTURE: does the library open, whole, what that release stored?
+
+The fixture `library` belongs to the program library_user, and `groups` to groups_user.
+"""
 import subprocess
 import sys
 import tempfile
@@ -7,7 +10,7 @@ import tempfile
 from nodes import library_port, unpack
 
 if __name__ == "__main__":
-    program, release = sys.argv[1:] if len(sys.argv) == 3 else sys.exit(__doc__)
+    program, release, fixture = sys.argv[1:] if len(sys.argv) == 4 else sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as folder:
-        unpack(release, "library", folder)
+        unpack(release, fixture, folder)
         sys.exit(subprocess.run([program, "check", folder, str(library_port(release))]).returncode)

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""rolling.py KVSERVER C412EF1 STORE: upgrades and downgrades three nodes one by one under load.
+"""rolling.py KVSERVER RELEASE ITS_KVSERVER STORE: upgrades and downgrades three nodes under load.
 
 Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
 new request shortly before it is stopped. No client repeats a request, and none may fail.
@@ -13,11 +13,12 @@ import sys
 import tempfile
 import threading
 
-from nodes import SKIPPED, Node, expect, wait_for, wait_ready, wait_voters
+from nodes import VERSIONS, Node, expect, skip, wait_for, wait_ready, wait_voters
 
 PATIENCE = 120
 CLIENTS = 3
-HOLD = "--hold-version=1"
+PREFERRED = "--priority=2"
+TOO_NEW = 76
 
 
 class Load:
@@ -96,7 +97,8 @@ def removed_keys(node):
 
 
 class Rolling:
-    def __init__(self, new, old, store, folder):
+    def __init__(self, new, release, old, store, folder):
+        self.old_version, self.new_version = VERSIONS[release], None
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
         port = 24680 if store == "memory" else 24690
         *self.nodes, self.spare = [Node(old, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
@@ -117,17 +119,22 @@ class Rolling:
             wait_ready([node.start(*self.flags, *flags)], PATIENCE)
         self.load.go_on(20)
         request = ("POST", "/v1/cluster/leader", f'{{"to":{node.number}}}')
-        wait_for(self.nodes, lambda: node.ask(*request).status == 204, "a transfer", PATIENCE)
+        if PREFERRED in flags:
+            with self.load.without(*self.nodes):  # It takes four election timeouts.
+                wait_for([node], lambda: node.status()["role"] == "leader", "it leads", PATIENCE)
+        else:
+            wait_for(self.nodes, lambda: node.ask(*request).status == 204, "a transfer", PATIENCE)
         self.load.go_on(30)
 
     def versions(self):
-        return {node.status()["cluster_version"] for node in self.nodes if node.binary == self.new}
+        # Release c412ef1 does not report its version.
+        return {node.status().get("cluster_version", 1) for node in self.nodes}
 
     def roll(self, *steps):
         for step in steps:
             self.replace(*step)
             expect(
-                self.versions() <= {1},
+                self.versions() == {self.old_version},
                 f"after node {step[0].number} the version is {self.versions()}",
             )
         self.expect_same()
@@ -171,7 +178,8 @@ class Rolling:
         expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
         spare.binary = self.new
         wait_ready([spare.start(*restore)], PATIENCE)
-        expect(spare.status()["cluster_version"] == 2, "the backup is restored as another version")
+        version = spare.status()["cluster_version"]
+        expect(version == self.new_version, f"the backup is restored as version {version}")
         expect(spare.ask("GET", "/v1/kv/count").body == count, "the backup has another count")
 
     def run(self):
@@ -183,28 +191,31 @@ class Rolling:
         wait_voters(self.nodes, PATIENCE)
         self.load = Load(self.nodes)
 
-        # Held by one node, the version stays 1, and all nodes can go back.
-        self.roll((one, new, HOLD), (two, new), (three, new))
-        expect(
-            {node.status()["max_version"] for node in (two, three)} == {2}, "max_version is not 2"
-        )
+        # Held by one node, the version stays, and all nodes can go back.
+        self.roll((one, new, f"--hold-version={self.old_version}"), (two, new), (three, new))
+        self.new_version = two.status()["max_version"]
+        expect(self.new_version > self.old_version, f"max_version is {self.new_version}")
         self.roll((three, old), (two, old), (one, old))
 
-        self.roll((one, new), (two, new), (one, old), (one, new))
+        # By its priority, each release takes the leadership from the other. One store is enough.
+        preferred = [PREFERRED] * (self.old_version >= 2 and "--store=memory" in self.flags)
+        self.roll((one, new, *preferred), (two, new), (one, old, *preferred), (one, new))
         self.replace(three, new)
-        wait_for(self.nodes, lambda: self.versions() == {2}, "the version is 2", PATIENCE)
+        wait_for(self.nodes, lambda: self.versions() == {self.new_version}, "a raise", PATIENCE)
         self.load.go_on(100)
         self.expect_same()
 
         with self.load.without(two):
             two.stop()
-            self.expect_refused(two, 76)
+            self.expect_refused(two, TOO_NEW)
             two.binary = new
             wait_ready([two.start(*self.flags)], PATIENCE)
         # No answer to a request to join makes c412ef1 exit with 76, but it prints the reason.
-        self.expect_refused(self.spare, 1, f"--join={one.http}")
+        code = TOO_NEW if self.old_version > 1 else 1
+        self.expect_refused(self.spare, code, f"--join={one.http}")
         said = self.spare.last_words()
-        expect(re.search(r"version 2\b.*version 1\b|version 1\b.*version 2\b", said), said)
+        for version in (self.old_version, self.new_version):
+            expect(re.search(rf"version {version}\b", said), said)
         expect(
             len(one.ask("GET", "/v1/cluster").json()["members"]) == 3, "the old binary has joined"
         )
@@ -213,12 +224,11 @@ class Rolling:
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
 
 
-def main(new, old, store):
+def main(new, release, old, store):
     if not os.path.exists(old):
-        print("skipped: there is no kvserver of c412ef1")
-        return SKIPPED
+        return skip(f"there is no kvserver of {release}")
     with tempfile.TemporaryDirectory() as folder:
-        rolling = Rolling(new, old, store, folder)
+        rolling = Rolling(new, release, old, store, folder)
         try:
             rolling.run()
         except Exception:
@@ -235,4 +245,4 @@ def main(new, old, store):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 4 else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 5 else __doc__)

@@ -6,9 +6,12 @@ real requests to a small cluster on 127.0.0.1, ports 24700 to 24899. Additions n
 Every check passes with the release's own binary. Prints what is broken, then one last line. Exit
 code 0: all kept. 1: not. 2: not checked.
 """
+import base64
+import glob
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -16,11 +19,12 @@ import tempfile
 import threading
 import time
 
-from nodes import (RELEASES, Node, Wrong, environment, expect, is_free, path_of, wait_for,
-                   wait_ready, wait_voters)
+from nodes import (FIXTURES, RELEASES, Node, Wrong, bearer, environment, expect, is_free, path_of,
+                   since, unpack, wait_for, wait_ready, wait_voters)
 
-OLD, NEW = ("aa8bf2e",), ("c412ef1",)
-BOTH = OLD + NEW
+# The releases that a check applies to. V1 and V2 are those that run that cluster version.
+OLD, V1, V2 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4")
+ALL = OLD + V1
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -33,9 +37,12 @@ SUPERSEDED = (
     "bytes and kv_stored_bytes are keys and values",
 )
 
+# A long election timeout: on a busy machine the leader must stay the leader.
+CALM = ["--election-timeout=5s"]
+
 # name: (default, a value that is taken)
 FLAGS = {
-    BOTH: {
+    ALL: {
         "http": ("127.0.0.1:6000", "127.0.0.1:24898"),
         "raft": ("127.0.0.1:7000", "127.0.0.1:24899"),
         "node": ("", None),
@@ -58,7 +65,7 @@ FLAGS = {
         "log-level": ("info", "raft=debug,net=info,storage=error,server=info,http=warning,info"),
         "config": ("", None),
     },
-    NEW: {
+    V1: {
         "restore": ("", None),
         "join-token-file": ("", None),
         "token-file": ("", "tokens"),
@@ -70,10 +77,28 @@ FLAGS = {
         "max-data": ("", "1GiB"),
         "send-to-all": ("false", "true"),
     },
+    V2: {
+        "compare-every": ("1h", "0"),
+        "default-ttl": ("0", "1h30m"),
+        "hold-version": ("", "2"),
+        "priority": ("1", "1000"),
+    },
+}
+
+# Other ways to write the values of flags.
+SPELLINGS = {
+    V2: [
+        *(f"--default-ttl={value}" for value in ("60", "0.5", "1.5h", "5 min", "7d", "2w")),
+        *(f"--max-data={value}" for value in ("512Mi", "1g", "1.5 GiB", "500MB")),
+        *(f"--send-to-all={value}" for value in ("yes", "ON", "1", "no", "off", "0")),
+        "--join=http://127.0.0.1:24898, 127.0.0.1:24899",
+        "--store=RocksDB",
+        "--priority=0",
+    ],
 }
 
 METRICS = {
-    BOTH: {
+    ALL: {
         "gauge": """kv_build_info{version} kv_uptime_seconds kv_keys kv_stored_bytes kv_watchers
             raft_term raft_role{role} raft_leader_id raft_is_member raft_commit_index
             raft_applied_index raft_first_index raft_last_index raft_pending_proposals
@@ -90,15 +115,21 @@ METRICS = {
             kv_http_bytes_received_total kv_http_bytes_sent_total""",
         "histogram": "raft_propose_seconds raft_apply_seconds raft_sync_seconds raft_batch_entries",
     },
-    NEW: {
+    V1: {
         "gauge": "kv_data_limit_bytes kv_keys_with_ttl kv_certificate_end_seconds",
         "counter": "kv_expired_total kv_evicted_total kv_hits_total kv_misses_total",
+    },
+    V2: {
+        "gauge": """kv_own_data_limit_bytes kv_full kv_oldest_session_seconds kv_cluster_version
+            kv_max_version kv_member_max_version{peer} raft_healing raft_comparison_age_seconds
+            raft_comparison_verdict{verdict}""",
+        "counter": "raft_comparisons_total raft_healings_total",
     },
 }
 
 # route: fields of its JSON on the leader; a.b is b in a, or in each of a.
 FIELDS = {
-    BOTH: {
+    ALL: {
         "GET /v1/status": """id cluster instance role member term leader commit applied first_index
             last_index pending_writes pending_reads keys bytes peers.id peers.match peers.lag
             peers.last_contact_ms peers.round_trip_us connections.id connections.raft
@@ -114,10 +145,24 @@ FIELDS = {
         "GET /v1/kv/absent": "type title status detail code retryable applied",
         "PUT /v1/kv/list/1?cas=0": "code current_index",
     },
-    NEW: {
+    V1: {
         "GET /v1/status": """leader_ms elected_in_ms voters_reached voters_needed bytes_max max_data
             keys_with_ttl""",
         "GET /openapi.json": "openapi paths",
+    },
+    V2: {
+        "POST /v1/cluster/compare?timeout=50s": "index verdict differing absent bytes age_ms",
+        "GET /v1/status": """silent full cluster_version max_version comparison.index
+            comparison.verdict comparison.differing comparison.absent comparison.bytes
+            comparison.age_ms""",
+        "GET /v1/cluster": "cluster_version members.max_version",
+        "GET /v1/kv?prefix=sized&sizes=true&keys=true": "bytes keys_with_ttl items.size items.ttl",
+        "GET /v1/kv?prefix=sized&sizes=true&count=true": "count bytes keys_with_ttl",
+        "GET /openapi.json": """components.schemas.List components.schemas.Deleted
+            components.schemas.Batch components.schemas.Results components.schemas.Status
+            components.schemas.Cluster components.schemas.Leader components.schemas.Transfer
+            components.schemas.Member components.schemas.Members components.schemas.Comparison
+            components.securitySchemes""",
     },
 }
 
@@ -128,7 +173,7 @@ VALUE_HEADERS = "ETag X-KV-Create-Index X-KV-Version X-KV-Consistency X-KV-Appli
 # In this order, to a follower: (request, status, more). More: send (body), with_ (headers), body,
 # has (in the body), headers (names, or name=value).
 REQUESTS = {
-    BOTH: [
+    ALL: [
         (
             "GET /set?key=p&value=a+b&timeout=9s&forward=true",
             200,
@@ -238,7 +283,7 @@ REQUESTS = {
         ("DELETE /v1/cluster/members/99", 404, dict(with_={"If-Match": "*"})),
         ("PUT /v1/kv/origin", 201, dict(with_={"Origin": "http://app.example"})),
     ],
-    NEW: [
+    V1: [
         ("PUT /v1/kv/t?ttl=60", 201, dict(send=b"v", headers="X-KV-TTL=60 Keep-Alive")),
         ("POST /v1/kv/t?op=touch&ttl=5m", 200, dict(body=b"v")),
         ("GET /v1/kv/t", 200, dict(headers="X-KV-TTL")),
@@ -282,6 +327,25 @@ REQUESTS = {
         ("GET /v1/kv/n", 200, dict(with_={"Host": "allowed.example"})),
         ("PUT /v1/kv/n", 403, dict(with_={"Origin": "http://app.example"}, has=b'"forbidden"')),
     ],
+    V2: [
+        ("PUT /v1/kv/sized", 201, dict(with_={"X-KV-TTL": "600"}, headers="X-KV-TTL=600")),
+        ("PUT /v1/kv/spelled?ttl=1h30m", 201, dict(headers="X-KV-TTL=5400")),
+        ("PUT /v1/kv/spelled?ttl=7d&forward=YES", 200, dict(headers="X-KV-TTL=604800")),
+        ("GET /v1/kv?prefix=list/&count", 200, dict(has=b'"count":3')),
+        ("GET /v1/kv/spelled", 412, dict(with_={"If-Match": '"1"'})),
+        ("GET /v1/kv/spelled?consistency=lease", 200, {}),
+        ("PUT /v1/kv/spelled", 307, dict(with_={"Prefer": "redirect"})),
+        ("PUT /v1/kv/spelled", 400, dict(with_={"Content-Range": "bytes 0-0/1"}, send=b"v")),
+        ("DELETE /v1/kv/spelled", 400, dict(send=b"ignored")),
+        ("PUT /v1/kv/uuid", 201, dict(with_={"Idempotency-Key": "5d2c9e81-7b63"})),
+        ("PUT /v1/kv/uuid?timeout=9s", 201, dict(with_={"Idempotency-Key": '"5d2c9e81-7b63"'})),
+        (
+            "PUT /v1/kv/uuid?ttl=60",
+            422,
+            dict(with_={"Idempotency-Key": "5d2c9e81-7b63"}, has=b'"key_reused"'),
+        ),
+        ("POST /v1/cluster/compare?timeout=50s", 200, dict(has=b'"verdict":"equal"')),
+    ],
 }
 
 
@@ -295,7 +359,7 @@ class Surface:
     def of(self, table):
         return [part for releases, part in table.items() if self.release in releases]
 
-    def check(self, name, function, *arguments, releases=BOTH, **more):
+    def check(self, name, function, *arguments, releases=ALL, **more):
         if self.release not in releases or (
             self.release in OLD and any(part in name for part in SUPERSEDED)
         ):
@@ -352,6 +416,16 @@ class Surface:
                         "--node=1",
                         f"--{name}={value}",
                     )
+        for spellings in self.of(SPELLINGS):
+            for flag in spellings:
+                self.check(flag, self.command, "--check-config", "--node=1", flag)
+        backup = FIXTURES / "b8cf9d4" / "memory.backup"
+        for name, words, code in (
+            ("inspect --help", ["inspect", "--help"], 0),
+            ("inspect of a backup", ["inspect", f"--data={backup}"], 0),
+            ("exit code 2 for replace without a member", ["replace", "--node=4", "--data=no"], 2),
+        ):
+            self.check(name, self.command, *words, code=code, releases=V2)
         for words in (
             "--help",
             "-h",
@@ -382,8 +456,8 @@ class Surface:
         os.chmod(os.path.join(self.folder, "open"), 0o777)
         self.check("exit code 77", self.command, *own, "--data=open", "--bootstrap", code=77)
 
-    def request(self, line, status, send=None, with_=None, body=None, has=b"", headers=""):
-        reply = self.follower.ask(*line.split(), send, with_)
+    def request(self, line, status, send=None, with_=None, body=None, has=b"", headers="", to=None):
+        reply = (to or self.follower).ask(*line.split(), send, with_)
         detail = re.search(rb'"detail":"([^"]*)', reply.body)
         expect(
             reply.status == status,
@@ -485,7 +559,7 @@ class Surface:
             ndjson,
             0,
             {"event": "progress", "id": put - 1},
-            releases=NEW,
+            releases=V1,
         )
         self.check("watch, sse and Last-Event-ID", sse)
         self.check("watch from an index that is still to come waits", future, releases=OLD)
@@ -529,9 +603,14 @@ class Surface:
             self.request("GET /v1/kv/e", 200, body=b"2", headers=f"X-KV-Version=2 ETag={tag}")
             self.request("DELETE /v1/kv/e?cas=" + tag.strip('"'), 204)
 
+        def weak_etags():
+            tag = self.follower.ask("PUT", "/v1/kv/weak").headers["ETag"]
+            self.request("PUT /v1/kv/weak", 200, with_={"If-Match": f'"1", W/{tag}'})
+
+        self.check("a list of ETags with a weak one", weak_etags, releases=V2)
         self.check("bytes and kv_stored_bytes are keys and values", stored_bytes, 0, releases=OLD)
         self.check(
-            "bytes and kv_stored_bytes have 128 for each key", stored_bytes, 128, releases=NEW
+            "bytes and kv_stored_bytes have 128 for each key", stored_bytes, 128, releases=V1
         )
         self.check("Location is an absolute URL", location, "http:", releases=OLD)
         self.check(
@@ -583,6 +662,26 @@ class Surface:
                 120,
             )
 
+        def replace_node():
+            words = ["replace", "--then-exit", "--node=3", "--data=node-3", *CALM]
+            newcomer.stop()
+            self.command(*words, f"--http={newcomer.http}", f"--raft={newcomer.raft}")
+            expect(glob.glob("node-3/replaced-*", root_dir=self.folder), "its files are not kept")
+
+        def priority():
+            newcomer.stop()
+            # It asks for the leadership after four of its election timeouts.
+            wait_voters([*three[:2], newcomer.start("--priority=2", "--election-timeout=1s")])
+            wait_for(
+                three,
+                lambda: [p["match"] > 0 for p in newcomer.status()["peers"]] == [True] * 2,
+                "node 3 leads",
+                120,
+            )
+            # With its short election timeout, a busy machine could depose it during the removal.
+            newcomer.stop()
+            wait_ready([*three[:2], newcomer.start(*CALM)])
+
         def remove():
             self.request("DELETE /v1/cluster/members/3?timeout=9s", 204)
             expect(
@@ -605,9 +704,56 @@ class Surface:
             releases=OLD,
         )
         self.check("POST /v1/cluster/members", add)
-        self.check("PUT /v1/cluster/members", replace, releases=NEW)
+        self.check("PUT /v1/cluster/members", replace, releases=V1)
         self.check("POST /v1/cluster/leader", transfer)
+        self.check("kvserver replace --then-exit", replace_node, releases=V2)
+        self.check("--priority", priority, releases=V2)
         self.check("DELETE /v1/cluster/members/ID, exit code 78", remove)
+
+    def held_and_raised(self):
+        """What needs a node with other flags: a held version, prefixes, a default ttl, a limit."""
+        node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
+        self.nodes.append(node)
+        flags = [node.use_tokens(FIXTURES / "b8cf9d4" / "tokens"), "--default-ttl=600"]
+        flags.append("--max-data=2MiB")
+        ci = "ci".ljust(32, "0")
+        basic = {"Authorization": "Basic " + base64.b64encode(f"any:{ci}".encode()).decode()}
+        touch = {"with_": {"Idempotency-Key": "touch"}}
+
+        def check(line, status, **more):
+            self.check(f"alone: {line} is {status}", self.request, line, status, to=node, **more)
+
+        wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
+        check("GET /v1/status", 200, has=b'"version_waits_for"')
+        check("GET /v1/cluster", 200, has=b'"hold_version":1')
+        check("POST /v1/cluster/compare", 409, has=b'"version_too_old"')
+        node.stop()
+        wait_ready([node.start(*flags)])
+        wait_for([node], lambda: node.status()["cluster_version"] > 1, "a newer version", 120)
+        check("PUT /v1/kv/ci/a", 201, send=b"read", with_=bearer(ci), headers="X-KV-TTL=600")
+        check("GET /v1/kv/ci/a", 200, with_=basic, body=b"read")
+        check("GET /v1/kv/web/a", 403, with_=basic, has=b'"forbidden"')
+        check("POST /v1/kv/ci/a?op=touch&ttl=60", 200, body=b"read", **touch)
+        for _ in range(18):  # More than --watch-history.
+            node.ask("PUT", "/v1/kv/ci/a?ttl=0", bytes(2**20))
+        check("POST /v1/kv/ci/a?op=touch&ttl=60", 410, has=b'"reply_gone"', **touch)
+        node.ask("PUT", "/v1/kv/filling?ttl=0", bytes(2**20))
+        check("PUT /v1/kv/more?ttl=0", 507, send=bytes(2**20), has=b'"memory_full"')
+        check("GET /v1/status", 200, has=b'"full":true')
+        node.stop(kill=True)
+
+    def healing(self):
+        """A stored node with a compacted log has lost its store, and its peers are down."""
+        stored = json.loads((FIXTURES / "b8cf9d4" / "rocksdb-compacted.json").read_text())
+        folder = tempfile.mkdtemp(dir=self.folder)
+        unpack("b8cf9d4", "rocksdb-compacted", folder)
+        shutil.rmtree(os.path.join(folder, "node-1/kv"))
+        node = Node(self.binary, folder, 1, stored["nodes"][0]["http_port"])
+        try:
+            wait_for([node.start()], lambda: node.status()["storage"] == "healing", "it heals", 120)
+            self.request("GET /v1/kv/n?consistency=stale", 503, has=b'"healing"', to=node)
+        finally:
+            node.stop(kill=True)
 
     def alone(self):
         spare = self.spare
@@ -646,7 +792,7 @@ class Surface:
 
         self.check("--log-format=json", json_log)
         self.check("a first start in a folder that has other files", beside_files, releases=OLD)
-        self.check("--token-file", tokens, releases=NEW)
+        self.check("--token-file", tokens, releases=V1)
         self.check(
             "exit code 1 for a port in use",
             self.command,
@@ -665,7 +811,7 @@ class Surface:
             "--seconds=1",
             "--rate=50",
             "--connections=2",
-            releases=NEW,
+            releases=V1,
         )
         self.check(
             "exit code 0 after SIGTERM", lambda: expect(self.leader.stop() == 0, "another one")
@@ -680,8 +826,19 @@ class Surface:
             *own,
             code=2,
         )
-        self.check("kvserver inspect", self.command, "inspect", "--data=node-1", releases=NEW)
+        self.check("kvserver inspect", self.command, "inspect", "--data=node-1", releases=V1)
         self.follower.stop(kill=True)
+        self.check("503 healing", self.healing, releases=V2)
+        self.check(
+            "exit code 69 for replace without a majority",
+            self.command,
+            "replace",
+            "--node=1",
+            "--join-timeout=100ms",
+            *own,
+            code=69,
+            releases=V2,
+        )
         self.check(
             "kvserver recover",
             self.command,
@@ -689,17 +846,17 @@ class Surface:
             "--data=node-1",
             "--keep=1",
             "--yes",
-            releases=NEW,
+            releases=V1,
         )
         os.rename(os.path.join(self.folder, "node-1/log"), os.path.join(self.folder, "lost"))
         self.check("exit code 66 without the log", self.command, "--node=1", *own, code=66)
 
     def run(self):
-        # A long election timeout: on a busy machine the leader must stay the leader.
-        calm = ["--election-timeout=5s"] + ["--allow-host=allowed.example"] * (self.release in NEW)
+        calm = CALM + ["--allow-host=allowed.example"] * (self.release in V1)
         self.leader.start("--bootstrap", *calm)
         self.newcomer.start("--join=wait", *calm)
         self.flags()
+        self.check("a node that is held and then raised", self.held_and_raised, releases=V2)
         wait_ready([self.leader])
         wait_voters(
             [

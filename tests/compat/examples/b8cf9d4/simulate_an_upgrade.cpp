@@ -1,0 +1,55 @@
+// Two releases of a state machine, upgraded node by node in the simulator. The second one changes
+// what a command does and adds another.
+//
+//   simulate_an_upgrade            two hundred seeds, with a table at the end
+#include <libraft/sim.hpp>
+#include <string>
+
+/// Version 1.
+class EarlierMeter final : public raft::MemoryMachine {
+ public:
+  std::string apply(const raft::AppliedEntry& entry) override {
+    if (!entry.command.starts_with("tick")) throw raft::NewerFormat("this kind of command");
+    return std::to_string(++total_);
+  }
+  std::string save() const override { return std::to_string(total_); }
+  void load(const std::string& saved) override { total_ = std::stol(saved); }
+
+ private:
+  long total_ = 0;
+};
+
+/// Version 2.
+class Meter final : public raft::MemoryMachine {
+ public:
+  std::string apply(const raft::AppliedEntry& entry) override {
+    if (entry.command.starts_with("tick")) {
+      // Version 2 changes this command. Other replicas applied older entries by the old rule.
+      total_ += entry.version.machine >= 2 ? 10 : 1;
+    } else if (entry.command.starts_with("reset")) {  // Version 2 adds this command.
+      total_ = 0;
+    } else {
+      throw raft::NewerFormat("this kind of command");
+    }
+    return std::to_string(total_);
+  }
+  std::string save() const override { return std::to_string(total_); }
+  void load(const std::string& saved) override { total_ = std::stol(saved); }
+
+ private:
+  long total_ = 0;
+};
+
+int main(int argc, char** argv) {
+  raft::sim::Subject meter;
+  meter.machine_version = 2;
+  meter.machine = [] { return std::make_unique<Meter>(); };
+  meter.earlier_machine = [] { return std::make_unique<EarlierMeter>(); };
+  meter.command = [](const raft::sim::Draw& draw, std::uint64_t number) {
+    return (draw(0, 10) == 0 ? "reset " : "tick ") + std::to_string(number);
+  };
+  meter.version_of = [](raft::BytesView command) { return command.starts_with("reset") ? 2U : 1U; };
+  raft::sim::Options options;
+  options.operations = 200;
+  return raft::sim::simulate(meter, argc, argv, options);
+}
