@@ -23,14 +23,16 @@ endforeach()
 # The checker with all that this tree has built. tests/compat builds the release before.
 set(check ${CMAKE_CURRENT_BINARY_DIR}/check)
 set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims}
-  --previous=${CMAKE_CURRENT_BINARY_DIR}/../compat/c412ef1/kvserver)
+  --previous=${CMAKE_CURRENT_BINARY_DIR}/../compat/b8cf9d4/kvserver)
 list(JOIN words "' '" words)
 file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
   FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
 
+raft_register(promises.upgrade COMMAND ${check} --store=mixed --seed=1 --only comparison restore
+  PROPERTIES FIXTURES_REQUIRED b8cf9d4)
 foreach(store memory rocksdb)
-  raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1
-    PROPERTIES FIXTURES_REQUIRED c412ef1 COST 1)
+  raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1 --previous=
+    PROPERTIES COST 1)
   raft_register(promises.damage.${store}
     COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --store=${store})
 endforeach()

@@ -21,13 +21,13 @@ import trials_of_space
 import trials_of_time
 import trials_of_watches
 import trials_of_writes
+import upgrade
 from api import Api, Leaders
 from cluster import Cluster
-from compat import Wrong, expect
+from compat import Wrong, expect, skip
 from load import Load
 from network import in_background
-from trial import TRIES, check_replicas_agree
-from upgrade import Upgrade
+from trial import TRIES, check_replicas_agree, promises_of
 
 TRIALS = [*trials_of_writes.ALL, *trials_of_time.ALL, *trials_of_space.ALL, *trials_of_watches.ALL]
 EPISODES = {each.__name__: each for each in (*faults.ALL, *TRIALS, *trials_of_writes.LAST)}
@@ -84,14 +84,17 @@ class Run:
     def direct(self):
         options = self.options
         self.cluster.found()
+        self.cluster.is_upgraded = upgrade.version_of(self.cluster.nodes[0]) >= 2
         for client in self.load.clients:
             self.spawn(self.load.drive, client)
         if options.previous:
             self.say("upgrade")
-            Upgrade(self.api, options.previous, options.kvserver).run(self.disturb_upgrade)
+            upgrade.Upgrade(self.api, options.previous, options.kvserver).run(self.disturb_upgrade)
         self.cluster.is_upgraded = True
         chosen = [EPISODES[name] for name in options.only or EPISODES]
-        chosen = [each for each in chosen if options.shim or each not in OF_DISKS]
+        if not options.shim and (left_out := [each for each in chosen if each in OF_DISKS]):
+            skip(f"{', '.join(each.__name__ for each in left_out)}: there is no --shim")
+            chosen = [each for each in chosen if each not in left_out]
         last = [each for each in chosen if each in trials_of_writes.LAST]
         repeated = [each for each in chosen if each not in last]
         self.play_round(repeated)
@@ -136,7 +139,7 @@ class Run:
                 self.say(f"  no verdict: {reason}")
             finally:
                 self.cluster.wait_ready()
-        self.unjudged.add(trial.__name__)
+        self.unjudged.add(trial)
 
     def audit(self):
         """Every node has exactly the model's keys, so no entry was skipped or applied twice."""
@@ -152,10 +155,17 @@ class Run:
             print(f"{promise.checks:9}  {promise.words}{remark}")
         self.say(f"{self.load.steps} steps of clients, and no promise is broken")
         if self.unjudged:
-            print("the machine was too busy for a verdict in", *sorted(self.unjudged))
-        elif self.options.previous and not self.options.only:
-            missed = [each.words for each in promises.ALL if not (each.checks or each.unreachable)]
-            expect(not missed, f"never checked: {missed}")
+            names = sorted(trial.__name__ for trial in self.unjudged)
+            print("the machine was too busy for a verdict in", *names)
+        missed = promises.never_checked(required_promises(self.options, self.unjudged))
+        expect(not missed, f"never checked: {missed}")
+
+
+def required_promises(options, unjudged):
+    """The promises that a run with these options must have checked."""
+    required = set() if options.only else set(promises.ALL) - upgrade.PROMISES
+    required -= promises_of([*unjudged, *([] if options.shim else OF_DISKS)])
+    return required | upgrade.PROMISES if options.previous else required
 
 
 def parse_options():
@@ -164,20 +174,19 @@ def parse_options():
     parser.add_argument("--store", choices=STORES, default="memory")
     parser.add_argument("--seconds", type=float, default=0, help="go on for so long at least")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
-    parser.add_argument("--previous", metavar="KVSERVER", help="begin with c412ef1 and upgrade")
+    parser.add_argument("--previous", metavar="KVSERVER",
+                        help="begin with this earlier release and upgrade; empty: do not")
     parser.add_argument("--shim", action="append", default=[], type=os.path.abspath,
                         help="slow_sync_shim and then power_cut_shim, for the faults of disks")
     parser.add_argument("--only", nargs="+", choices=EPISODES, metavar="EPISODE",
                         help=", ".join(EPISODES))
-    options = parser.parse_args()
-    if options.previous and not os.path.exists(options.previous):
-        print(f"there is no {options.previous}, so the upgrade is left out")
-        options.previous = None
-    return options
+    return parser.parse_args()
 
 
 def main():
     options = parse_options()
+    if options.previous and not os.path.exists(options.previous):
+        return skip(f"there is no {options.previous} to upgrade from; --previous= leaves that out")
     print(f"--seed={options.seed} --store={options.store}", flush=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = tempfile.mkdtemp(prefix="promises-")

@@ -100,7 +100,7 @@ class Cluster:
             self.nodes.append(Member(binary, folder, number, port, proxied, shims))
             self.network.add_proxy(port + 2, self.nodes[-1])
         self.links = list(itertools.permutations((1, 2, 3), 2))
-        # Whether the promises of the newest cluster version are in force.
+        # Whether the promises of cluster version 2 are in force.
         self.is_upgraded = False
 
     def __enter__(self):

@@ -32,6 +32,11 @@ class Promise:
         self.check(holds, holds or f"{what}\n  found    {found}\n  expected {expected}")
 
 
+def never_checked(required):
+    missed = (each for each in ALL if not (each.checks or each.unreachable))
+    return [each.words for each in missed if each in required]
+
+
 # Writes
 DURABLE = Promise("An acknowledged write is on the disks of a majority")
 NOT_APPLIED = Promise("`applied: no` never takes effect")

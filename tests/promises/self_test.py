@@ -7,6 +7,9 @@ import unittest
 from types import SimpleNamespace
 
 import promises
+import trials_of_space
+import upgrade
+from check import required_promises
 from model import Item, Refusal, Result, Timeline, execute
 from observers import Watcher, check_among
 from owner import Owner
@@ -38,6 +41,24 @@ class ListOfPromises(unittest.TestCase):
         for name, promise in vars(promises).items():
             if promise in promises.ALL:
                 self.assertRegex(sources, rf"promises\.{name}\b", name)
+
+
+class RequiredPromises(unittest.TestCase):
+    def excused(self, *unjudged, previous="kvserver", only=None):
+        options = SimpleNamespace(previous=previous, only=only, shim=["shim"])
+        return set(promises.ALL) - required_promises(options, unjudged)
+
+    def test_a_trial_without_a_verdict_excuses_only_its_own(self):
+        self.assertEqual(self.excused(), set())
+        its_own = {promises.PROTECTED, promises.USED, promises.SAME_VICTIMS}
+        self.assertEqual(self.excused(trials_of_space.scan), its_own)
+
+    def test_those_of_upgrades_depend_on_the_earlier_release_alone(self):
+        self.assertEqual(self.excused(previous=""), upgrade.PROMISES)
+        self.assertEqual(self.excused(only=["kill"]), set(promises.ALL) - upgrade.PROMISES)
+
+    def test_an_unchecked_one_is_reported(self):
+        self.assertEqual(promises.never_checked({promises.WIPED}), [promises.WIPED.words])
 
 
 class Model(unittest.TestCase):

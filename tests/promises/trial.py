@@ -14,6 +14,20 @@ from promises import Broken, Inconclusive
 TRIES = 3
 
 
+def checks(*its_promises):
+    """Names the promises that may stay unchecked if the trial has no verdict."""
+
+    def note(trial):
+        trial.promises = its_promises
+        return trial
+
+    return note
+
+
+def promises_of(trials):
+    return {promise for trial in trials for promise in getattr(trial, "promises", ())}
+
+
 def timed(trial):
     """For a promise about time, which a stall can break unseen: it must break every time."""
 

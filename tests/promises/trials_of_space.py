@@ -7,7 +7,7 @@ import promises
 from api import batch, describe, new_key, on_key, request, unique
 from cluster import PATIENCE
 from promises import Inconclusive
-from trial import attempt, check_replicas_agree, one_leader, timed
+from trial import attempt, check_replicas_agree, checks, one_leader, timed
 
 HOUR = 3600
 MAX_DATA = 1 << 20
@@ -31,6 +31,7 @@ def check_size(api, leader):
     promises.BOUNDED.check(size <= BYTES_MAX, f"{size} bytes with --max-data={MAX_DATA}")
 
 
+@checks(promises.PROTECTED, promises.ONLY_GROWTH)
 def full_while_keys_expire(api):
     """Each key that expires in a full cache must not let a large write in."""
     with scratch(api) as prefix, one_leader(api) as leader:
@@ -69,6 +70,7 @@ def check_full_cache(api, leader, prefix, rejected):
         promises.ONLY_GROWTH.check(reply is None or reply.status != 507, evidence)
 
 
+@checks(promises.PROTECTED, promises.USED, promises.SAME_VICTIMS)
 @timed
 def scan(api):
     """New keys of twice the limit pass through, and a node restarts in the middle."""
@@ -118,6 +120,7 @@ def read_and_wait_for_mark(api, key, follower, leader):
         time.sleep(0.02)
 
 
+@checks(promises.SHORT_DISK)
 def short_disks(api):
     """All disks are short of space. Keys still expire and can be deleted."""
     with scratch(api) as prefix:

@@ -4,7 +4,7 @@ import time
 import promises
 from api import new_key, on_key, unique
 from promises import Inconclusive
-from trial import attempt, one_leader, timed
+from trial import attempt, checks, one_leader, timed
 
 IDLE = 0.6  # Before each handover. A cluster that loses the time since its last entry loses this.
 LATE_MAX = 0.5  # As docs/guarantees.md allows with slow disks.
@@ -39,6 +39,7 @@ def check_ttl_across(api, handovers, ttl):
     promises.HANDOVER.check(reply.status == 201, evidence)
 
 
+@checks(promises.HANDOVER)
 @timed
 def handovers(api):
     def transfer(leader):
@@ -49,6 +50,7 @@ def handovers(api):
     check_ttl_across(api, [transfer] * 2, ttl=1.5)
 
 
+@checks(promises.HANDOVER)
 @timed
 def rolling_restart(api):
     def restart(leader):
@@ -65,6 +67,7 @@ def rolling_restart(api):
     check_ttl_across(api, [restart] * 3, ttl=4)
 
 
+@checks(promises.PUNCTUAL)
 @timed
 def idle_expiry(api):
     """Only repetitions of one write reach the log. Their round trips show that nothing stalls."""

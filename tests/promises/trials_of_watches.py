@@ -8,12 +8,13 @@ import promises
 from api import BROKEN_CONNECTION, describe, entries_of, new_key, on_key, unique
 from cluster import PATIENCE
 from promises import Inconclusive
-from trial import attempt
+from trial import attempt, checks
 
 POLLS, POLL_TIMEOUT = 24, 1
 WATCHES, WRITERS = 300, 3
 
 
+@checks(promises.LONG_POLL)
 def long_polls(api):
     """Polls wait for longer than their `timeout`, and then the key changes."""
     node, key = api.any_node(), f"polled/{unique()}"
@@ -79,6 +80,7 @@ def check_start_of_watch(api, node, acknowledged):
             promises.LINEARIZABLE.check(start > acknowledged, evidence)
 
 
+@checks(promises.NO_SILENT_GAP)
 def slow_watcher(api):
     """A watcher reads nothing while more is written than the history and the sockets hold."""
     leader, key, writes = api.cluster.leader(), f"flood/{unique()}", 30

@@ -7,12 +7,13 @@ from api import COMPARISON, Api, Leaders, batch, describe, new_key, on_key, requ
 from cluster import PATIENCE
 from compat import expect, wait_ready
 from promises import Inconclusive
-from trial import attempt
+from trial import attempt, checks
 
 REMEMBERED_BYTES = 256 << 20
 LARGE_VALUE = 4 << 20
 
 
+@checks(promises.DEADLINE)
 def late_forward(api):
     """A follower's write is held up on its way to the leader until a later write is answered."""
     cluster, key = api.cluster, f"late/{unique()}"
@@ -30,6 +31,7 @@ def late_forward(api):
     api.clear("late/")
 
 
+@checks(promises.ONCE)
 def large_replies(api):
     """Other clients get more bytes of responses than the cluster remembers."""
     payment = on_key("POST", "large/paid", op="incr", once=new_key())

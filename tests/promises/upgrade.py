@@ -4,13 +4,19 @@ import os
 import promises
 
 TOO_NEW = 76
-HOLD = "--hold-version=1"
+PROMISES = {promises.VERSION, promises.TOO_OLD}  # Only an upgrade checks these.
+
+
+def version_of(node):
+    """The cluster version in force. Release c412ef1 does not report it."""
+    return node.status().get("cluster_version", 1)
 
 
 class Upgrade:
     def __init__(self, api, old, new):
         self.api, self.cluster = api, api.cluster
         self.old, self.new = os.path.abspath(old), os.path.abspath(new)
+        self.old_version = version_of(self.cluster.nodes[0])
 
     def run(self, disturb):
         """`disturb` is called in each mixture of releases."""
@@ -19,13 +25,16 @@ class Upgrade:
             self.switch(node, binary)
             disturb()
             self.check_not_raised()
-        second.flags.append(HOLD)
+        hold = f"--hold-version={self.old_version}"
+        second.flags.append(hold)
         for node in (second, first, third):
             self.switch(node, self.new)
         self.check_not_raised()
-        second.flags.remove(HOLD)
+        second.flags.remove(hold)
         self.switch(second, self.new)
-        self.cluster.wait(lambda: self.versions() == {2}, "the cluster version rises")
+        newest = second.status()["max_version"]
+        promises.VERSION.check(newest > self.old_version, f"both releases end at version {newest}")
+        self.cluster.wait(lambda: self.versions() == {newest}, "the cluster version rises")
         self.check_refused(third)
 
     def switch(self, node, binary):
@@ -35,12 +44,11 @@ class Upgrade:
         self.cluster.wait_ready()
 
     def versions(self):
-        nodes = self.cluster.nodes
-        return {node.status()["cluster_version"] for node in nodes if node.binary == self.new}
+        return {version_of(node) for node in self.cluster.nodes if node.binary == self.new}
 
     def check_not_raised(self):
         self.api.fence()
-        promises.VERSION.check_equal(self.versions(), {1}, "the cluster version")
+        promises.VERSION.check_equal(self.versions(), {self.old_version}, "the cluster version")
 
     def check_refused(self, node):
         node.stop()
