@@ -74,7 +74,11 @@ void print_table(std::ostream& out, const std::vector<Mutant>& mutants, const Ki
       out << "**no** | | | ";
     } else {
       ++killed;
-      out << "yes | " << kill->second.seed << " | " << kill->second.by.invariant << " | ";
+      out << "yes | " << kill->second.seed;
+      if (!mutant.script.empty()) {
+        out << " in [its script](../sim/seeds/" << mutant.script.filename().string() << ')';
+      }
+      out << " | " << kill->second.by.invariant << " | ";
     }
     out << mutant.expected << " |\n";
   }

@@ -24,9 +24,10 @@ options::options_description description() {
   add("help", "this text");
   add("only", options::value<std::string>(), "only these mutants: 04a,06,...");
   add("seeds", options::value<std::uint64_t>()->default_value(2000), "so many at most for each");
-  add("check", options::value<std::string>(), "replays the seeds of this file: each must kill");
+  add("check", options::value<std::string>(),
+      "replays the seeds of this file and the scripts: each must kill");
   add("update", options::value<std::string>(),
-      "the same, hunts for those that survive, and writes the file anew");
+      "the same, hunts for those that survive, and writes their seeds anew");
   add("table", options::value<std::string>(), "writes the table of what came of it here");
   add("seed", options::value<std::uint64_t>(), "prints every event of this seed of one mutant");
   return all;
@@ -52,11 +53,11 @@ void report(const Mutant& mutant, const std::optional<Kill>& kill) {
   }
 }
 
-/// The seed that is on file, if it still kills.
+/// The seed that is on file, if it still kills. A script has its own.
 std::optional<Kill> replay(const Mutant& mutant, const Killers& known) {
-  const auto killer = known.find(mutant.id);
-  if (killer == known.end()) return std::nullopt;
-  const std::uint64_t seed = killer->second.seed;
+  const bool has_script = !mutant.script.empty();
+  if (!has_script && !known.contains(mutant.id)) return std::nullopt;
+  const std::uint64_t seed = has_script ? script_for(mutant).seed : known.at(mutant.id).seed;
   auto noticed = mutants::try_seed(mutant, true, seed);
   if (!noticed || !mutants::is_expected(mutant, *noticed)) return std::nullopt;
   if (mutants::try_seed(mutant, false, seed)) return std::nullopt;
@@ -70,7 +71,8 @@ int run(int argc, char** argv) {
     std::cout << description();
     return 0;
   }
-  const std::vector<Mutant> chosen = chosen_from(mutants::read_mutants(MUTANTS_FOLDER), given);
+  const std::vector<Mutant> all = mutants::read_mutants(MUTANTS_FOLDER);
+  const std::vector<Mutant> chosen = chosen_from(all, given);
   if (given.contains("seed")) {
     if (chosen.size() != 1) throw std::runtime_error("--seed is for one mutant");
     mutants::trace_seed(chosen.front(), given["seed"].as<std::uint64_t>(), std::cout);
@@ -91,6 +93,7 @@ int run(int argc, char** argv) {
     // Kept as it goes: a hunt takes long, and may be interrupted.
     known.erase(mutant.id);
     if (kill) known[mutant.id] = *kill;
+    if (kill && !mutant.script.empty()) mutants::save_seed(mutant, kill->seed);
     mutants::save_killers(given["update"].as<std::string>(), known);
   }
   if (given.contains("table")) {
@@ -98,7 +101,10 @@ int run(int argc, char** argv) {
     mutants::print_table(table, chosen, found);
   }
   std::cout << found.size() << " of " << chosen.size() << " mutants are killed\n";
-  return found.size() == chosen.size() ? 0 : exit_survivor;
+  const std::set<std::string> unpaired = mutants::scripts_without_mutant(MUTANTS_FOLDER, all);
+  for (const std::string& name : unpaired)
+    std::cout << "no mutant names the script " << name << '\n';
+  return found.size() == chosen.size() && unpaired.empty() ? 0 : exit_survivor;
 }
 
 }  // namespace

@@ -12,6 +12,18 @@ namespace fs = std::filesystem;
 
 constexpr std::uint32_t variants_max = 10;
 
+fs::path scripts_beside(const fs::path& mutants_folder) {
+  return (mutants_folder / "../sim/seeds").lexically_normal();
+}
+
+std::string text_of_script(const Mutant& mutant) {
+  const std::ifstream file(mutant.script);
+  if (!file) throw std::runtime_error(mutant.id + ": cannot read " + mutant.script.string());
+  std::ostringstream text;
+  text << file.rdbuf();
+  return text.str();
+}
+
 class Reader {
  public:
   explicit Reader(const fs::path& file) : file_(file) {
@@ -21,6 +33,9 @@ class Reader {
     finish_text();
     if (mutant_.name.empty() || mutant_.expected.empty()) fail("it needs name: and expects:");
     if (mutant_.changes.empty()) fail("it changes nothing");
+    const bool has_options = mutant_.nodes || mutant_.operations || !mutant_.faults.empty();
+    if (has_options && !mutant_.script.empty())
+      fail("its script sets nodes, operations and faults");
     for (const Change& change : mutant_.changes) {
       if (change.original.empty()) fail("a change without an original");
     }
@@ -77,6 +92,7 @@ class Reader {
     if (key == "expects") mutant_.expected = value;
     if (key == "nodes") mutant_.nodes = std::stoull(value);
     if (key == "operations") mutant_.operations = std::stoull(value);
+    if (key == "script") mutant_.script = scripts_beside(file_.parent_path()) / value;
     if (key != "faults") return;
     std::istringstream names(value);
     for (std::string name; names >> name;) {
@@ -123,12 +139,39 @@ std::vector<Mutant> read_mutants(const fs::path& folder) {
   return mutants;
 }
 
-raft::sim::Options options_for(const Mutant& mutant) {
-  raft::sim::Options options;
-  options.nodes = mutant.nodes.value_or(options.nodes);
-  options.operations = mutant.operations.value_or(options.operations);
-  if (!mutant.faults.empty()) options.faults = mutant.faults;
-  return options;
+raft::sim::Script script_for(const Mutant& mutant) {
+  if (!mutant.script.empty()) {
+    const auto read = raft::sim::script_from(text_of_script(mutant));
+    if (!read) throw std::runtime_error(mutant.script.string() + ": " + read.error().detail);
+    return *read;
+  }
+  raft::sim::Script script;
+  const raft::sim::Options usual;
+  script.nodes = mutant.nodes.value_or(usual.nodes);
+  script.operations = mutant.operations.value_or(usual.operations);
+  script.faults = mutant.faults.empty() ? usual.faults : mutant.faults;
+  return script;
+}
+
+void save_seed(const Mutant& mutant, std::uint64_t seed) {
+  std::string text = '\n' + text_of_script(mutant);
+  const std::size_t begin = text.rfind("\nseed ");
+  if (begin == std::string::npos) throw std::runtime_error(mutant.script.string() + ": no seed");
+  text.replace(begin, text.find('\n', begin + 1) - begin, "\nseed " + std::to_string(seed));
+  std::ofstream file(mutant.script);
+  file << text.substr(1);
+  file.close();
+  if (!file) throw std::runtime_error("cannot write " + mutant.script.string());
+}
+
+std::set<std::string> scripts_without_mutant(const fs::path& folder,
+                                             const std::vector<Mutant>& mutants) {
+  std::set<std::string> names;
+  for (const fs::directory_entry& entry : fs::directory_iterator(scripts_beside(folder))) {
+    if (entry.path().extension() == ".txt") names.insert(entry.path().filename().string());
+  }
+  for (const Mutant& mutant : mutants) names.erase(mutant.script.filename().string());
+  return names;
 }
 
 }  // namespace mutants

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include <libraft/sim.hpp>
+#include "sim/script.hpp"
 
 namespace mutants {
 
@@ -37,6 +38,7 @@ struct Mutant {
   std::optional<std::uint64_t> nodes;
   std::optional<std::uint64_t> operations;
   std::set<raft::sim::Fault> faults;  ///< Empty: all.
+  std::filesystem::path script;       ///< Replaces the three above. Empty: the seed draws the run.
 };
 
 /// Reads what README.md describes. Throws std::runtime_error that names the file and what is wrong.
@@ -45,7 +47,15 @@ Mutant read_mutant(const std::filesystem::path& file);
 /// All in a folder, in the order of their numbers.
 std::vector<Mutant> read_mutants(const std::filesystem::path& folder);
 
-/// The mutants' options for the simulator.
-raft::sim::Options options_for(const Mutant& mutant);
+/// The mutant's script, or else its options with seed 1 and no schedule. Throws std::runtime_error
+/// if the script cannot be read.
+raft::sim::Script script_for(const Mutant& mutant);
+
+/// Writes the seed into the mutant's script and keeps all other lines. Throws std::runtime_error.
+void save_seed(const Mutant& mutant, std::uint64_t seed);
+
+/// The file names of the scripts that none of `mutants`, read from `folder`, names.
+std::set<std::string> scripts_without_mutant(const std::filesystem::path& folder,
+                                             const std::vector<Mutant>& mutants);
 
 }  // namespace mutants

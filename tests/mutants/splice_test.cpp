@@ -2,7 +2,12 @@
 // finds nothing, or something else.
 #include "mutants/splice.hpp"
 
+#include <unistd.h>
+
 #include <catch2/catch.hpp>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
 #include <stdexcept>
 
 namespace mutants {
@@ -17,6 +22,29 @@ std::string spliced(const std::string& source, const std::vector<Edit>& edits) {
   const std::string text = splice(source, edits);
   return text.substr(text.find('\n') + 1);  // Behind the include.
 }
+
+/// A folder of mutants with the folder of scripts beside it.
+struct Folders {
+  Folders() {
+    std::filesystem::create_directories(of_mutants);
+    std::filesystem::create_directories(of_scripts);
+  }
+  Folders(const Folders&) = delete;
+  Folders& operator=(const Folders&) = delete;
+  ~Folders() { std::filesystem::remove_all(root); }
+
+  Mutant mutant_with(const std::string& settings) const {
+    std::ofstream(of_mutants / "01_a.mutant")
+        << "name: a\nexpects: V1\n"
+        << settings << "== a.cpp\n-- expression\na\n-- instead\nb\n";
+    return read_mutant(of_mutants / "01_a.mutant");
+  }
+
+  const std::filesystem::path root =
+      std::filesystem::temp_directory_path() / ("mutants-" + std::to_string(getpid()));
+  const std::filesystem::path of_mutants = root / "mutants";
+  const std::filesystem::path of_scripts = root / "sim/seeds";
+};
 
 }  // namespace
 
@@ -54,6 +82,32 @@ TEST_CASE("a fragment that is not there exactly once stops the build", "[mutants
   CHECK_THROWS_WITH(splice("x = a + b + c;", {edit(1, Kind::expression, "a + b", "0"),
                                               edit(2, Kind::expression, "b + c", "0")}),
                     Contains("overlaps"));
+}
+
+TEST_CASE("a script that no mutant names is reported", "[mutants]") {
+  const Folders folders;
+  for (const char* name : {"a.txt", "b.txt", "README.md"}) {
+    std::ofstream(folders.of_scripts / name) << "calm\n";
+  }
+  CHECK(scripts_without_mutant(folders.of_mutants, {folders.mutant_with("script: a.txt\n")}) ==
+        std::set<std::string>{"b.txt"});
+}
+
+TEST_CASE("a new seed leaves the rest of a script as it is", "[mutants]") {
+  const Folders folders;
+  std::ofstream(folders.of_scripts / "a.txt") << "# The seed 7.\nseed 7\n0.1 crash 2 0 300\n";
+  const Mutant mutant = folders.mutant_with("script: a.txt\n");
+  save_seed(mutant, 1234);
+  std::ostringstream text;
+  text << std::ifstream(mutant.script).rdbuf();
+  CHECK(text.str() == "# The seed 7.\nseed 1234\n0.1 crash 2 0 300\n");
+}
+
+TEST_CASE("a mutant's script must exist, and alone describes the run", "[mutants]") {
+  using Catch::Contains;
+  const Folders folders;
+  CHECK_THROWS_WITH(script_for(folders.mutant_with("script: a.txt\n")), Contains("cannot read"));
+  CHECK_THROWS_WITH(folders.mutant_with("script: a.txt\nnodes: 3\n"), Contains("its script sets"));
 }
 
 }  // namespace mutants

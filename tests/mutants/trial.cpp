@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <csignal>
 #include <iostream>
+#include <map>
 #include <stdexcept>
 
 #include "mutants/choice.hpp"
@@ -22,7 +23,13 @@ constexpr rlim_t memory_bytes_max = rlim_t{6} << 30;
 // Marks the verdict in what the child prints, which may be an assertion's last words too.
 const std::string verdict_mark = "verdict ";
 
-[[noreturn]] void run_child(const Mutant& mutant, bool is_mutated, std::uint64_t seed, int out) {
+std::string script_with(const Mutant& mutant, std::uint64_t seed) {
+  raft::sim::Script script = script_for(mutant);
+  script.seed = seed;
+  return to_string(script);
+}
+
+[[noreturn]] void run_child(std::uint32_t mutant, const std::string& script, int out) {
   dup2(out, STDOUT_FILENO);
   dup2(out, STDERR_FILENO);
   const rlimit cpu{cpu_seconds_max, cpu_seconds_max};
@@ -31,8 +38,8 @@ const std::string verdict_mark = "verdict ";
   setrlimit(RLIMIT_CPU, &cpu);
   setrlimit(RLIMIT_AS, &memory);
   setrlimit(RLIMIT_CORE, &no_core);
-  if (is_mutated) choose(mutant.number);
-  const Summary summary = raft::sim::run(seed, options_for(mutant), raft::sim::register_subject());
+  choose(mutant);
+  const Summary summary = raft::sim::replay(script, {}, raft::sim::register_subject()).value();
   for (const Summary::Violation& violation : summary.violations) {
     std::cout << verdict_mark << violation.invariant << ' ' << violation.what << '\n';
   }
@@ -84,9 +91,7 @@ std::optional<Noticed> understand(const std::string& text, int status) {
   return Noticed{verdict.substr(0, space), verdict.substr(space + 1)};
 }
 
-}  // namespace
-
-std::optional<Noticed> try_seed(const Mutant& mutant, bool is_mutated, std::uint64_t seed) {
+std::optional<Noticed> try_script(std::uint32_t mutant, const std::string& script) {
   int ends[2];
   std::cout.flush();
   if (pipe(ends) != 0) throw std::runtime_error("no pipe");
@@ -94,7 +99,7 @@ std::optional<Noticed> try_seed(const Mutant& mutant, bool is_mutated, std::uint
   if (child < 0) throw std::runtime_error("no process");
   if (child == 0) {
     close(ends[0]);
-    run_child(mutant, is_mutated, seed, ends[1]);
+    run_child(mutant, script, ends[1]);
   }
   close(ends[1]);
   const std::string text = read_all(ends[0]);
@@ -104,11 +109,23 @@ std::optional<Noticed> try_seed(const Mutant& mutant, bool is_mutated, std::uint
   return understand(text, status);
 }
 
+}  // namespace
+
+std::optional<Noticed> try_seed(const Mutant& mutant, bool is_mutated, std::uint64_t seed) {
+  const std::string script = script_with(mutant, seed);
+  if (is_mutated) return try_script(mutant.number, script);
+  // Many mutants have the same seed and options, and so the same control run.
+  static std::map<std::string, std::optional<Noticed>> controls;
+  if (!controls.contains(script)) controls[script] = try_script(0, script);
+  return controls.at(script);
+}
+
 void trace_seed(const Mutant& mutant, std::uint64_t seed, std::ostream& out) {
   choose(mutant.number);
-  raft::sim::Options options = options_for(mutant);
+  raft::sim::Options options;
   options.trace = &out;
-  out << raft::sim::run(seed, options, raft::sim::register_subject());
+  out << raft::sim::replay(script_with(mutant, seed), options, raft::sim::register_subject())
+             .value();
 }
 
 }  // namespace mutants

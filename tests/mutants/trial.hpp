@@ -16,9 +16,10 @@ struct Noticed {
   std::string what;
 };
 
-/// Simulates the seed with the mutant, or without any, with the mutant's options. A mutant may end
-/// the process that it runs in, or never end: an abort and a run that takes a hundred times as long
-/// as others count as noticed. Throws std::runtime_error if there is no process to be had.
+/// Simulates the seed with the mutant, or without any, with the mutant's options or script. A
+/// mutant may end the process that it runs in, or never end: an abort and a run that takes a
+/// hundred times as long as others count as noticed. Throws std::runtime_error if there is no
+/// process to be had, or the script cannot be read.
 std::optional<Noticed> try_seed(const Mutant& mutant, bool is_mutated, std::uint64_t seed);
 
 /// Prints every event. In this very process.
