@@ -122,7 +122,9 @@ class Process {
 
 void write_cluster(const Place& place) {
   std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
-  auto& [one, two, three] = all;
+  Process& one = all[0];
+  Process& two = all[1];
+  Process& three = all[2];
   raft::Founding founding;
   for (const std::uint64_t id : {1U, 2U, 3U}) {
     founding.initial_members.emplace_back(raft::NodeId{id}, place.address(id));
@@ -157,14 +159,17 @@ void expect_no_election(const Process& two, const Process& three) {
 
 void check_cluster(const Place& place) {
   std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
-  auto& [one, two, three] = all;
+  Process& one = all[0];
+  Process& two = all[1];
+  Process& three = all[2];
   raft::Founding anew;
   anew.bootstrap = true;
   for (Process& process : all) {
     std::vector<raft::GroupId> stored{versioned, half_erased};
     if (&process == &two) stored.pop_back();
     expect(process.node->stored_groups().value() == stored, "other groups are stored");
-    expect(process.start(dropped, anew).code() == raft::Errc::conflict, "a tombstone is lost");
+    const auto started = process.start(dropped, anew);
+    expect(!started && started.code() == raft::Errc::conflict, "a tombstone is lost");
   }
 
   raft::Founding waits;
