@@ -143,6 +143,7 @@ class App {
       auto read = Tokens::read(options_.token_file);
       if (!read) return read.error();
       tokens = *std::move(read);
+      for (const std::string& warning : tokens->warnings()) log_.warning(warning);
     }
     if (options_.tls && !options_.tls->authority.empty()) {
       const auto accepted = node_ ? node_->reload_tls() : raft::check(*options_.tls);

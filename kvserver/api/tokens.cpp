@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 
 #include <algorithm>
+#include <cctype>
 #include <filesystem>
 #include <sstream>
 
@@ -30,7 +31,13 @@ std::array<unsigned char, 32> digest_of(std::string_view token) {
   return digest;
 }
 
-using Words = std::vector<std::string>;
+struct Words : std::vector<std::string> {
+  bool has_gap = false;  ///< Several blanks precede the second word.
+};
+
+bool begins_comment(std::string_view word) {
+  return word.starts_with('#') || word.starts_with(';');
+}
 
 // The words of each line, without comments. A token may begin as a comment does.
 raft::Result<std::vector<Words>> read_secret(const std::string& file) {
@@ -49,7 +56,8 @@ raft::Result<std::vector<Words>> read_secret(const std::string& file) {
     Words& words = all.emplace_back();
     std::istringstream stream(line);
     for (std::string word; stream >> word; words.push_back(word)) {
-      if (words.size() != 1 && (word.front() == '#' || word.front() == ';')) break;
+      if (words.size() != 1 && begins_comment(word)) break;
+      if (words.empty()) words.has_gap = stream.get() != EOF && std::isspace(stream.peek()) != 0;
     }
   }
   return all;
@@ -59,10 +67,22 @@ struct Line {
   Right right;
   std::string token;  // With its quotes, if it has any.
   std::string prefix;
+  std::size_t number = 0;
 };
 
+constexpr std::string_view option = "prefix=";
+
+// Whether the second word is what a template leaves when it has no value for the token: the next
+// field, empty quotes, the placeholder, or a comment after a gap. A client could guess each.
+bool lacks_token(const Words& words) {
+  const std::string token = input::word(input::unquote(words[1]));
+  const bool has_digit = token.find_first_of("0123456789") != token.npos;
+  return token.empty() || token.starts_with(option) || token.starts_with("{{") ||
+         (token.starts_with("${") && token.ends_with('}')) ||
+         (begins_comment(words[1]) && (token.size() == 1 || (words.has_gap && !has_digit)));
+}
+
 std::optional<Line> parse_line(const Words& words) {
-  constexpr std::string_view option = "prefix=";
   const auto* const right =
       std::find(right_names.begin() + 1, right_names.end(), input::word(words[0]));
   if (right == right_names.end() || words.size() < 2 || words.size() > 3) return std::nullopt;
@@ -87,6 +107,11 @@ raft::Result<std::vector<Line>> parse(const std::string& file, const std::vector
                           " is not RIGHT TOKEN, where RIGHT is read, write or admin; read and "
                           "write may be followed by prefix=PREFIX");
     }
+    line->number = at + 1;
+    if (lacks_token(lines[at])) {
+      return unusable(file, "line " + std::to_string(line->number) +
+                                " lacks its token; was a variable unset when the file was made?");
+    }
     tokens.push_back(*std::move(line));
   }
   if (tokens.empty()) return unusable(file, "there is no token in it");
@@ -110,7 +135,7 @@ std::string token_in(std::string_view authorization) {
 raft::Result<std::string> read_token(const std::string& file, Right needed) {
   const auto lines = read_secret(file);
   if (!lines) return lines.error();
-  Words all;
+  std::vector<std::string> all;
   for (const Words& words : *lines) all.insert(all.end(), words.begin(), words.end());
   if (all.size() == 1) return std::string(input::unquote(all.front()));
   const auto tokens = parse(file, *lines);
@@ -142,11 +167,16 @@ raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file
   const auto lines = parse(file, *words);
   if (!lines) return lines.error();
   const auto tokens = std::make_shared<Tokens>();
-  for (const auto& [right, token, prefix] : *lines) {
+  for (const auto& [right, token, prefix, number] : *lines) {
     // Clients may send a quoted token with or without its quotes.
     tokens->grants_.push_back({digest_of(token), right, prefix});
     const std::string_view bare = input::unquote(token);
     if (bare != token) tokens->grants_.push_back({digest_of(bare), right, prefix});
+    if (begins_comment(token) || bare.starts_with('$')) {
+      tokens->warnings_.push_back(
+          "the token in line " + std::to_string(number) + " of " + file +
+          " begins as a comment or a variable does, but it is a valid token");
+    }
   }
   return std::shared_ptr<const Tokens>(tokens);
 }

@@ -35,6 +35,9 @@ class Tokens {
   /// Throws a Problem unless the token in a request's Authorization field has the right.
   Permit demand(Right needed, std::string_view authorization) const;
 
+  /// Names the lines whose token may be a mistake.
+  const std::vector<std::string>& warnings() const { return warnings_; }
+
  private:
   struct Grant {
     std::array<unsigned char, 32> digest;
@@ -43,6 +46,7 @@ class Tokens {
   };
 
   std::vector<Grant> grants_;
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace kv

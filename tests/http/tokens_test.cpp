@@ -10,7 +10,7 @@
 #include "http/server_fixture.hpp"
 #include "kvserver/process/data_folder.hpp"
 
-namespace http_test {
+namespace http_test::tokens_cases {
 namespace {
 
 struct TokenFile {
@@ -92,8 +92,33 @@ TEST_CASE("a file of tokens is used as a whole or not at all", "[http][tokens][S
   CHECK_FALSE(kv::Tokens::read("/no/such/file"));
 }
 
+// Catches a line whose next word takes the place of the token, so that a client can guess it.
+TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
+  const std::string line =
+      GENERATE("write  prefix=ci/", "write prefix=ci/", "read PREFIX=ci/", "write \"prefix=ci/\"",
+               "write prefix=a/ prefix=b/", "admin \"\"", "admin ''", "write \"\" prefix=ci/",
+               "admin  #operations", "admin\t\t;operations", "admin #", "admin ${ADMIN_TOKEN}",
+               "admin \"${ADMIN_TOKEN}\"", "admin {{token}}", "write  prefix=ci/ # builds");
+  INFO(line);
+  const TokenFile file("admin secret\n" + line + "\n");
+  const auto read = kv::Tokens::read(file.path);
+  REQUIRE_FALSE(read);
+  CHECK_THAT(read.error().detail, Catch::Contains("line 2 lacks its token"));
+  CHECK_FALSE(kv::read_token(file.path, kv::Right::admin));
+}
+
+TEST_CASE("a token that begins as a comment or a variable is valid, with a warning",
+          "[http][tokens]") {
+  const std::string token = GENERATE(" #odd", "   #x7Kq", " ;odd", " $TOKEN");
+  const TokenFile file("admin secret\nread" + token + "\n");
+  const auto tokens = kv::Tokens::read(file.path).value();
+  CHECK_NOTHROW(tokens->demand(kv::Right::read, "Bearer" + token.substr(token.rfind(' '))));
+  REQUIRE(tokens->warnings().size() == 1);
+  CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 2"));
+}
+
 TEST_CASE("a file of tokens is read as people save and mount it", "[http][tokens]") {
-  const TokenFile file("\xef\xbb\xbfREAD \"quoted\" # whose it is\rread #odd ; note\rread \"\"\r",
+  const TokenFile file("\xef\xbb\xbfREAD \"quoted\" # whose it is\rread #odd ; note\r",
                        GENERATE(0440U, 0640U, 0444U));
   ServerFixture f;
   f.service.set_tokens(kv::Tokens::read(file.path).value());
@@ -181,4 +206,4 @@ TEST_CASE("a node shows a token that has the right", "[http][tokens]") {
   CHECK_FALSE(token(" \n# nothing\n"));
 }
 
-}  // namespace http_test
+}  // namespace http_test::tokens_cases

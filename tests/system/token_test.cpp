@@ -6,7 +6,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::token_cases {
 namespace {
 
 void write_secret(const std::string& path, const std::string& text) {
@@ -22,7 +22,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   const std::string own = folder.path() / "own";
   write_secret(tokens, "admin first\n");
   write_secret(own, "first\n");
-  Cluster cluster(any_store(), {"--token-file=" + tokens, "--join-token-file=" + own});
+  Cluster cluster("memory", {"--token-file=" + tokens, "--join-token-file=" + own});
   cluster.found(2);  // With the token, as all that the cluster's clients do.
   CHECK_THAT(cluster.log(2), Catch::Contains("starts: TLS is off, tokens are on"));
   HttpClient stranger(cluster.http(2));
@@ -30,18 +30,20 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   CHECK(stranger.get("/readyz").status == 200);
   CHECK(cluster.client(2).put("/v1/kv/a", "1").status == 201);
 
-  write_secret(tokens, "admin second\nnonsense\n");
+  write_secret(tokens, "admin second\nwrite  prefix=ci/\n");
   cluster.hang_up(2);
   wait_for("the node refuses the file", [&] {
     return cluster.log(2).find("the former files stay in use") != std::string::npos;
   });
   HttpClient first(cluster.http(2), std::chrono::seconds(10), "", "first");
   CHECK(first.get("/v1/kv/a").body == "1");
-  write_secret(tokens, "admin second\n");
+  write_secret(tokens, "admin second\nread $TOKEN\n");
   cluster.hang_up(2);
   wait_for("the old token is refused", [&] { return first.get("/v1/kv/a").status == 401; });
   CHECK(cluster.client(2).get("/v1/kv/a").body == "1");
+  CHECK_THAT(cluster.log(2), Catch::Contains("line 2 lacks its token") &&
+                                 Catch::Contains("begins as a comment or a variable"));
   CHECK(cluster.log(2).find("second") == std::string::npos);
 }
 
-}  // namespace system_test
+}  // namespace system_test::token_cases
