@@ -7,7 +7,7 @@
 #include "examples/rocksdb_counters.hpp"
 #include "system/ports.hpp"
 
-namespace raft {
+namespace raft::prior_state_cases {
 namespace {
 
 using Catch::Contains;
@@ -30,11 +30,15 @@ class Store final : public DurableStateMachine {
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override {
     if (fails_restore) return Error{Errc::storage_failed, "the power is gone"};
+    if (restored.empty()) {
+      for (const MetaRecord& record : meta) restored += record.value.value_or("");
+    }
     return counters.restore(snapshot, applied, meta);
   }
   bool has_prior_state() const override { return can_tell && counters.has_prior_state(); }
 
   ::Counters counters;
+  Bytes restored;  ///< libraft's records of the first restore, which hold the members' addresses.
   bool can_tell = true;
   bool fails_capture = false;
   bool fails_restore = false;
@@ -105,6 +109,8 @@ TEST_CASE("all initial members get the founder's data", "[prior]") {
   one.fill();
   for (Site* site : {&three, &two, &one}) site->start(together({&one, &two, &three}, true));
   for (Site* site : {&one, &two, &three}) CHECK(site->list() == "old=5 ");
+  // A node that has only the snapshot must know the other founders.
+  CHECK_THAT(two.store->restored, Contains(one.address) && Contains(three.address));
   one.stop();
   CHECK(three.server->execute("add old 1") == "6");
 }
@@ -160,7 +166,11 @@ TEST_CASE("a store whose log is lost gets advice, and founds a new cluster", "[p
   Site one(1);
   Site two(2);
   one.start({.bootstrap = true});
-  one.server->execute("add kept 3");
+  Site former(3);
+  former.start({.join = {one.address}});
+  former.server->execute("add kept 3");
+  REQUIRE(one.list() == "kept=3 ");
+  former.stop();
   one.stop();
   std::filesystem::remove_all(one.scratch / "raft");
   CHECK_THROWS_WITH(one.start({.bootstrap = true}),
@@ -169,6 +179,9 @@ TEST_CASE("a store whose log is lost gets advice, and founds a new cluster", "[p
   two.start({.join = {one.address}});
   CHECK(two.server->execute("add kept 1") == "4");
   CHECK(two.list() == "kept=4 ");
+  for (const Site* site : {&one, &two}) {
+    CHECK_THAT(site->store->restored, Contains(one.address) && !Contains(former.address));
+  }
 }
 
-}  // namespace raft
+}  // namespace raft::prior_state_cases

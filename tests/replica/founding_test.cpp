@@ -12,7 +12,7 @@
 #include "replica/hand_ports.hpp"
 #include "storage/boot_mark.hpp"
 
-namespace raft::replica {
+namespace raft::replica::founding_cases {
 namespace {
 
 using std::chrono::milliseconds;
@@ -82,7 +82,8 @@ struct Life final : IdentityKeeper, test::HandTransport {
     if (!file) return Errc::storage_failed;
     const std::string address = "n" + to_string(identity()->node);
     beginning.emplace(options, Home{address, "here", quiet},
-                      Beginning::Ports{*this, *this, driver, worker, store, disk.engine(), log});
+                      Beginning::Ports{*this, *this, driver, worker, store, disk.engine(), log,
+                                       take_backup, nullptr, nullptr, &files});
     return beginning->open();
   }
   void tick(Duration passed = milliseconds(200)) {
@@ -94,6 +95,8 @@ struct Life final : IdentityKeeper, test::HandTransport {
   sim::Disk& disk;
   std::optional<storage::IdentityFile> file;
   storage::LogStore store;
+  storage::SnapshotFiles files{disk.files(), GroupId{0}};
+  Beginning::TakeBackup take_backup;
   test::HandDriver driver;
   test::HandWorker worker;
   Duration quiet{0};
@@ -385,6 +388,38 @@ TEST_CASE("the smallest id founds a cluster in which all of the list vote",
         std::string::npos);
 }
 
+// Catches a snapshot that names a directory which was lost while the file was copied.
+TEST_CASE("the first snapshot names the founders that agreed last",
+          "[replica][gathering][founding]") {
+  Three nodes;
+  nodes.one.take_backup = [&](const std::string&, const std::vector<Member>& founders) {
+    Bytes state = "state";
+    return nodes.one.files.write(with_founders({{Term{3}, Index{9}}, {}, {}}, founders), "records",
+                                 [&](std::size_t) { return std::exchange(state, {}); });
+  };
+  GroupOptions options = Three::list({1, 2, 3});
+  options.founding.backup = "file";
+  for (Life* life : {&nodes.one, &nodes.two, &nodes.three}) REQUIRE(life->begin(options));
+  nodes.one.tick();
+  nodes.one.tick();
+  CHECK_FALSE(nodes.one.beginning->take_founded());
+
+  sim::Disk new_disk;
+  Life three(new_disk, 3, 2);
+  REQUIRE(three.begin(options));
+  nodes.one.others["n3"] = &three;
+  for (int i = 0; i < 6; ++i) nodes.one.tick();
+  const auto founded = nodes.one.beginning->take_founded();
+  REQUIRE(founded);
+  CHECK(membership_of(*founded)->names(NodeId{3}, InstanceId{3, 2}));
+  CHECK(founded->base.membership.membership->members == membership_of(*founded)->members);
+  const SnapshotInfo file = nodes.one.files.recover([](EntryId) { return true; }).value().value();
+  CHECK(*file.meta.membership.membership == *founded->base.membership.membership);
+  auto contents = nodes.one.files.open(file).value();
+  CHECK(contents.head_records() == "records");
+  CHECK(contents.read(100).value() == "state");
+}
+
 // Two clusters that both believe to be the one: {1, 3} and {2}, say.
 TEST_CASE("lists that differ are refused on both sides, and both are shown",
           "[replica][gathering]") {
@@ -619,4 +654,4 @@ TEST_CASE("a log beside an identity that names no cluster is refused", "[replica
   CHECK(life.begin(true).code() == Errc::corrupt);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::founding_cases

@@ -14,12 +14,26 @@ constexpr std::uint32_t doublings_max = 5;
 /// are entries kept for it.
 constexpr int absence_max = 20;
 
+/// The index that a snapshot for a peer must reach. Earlier releases founded groups on snapshots
+/// that name another group's voters, which a receiver would take for its own. Such a base is known
+/// by the entry after it: only a founding changes the voters without a joint membership.
+Index oldest_snapshot_to_send(const Log& log, Index commit) {
+  const Index base = log.base().last.index;
+  if (commit <= base) return base;
+  const Membership& before = *log.base().membership.membership;
+  const Membership& after = *log.membership_at(base.next()).membership;
+  const bool is_foreign = !after.is_joint() && after.voters() != before.voters();
+  return is_foreign ? base.next() : base;
+}
+
 }  // namespace
 
 // --- the leader's side ---
 
 void Core::request_snapshot(NodeId id, Progress& peer) {
-  if (peer.no_snapshot_before && now_ < *peer.no_snapshot_before) {
+  const Index minimum = oldest_snapshot_to_send(log_, hard_.commit);
+  const bool is_early = minimum > std::max(applied_, log_.base().last.index);
+  if (is_early || (peer.no_snapshot_before && now_ < *peer.no_snapshot_before)) {
     // The next answer to a heartbeat tries again.
     peer.paused = true;
     return;
@@ -27,7 +41,7 @@ void Core::request_snapshot(NodeId id, Progress& peer) {
   note(NoteKind::peer_needs_snapshot, id, peer.next);
   peer.become_snapshot();
   peer.kept_behind = log_.base().last.index;
-  ready_.snapshot_to.push_back({id, log_.base().last.index});
+  ready_.snapshot_to.push_back({id, minimum});
 }
 
 /// Null unless this node leads and the peer is one that needs a snapshot.

@@ -30,7 +30,9 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
       hosted_(node.host(), options,
               {*machine_, storage_, worker_, store_, engine_, files_,
                seed_of(*node.directory().identity(), options.group, earlier_runs),
-               [this](const std::string& path) { return take_backup(path); }}) {}
+               [this](const std::string& path, const std::vector<Member>& founders) {
+                 return node::import_backup(path, founders, files_);
+               }}) {}
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
@@ -45,10 +47,6 @@ Result<void> GroupRun::open() {
                                      "or found a group with another id"};
   }
   return hosted_.open();
-}
-
-Result<SnapshotMeta> GroupRun::take_backup(const std::string& path) {
-  return node::import_backup(path, files_);
 }
 
 // Jobs come first, since a founder's job writes to the log.

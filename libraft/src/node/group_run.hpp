@@ -35,8 +35,6 @@ class GroupRun {
   const replica::HostedGroup& hosted() const { return hosted_; }
 
  private:
-  Result<SnapshotMeta> take_backup(const std::string& path);
-
   Node::Impl& node_;
   MachinePtr machine_;
   storage::LogStore store_;

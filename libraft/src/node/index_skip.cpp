@@ -6,6 +6,7 @@
 
 #include <libraft/offline.hpp>
 #include "node/data_directory.hpp"
+#include "replica/founding.hpp"
 #include "replica/machine.hpp"
 #include "storage/log_store.hpp"
 
@@ -14,21 +15,9 @@ namespace {
 
 constexpr std::size_t copied_at_once = std::size_t{1} << 20;
 
-/// Writes a state as a snapshot at a skipped index. The file counts once a log begins after it.
-/// `read` returns the machine's next bytes, and none at the end.
-template <class Read>
-Result<SnapshotMeta> write_skipped(storage::SnapshotFiles& files, SnapshotMeta meta,
-                                   BytesView records, Read read) {
+/// The state at a skipped index. Its file counts once a log begins after it.
+SnapshotMeta skipped(SnapshotMeta meta) {
   meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
-  const auto writer = files.begin(meta, records);
-  if (!writer) return writer.error();
-  for (;;) {
-    const Result<Bytes> slice = read();
-    if (!slice) return slice.error();
-    if (slice->empty()) break;
-    if (const auto written = (*writer)->append(*slice); !written) return written.error();
-  }
-  if (const auto finished = (*writer)->finish(); !finished) return finished.error();
   return meta;
 }
 
@@ -92,8 +81,9 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
   if (!done) return done.error();
   Result<replica::Capture> capture = machine.capture();
   if (!capture) return capture.error();
-  const Result<SnapshotMeta> base = write_skipped(files, capture->meta, capture->records,
-                                                  [&] { return capture->read(copied_at_once); });
+  const Result<SnapshotMeta> base =
+      files.write(skipped(capture->meta), capture->records,
+                  [&](std::size_t max) { return capture->read(max); });
   if (!base) return base.error();
   PersistWork work;
   work.base = *base;
@@ -117,7 +107,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
-Result<SnapshotMeta> import_backup(const std::string& path, storage::SnapshotFiles& files) {
+Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
+                                   storage::SnapshotFiles& files) {
   const auto folder = storage::PosixFiles::open_around(path);
   if (!folder) return folder.error();
   const std::string name = std::filesystem::path(path).filename();
@@ -128,8 +119,9 @@ Result<SnapshotMeta> import_backup(const std::string& path, storage::SnapshotFil
   // An interrupted attempt has left its copy under another name.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
-  return write_skipped(files, contents.meta(), contents.head_records(), [&]() -> Result<Bytes> {
-    if (contents.remaining() > 0) return contents.read(copied_at_once);
+  const SnapshotMeta meta = replica::with_founders(skipped(contents.meta()), founders);
+  return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
+    if (contents.remaining() > 0) return contents.read(max);
     // The copy gets a checksum of its own, which must not vouch for a file that has changed.
     const Result<SnapshotInfo> again = storage::verify_snapshot(**folder, name);
     if (!again) return again.error();

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <string>
+#include <vector>
 
 #include <libraft/error.hpp>
 #include "protocol/message.hpp"
@@ -16,8 +17,9 @@ namespace raft::node {
 /// repeat indexes when one backup is restored twice; it is the fallback for a clock that is behind.
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
-/// Makes a backup the only snapshot of a group without a log, at a skipped index. Errors name the
-/// file: data_missing, corrupt, newer_format, and those of the disk.
-Result<SnapshotMeta> import_backup(const std::string& path, storage::SnapshotFiles& files);
+/// Makes a backup the first snapshot of a group with these founders, at a skipped index. Errors
+/// name the file: data_missing, corrupt, newer_format, and those of the disk.
+Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
+                                   storage::SnapshotFiles& files);
 
 }  // namespace raft::node

@@ -209,9 +209,10 @@ Result<void> Beginning::take_first_state() {
   const std::string& path = options_.founding.backup;
   const bool from_store = options_.founding.from_store;
   if ((path.empty() && !from_store) || !gathering_->is_founder()) return {};
+  const std::vector<Member>& founders = gathering_->members();
   Result<SnapshotMeta> state = from_store
-                                   ? snapshot_prior_state(*ports_.machine, self(), *ports_.files)
-                                   : ports_.take_backup(path);
+                                   ? snapshot_prior_state(*ports_.machine, founders, *ports_.files)
+                                   : ports_.take_backup(path, founders);
   if (!state) return state.error();
   founded_on_.hard_state.term = state->last.term;
   founded_on_.hard_state.commit = state->last.index;
@@ -422,7 +423,7 @@ void Beginning::go_on_gathering() {
       if (gathering_) answered_gathering(introduction);
     });
   }
-  if (failure_ || !may_found()) return;
+  if (failure_ || !may_found() || name_founders()) return;
   const Result<void> is_first = gathering_->cluster() ? Result<void>() : agree_to(self().id);
   held_by_ = is_first ? "" : is_first.error().detail;
   if (!is_first) return;
@@ -433,6 +434,21 @@ void Beginning::go_on_gathering() {
                         is_outside_ = false;
                         founded_ = *std::move(log);
                       });
+}
+
+/// Begins to write the other founders' instances into the first snapshot, unless it has them. The
+/// copy may take minutes, so the founders have to agree once more afterwards.
+bool Beginning::name_founders() {
+  if (founded_on_.last == Index{}) return false;
+  const SnapshotMeta named = with_founders(founded_on_.base, gathering_->members());
+  if (*named.membership.membership == *founded_on_.base.membership.membership) return false;
+  write<SnapshotMeta>([this, named] { return ports_.files->rewrite(named); },
+                      [this](Result<SnapshotMeta> written) {
+                        if (!written) return fail(written.error());
+                        founded_on_.base = *std::move(written);
+                        gathering_->ask_all_again();
+                      });
+  return true;
 }
 
 void Beginning::answered_gathering(const Result<Introduction>& introduction) {

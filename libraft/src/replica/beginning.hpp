@@ -38,6 +38,11 @@ Result<void> adopt(IdentityKeeper& keeper, ClusterId cluster);
 /// continues it whatever the options say then. Used by the replica's thread only.
 class Beginning {
  public:
+  /// Makes a file of Group::async_backup() the first snapshot of this group. Blocks. Errors name
+  /// the file.
+  using TakeBackup = std::function<Result<SnapshotMeta>(const std::string& path,
+                                                        const std::vector<Member>& founders)>;
+
   struct Ports {
     IdentityKeeper& identity;
     Transport& transport;
@@ -46,9 +51,7 @@ class Beginning {
     storage::LogStore& store;
     storage::KvEngine& engine;  ///< Of the store.
     util::Log log;
-    /// Makes a file of Group::async_backup() a snapshot of this group. Blocks. Errors name the
-    /// file.
-    std::function<Result<SnapshotMeta>(const std::string& path)> take_backup{};
+    TakeBackup take_backup{};
     FounderChoice* choice = nullptr;  ///< Shared by the node's groups; null: it has only this one.
     /// Both or neither: for a machine that has data before its log has.
     StateMachine* machine = nullptr;
@@ -93,6 +96,7 @@ class Beginning {
   Result<void> agree_to(NodeId founder) const;
   Result<void> check_machine(const RecoveredLog& log, bool founds) const;
   Result<void> take_first_state();
+  bool name_founders();
   bool may_found() const;
   Result<RecoveredLog> found(const Gathering& founders);
   template <class T>
@@ -127,7 +131,7 @@ class Beginning {
   std::optional<RecoveredLog> founded_;
   bool is_outside_ = false;       ///< Neither a founder nor a member yet.
   NodeId leader_;                 ///< As of the last tick.
-  bool is_writing_ = false;       ///< A worker writes the founding, or the end of joining.
+  bool is_writing_ = false;       ///< A worker writes for the founding, or ends joining.
   std::optional<Error> failure_;  ///< The driver knows it.
   std::string held_by_;           ///< Why this founder waits although all members agree.
 

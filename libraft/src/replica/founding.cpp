@@ -18,22 +18,31 @@ ClusterId cluster_in(const Introduction& introduction) {
   return is_told ? introduction.reply->cluster : introduction.peer.cluster;
 }
 
-}  // namespace
-
-PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members,
-                          ClusterVersion version) {
-  auto membership = std::make_shared<Membership>();
-  membership->version = newer_of(version, log.version());
-  membership->members = std::move(members);
-  for (Member& member : membership->members) {
+MembershipPtr all_voting(std::vector<Member> members, ClusterVersion version) {
+  for (Member& member : members) {
     member.role = Role::voter;
     member.promote = false;
   }
+  return std::make_shared<const Membership>(Membership{std::move(members), {}, version});
+}
+
+}  // namespace
+
+// The version stays, since it says in which format the state is.
+SnapshotMeta with_founders(SnapshotMeta state, std::vector<Member> founders) {
+  const MembershipPtr& former = state.membership.membership;
+  const ClusterVersion version = former ? former->version : ClusterVersion{};
+  state.membership = {state.last.index, all_voting(std::move(founders), version)};
+  return state;
+}
+
+PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members,
+                          ClusterVersion version) {
   Entry entry;
   entry.term = log.hard_state.term.next();
   entry.index = log.last.next();
   entry.time = log.last_time;
-  entry.body = MembershipPtr(std::move(membership));
+  entry.body = all_voting(std::move(members), newer_of(version, log.version()));
   PersistWork work;
   work.hard_state = log.hard_state;
   work.hard_state->term = entry.term;

@@ -24,6 +24,10 @@ namespace raft::replica {
 PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<Member> members,
                           ClusterVersion version = {});
 
+/// A state from elsewhere as the first snapshot of a new group. A node takes the membership of a
+/// snapshot for a committed one, so it names the founders, and not the members that the state had.
+SnapshotMeta with_founders(SnapshotMeta state, std::vector<Member> founders);
+
 /// The refusal of a node with another data directory than the member of its id.
 std::string id_is_taken(const Member& by);
 
@@ -91,6 +95,9 @@ class Gathering {
   /// node has another list, the nodes belong to different clusters, or the founder has met another
   /// node at that address.
   Result<void> answered(const Result<Introduction>& introduction, ClusterId own, Instant now);
+
+  /// Forgets which members have agreed.
+  void ask_all_again() { agreed_ = 0; }
 
   /// Whether next() has a question.
   bool is_due(Instant now) const { return !asking_ && members_.size() > 1 && now >= not_before_; }

@@ -37,8 +37,7 @@ class HostedGroup final {
     storage::KvEngine& engine;  ///< Of the store.
     storage::SnapshotFiles& files;
     std::uint64_t seed = 0;  ///< For election timeouts.
-    /// See Beginning::Ports.
-    std::function<Result<SnapshotMeta>(const std::string& path)> take_backup{};
+    Beginning::TakeBackup take_backup{};
   };
 
   HostedGroup(Host& host, const GroupOptions& options, const Parts& parts);

@@ -1,7 +1,6 @@
 #include "replica/prior_state.hpp"
 
-#include <memory>
-
+#include "replica/founding.hpp"
 #include "replica/guarded.hpp"
 #include "replica/machine.hpp"
 
@@ -11,8 +10,6 @@ namespace {
 /// The entry that stands for a state which no log has written. As it is in no log, every other node
 /// needs a snapshot.
 constexpr EntryId origin{Term{1}, Index{1}};
-
-constexpr std::size_t slice_bytes = std::size_t{1} << 20;
 
 Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLog& log,
                            const Founding& founding, bool founds) {
@@ -50,33 +47,22 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                  [&] { return check_durable(*durable, log, founding, founds); });
 }
 
-Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine, const Member& founder,
+Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
+                                          const std::vector<Member>& founders,
                                           storage::SnapshotFiles& files) {
   Machine own(machine);
-  // The store of an earlier cluster keeps its index, its time and its sessions.
+  // The store of an earlier cluster keeps its term, its time and its sessions.
   if (own.durable_index() > Index{}) {
     if (const Result<void> loaded = own.load(); !loaded) return loaded.error();
   }
   if (const std::optional<Error> damage = own.damage()) return *damage;
   Result<Capture> capture = own.capture();
   if (!capture) return capture.error();
-  if (capture->meta.last.index == Index{}) {
-    auto membership = std::make_shared<Membership>();
-    membership->members = {founder};
-    capture->meta.last = origin;
-    capture->meta.membership = {origin.index, std::move(membership)};
-  }
-  const auto writer = files.begin(capture->meta, capture->records);
-  if (!writer) return writer.error();
-  while (true) {
-    const Result<Bytes> slice = capture->read(slice_bytes);
-    if (!slice) return slice.error();
-    if (slice->empty()) break;
-    if (const Result<void> written = (*writer)->append(*slice); !written) return written.error();
-  }
-  const Result<SnapshotInfo> file = (*writer)->finish();
-  if (!file) return file.error();
-  return file->meta;
+  // The snapshot is ahead of the store, so the founder restores it and forgets the former members.
+  EntryId& last = capture->meta.last;
+  last = last.index == Index{} ? origin : EntryId{last.term, last.index.next()};
+  return files.write(with_founders(capture->meta, founders), capture->records,
+                     [&](std::size_t max) { return capture->read(max); });
 }
 
 }  // namespace raft::replica

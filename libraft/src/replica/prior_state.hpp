@@ -1,6 +1,8 @@
 // A state machine that has data before its log has: the origin of a new cluster, or a mistake.
 #pragma once
 
+#include <vector>
+
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
 #include <libraft/options.hpp>
@@ -19,7 +21,8 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
 
 /// Writes the machine's state as a snapshot, on which a cluster is founded as on a backup. Blocks,
 /// and does not change the machine.
-Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine, const Member& founder,
+Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
+                                          const std::vector<Member>& founders,
                                           storage::SnapshotFiles& files);
 
 }  // namespace raft::replica

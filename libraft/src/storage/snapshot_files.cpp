@@ -124,6 +124,33 @@ Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::begin(const Snapsh
   return writer;
 }
 
+Result<SnapshotMeta> SnapshotFiles::write(const SnapshotMeta& meta, BytesView head_records,
+                                          const std::function<Result<Bytes>(std::size_t)>& read) {
+  constexpr std::size_t slice_bytes = std::size_t{1} << 20;
+  const auto writer = begin(meta, head_records);
+  if (!writer) return writer.error();
+  for (;;) {
+    const Result<Bytes> slice = read(slice_bytes);
+    if (!slice) return slice.error();
+    if (slice->empty()) break;
+    if (const auto written = (*writer)->append(*slice); !written) return written.error();
+  }
+  if (const auto finished = (*writer)->finish(); !finished) return finished.error();
+  return meta;
+}
+
+Result<SnapshotMeta> SnapshotFiles::rewrite(const SnapshotMeta& meta) {
+  const SnapshotInfo file{meta};
+  Result<Contents> contents = open(file);
+  if (!contents) return contents.error();
+  return write(meta, contents->head_records(), [&](std::size_t max) -> Result<Bytes> {
+    if (contents->remaining() > 0) return contents->read(max);
+    // The copy gets a checksum of its own, which must not vouch for a corrupt file.
+    if (const Result<void> sound = verify(file); !sound) return sound.error();
+    return Bytes();
+  });
+}
+
 Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::receive(const SnapshotInfo& info) {
   Writer::Target target{received_name(group_, info), snapshot_name(group_, info.meta.last),
                         info.meta, info, true};

@@ -51,6 +51,13 @@ class SnapshotFiles {
   /// Begins a snapshot of the own machine: the head first, then append(), then finish().
   Result<std::unique_ptr<Writer>> begin(const SnapshotMeta& meta, BytesView head_records);
 
+  /// Writes a whole snapshot. `read` returns the machine's next bytes, and none at the end.
+  Result<SnapshotMeta> write(const SnapshotMeta& meta, BytesView head_records,
+                             const std::function<Result<Bytes>(std::size_t max)>& read);
+
+  /// Gives the finished file of `meta.last` another meta, by a copy that takes its place.
+  Result<SnapshotMeta> rewrite(const SnapshotMeta& meta);
+
   /// Receives another node's file byte for byte, or resumes that at Writer::bytes_written(), which
   /// is the whole file if it is already complete. Partly received other files are removed.
   /// storage_full: the rest, or its restore, would leave less than low_space_bytes for the log;
