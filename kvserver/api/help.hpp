@@ -9,7 +9,7 @@ namespace kv {
 std::string help_page();
 /// The document for programs, OpenAPI 3.0.3.
 std::string openapi();
-/// "kvserver 0.2.0".
+/// "kvserver 0.3.0".
 std::string version_line();
 
 }  // namespace kv

@@ -18,7 +18,7 @@ using raft::BytesView;
 using raft::Index;
 
 /// The newest version of the state machine that this program runs. It runs all earlier ones too.
-inline constexpr std::uint32_t machine_version = 2;
+inline constexpr std::uint32_t machine_version = 3;
 
 // Parts of the format: every replica must refuse the same commands.
 

@@ -7,7 +7,7 @@
 #include "kvserver/process/caretaker.hpp"
 #include "kvserver/process/find_cluster.hpp"
 
-namespace kv {
+namespace kv::documents_cases {
 namespace {
 
 raft::Member member(std::uint64_t id, raft::Role role = raft::Role::voter) {
@@ -74,7 +74,7 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
   facts.status.version_waits_for = "node 2 runs version 1";
   const auto status = json(status_document(facts));
   CHECK(status.at("cluster_version") == 1);
-  CHECK(status.at("max_version") == 2);
+  CHECK(status.at("max_version") == 3);
   CHECK(status.at("version_waits_for") == "node 2 runs version 1");
   const auto cluster = json(cluster_document(facts));
   CHECK(cluster.at("cluster_version") == 1);
@@ -85,7 +85,7 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
   CHECK_FALSE(members[1].as_object().contains("hold_version"));
   CHECK_FALSE(members[2].as_object().contains("max_version"));
   CHECK_THAT(metrics_text(facts, {}), Catch::Contains("\nkv_cluster_version 1\n") &&
-                                          Catch::Contains("\nkv_max_version 2\n") &&
+                                          Catch::Contains("\nkv_max_version 3\n") &&
                                           Catch::Contains("_max_version{peer=\"2\"} 1\n"));
 }
 
@@ -270,4 +270,4 @@ TEST_CASE("space is spoken of when it gets short and when it stays enough", "[ht
   CHECK(watch.look(true) == News::short_of_space);
 }
 
-}  // namespace kv
+}  // namespace kv::documents_cases

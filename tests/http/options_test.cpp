@@ -9,7 +9,7 @@
 
 #include "kvserver/process/data_folder.hpp"
 
-namespace kv {
+namespace kv::options_cases {
 namespace {
 
 using Words = std::vector<std::string>;
@@ -119,8 +119,8 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--http=127.0.0.1:7000"}, "--raft are both 127.0.0.1:7000"},
       {{"--node=1", "--config=/tmp"}, "/tmp"},
       {{"--node=1", "--join-timeout=5x"}, "5x"},
-      {{"--node=1", "--hold-version=0"}, "from 1 to 2"},
-      {{"--node=1", "--hold-version=4294967297"}, "from 1 to 2"},
+      {{"--node=1", "--hold-version=0"}, "from 1 to 3"},
+      {{"--node=1", "--hold-version=4294967297"}, "from 1 to 3"},
       {{"--node=1", "--data=~/no/such"}, "not expanded"},
       {{"--node=1", "--election-timeout=50"}, "50ms"},
       {{"--node=1", "--store=tape"}, "tape"},
@@ -267,4 +267,4 @@ TEST_CASE("--dev is one node that founds its own cluster", "[http][options]") {
   CHECK(good({"--dev", "--raft=127.0.0.1:7005"}).options.raft.port == 7005);
 }
 
-}  // namespace kv
+}  // namespace kv::options_cases

@@ -5,7 +5,7 @@
 
 #include "support.hpp"
 
-namespace kv {
+namespace kv::eviction_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -323,5 +323,19 @@ TEST_CASE("the command and the records of version 2 are these bytes", "[kv][evic
         "00000b00000000000000");
 }
 
+TEST_CASE("the records of version 3 are these bytes", "[kv][evict][golden]") {
+  Bounded cache(GENERATE(false, true), 0, 2);
+  cache.driver.version = 3;
+  cache.put("a", 1h, 1);
+  CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
+        "726166746d617001"
+        "0200210000006461020000000000000002000000000000000100000000000000006a536c4603000076"
+        "0a000000000065000003466c536a0061"
+        "0100910000007303020000000000000000ca9a3b00000000006a536c460300000100000000000000030100"
+        "00000000000100000000000000000000000000000000000000000000000000000000000000000000000000"
+        "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000"
+        "000000010000000000000000000000000000000000000000000300000000000000");
+}
+
 }  // namespace
-}  // namespace kv
+}  // namespace kv::eviction_cases

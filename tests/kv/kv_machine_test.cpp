@@ -3,7 +3,7 @@
 
 #include "support.hpp"
 
-namespace kv {
+namespace kv::kv_machine_cases {
 namespace {
 
 using test::Driver;
@@ -78,7 +78,7 @@ TEST_CASE("a malformed command of a known kind is answered and changes nothing",
 TEST_CASE("a command of an unknown format or kind stops the replica", "[kv][machine][version]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
-  driver.version = GENERATE(1u, 2u);
+  driver.version = GENERATE(1u, 2u, 3u);
   driver.apply(put_command("k", "1"), {1});
   driver.commit({1});
   const State before = driver.store().state();
@@ -461,7 +461,7 @@ struct Transfer {
 // in replies, reads, counts, what expires and is evicted, and in the bytes of snapshots taken at
 // any moment and read slowly.
 TEST_CASE("both engines do what a std::map does", "[kv][machine][differential]") {
-  const auto seed = GENERATE(1u, 2u);
+  const auto seed = GENERATE(1u, 2u, 3u);
   test::Random random(seed);
   const TemporaryFolder folder;
   // Small buffers, so that flushes and compactions happen in between.
@@ -517,4 +517,4 @@ TEST_CASE("both engines do what a std::map does", "[kv][machine][differential]")
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::kv_machine_cases

@@ -6,7 +6,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::gatekeeper_cases {
 namespace {
 
 using namespace raft::test;
@@ -348,25 +348,28 @@ TEST_CASE("a stranger of the same cluster is welcome", "[replica][gatekeeper]") 
     CHECK_FALSE(members.judge(members.host(is_leader), hello));
 }
 
-TEST_CASE("a member of version 1 is refused once the cluster is raised", "[replica][gatekeeper]") {
+TEST_CASE("a member of an earlier version is refused once the cluster is raised",
+          "[replica][gatekeeper]") {
   Members members;
   const NodeId host = members.host(GENERATE(true, false));
   Hello hello = members.hello(members.guest(host));
   CHECK_FALSE(members.judge(host, hello));
-  for (const NodeId id : members.group.ids()) members.group.node(id).outbox.version = 2;
+  for (const NodeId id : members.group.ids()) members.group.node(id).outbox.version = 3;
   Replica& judge = members.group.replica(host);
-  REQUIRE(members.group.run_until([&] { return judge.status().version.library == 2; }));
+  REQUIRE(members.group.run_until([&] { return judge.status().version.library == 3; }));
 
   const auto refused = members.gatekeeper.judge(hello, members.identity(host), {&judge});
   REQUIRE(refused);
   CHECK(refused->reason == Refusal::version);
-  CHECK_THAT(refused->detail, Catch::Contains("(libraft 2)") &&
+  CHECK_THAT(refused->detail, Catch::Contains("(libraft 3)") &&
                                   Catch::Contains("libraft version 1") &&
                                   Catch::Contains("is intact"));
   Replica& guest = members.group.replica(hello.node);
   guest.refused(host, *refused);
   CHECK(guest.failure().value_or(Error{}).code == Errc::newer_format);
   hello.version_max = 2;
+  CHECK(members.judge(host, hello));
+  hello.version_max = 3;
   CHECK_FALSE(members.judge(host, hello));
 
   // It only waits to be added here, and may be a member of another group of this node.
@@ -376,4 +379,4 @@ TEST_CASE("a member of version 1 is refused once the cluster is raised", "[repli
   CHECK_FALSE(members.judge(host, hello));
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::gatekeeper_cases

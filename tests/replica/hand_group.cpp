@@ -64,14 +64,15 @@ std::vector<NodeId> HandGroup::ids() const {
 
 void HandGroup::connect() {
   for (auto& [id, node] : nodes_) {
-    node->outbox.version = 2;
+    node->outbox.version = newest_library_version;
     for (const NodeId peer : ids()) {
       if (peer != id) node->replica->peer_connected(peer);
     }
   }
   REQUIRE(run_until([&] {
-    return std::ranges::all_of(
-        ids(), [&](NodeId id) { return replica(id).status().version.library == 2; });
+    return std::ranges::all_of(ids(), [&](NodeId id) {
+      return replica(id).status().version.library == newest_library_version;
+    });
   }));
 }
 

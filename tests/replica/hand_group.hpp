@@ -44,7 +44,7 @@ class HandGroup {
   replica::Replica& replica(NodeId id) { return *node(id).replica; }
   std::vector<NodeId> ids() const;
 
-  /// Connects all nodes with version 2, and waits until the group has that version; REQUIRE.
+  /// Connects all nodes with the newest version, and waits until the group has it; REQUIRE.
   void connect();
   /// Ends the node's life, and begins another one on this machine.
   void restart(NodeId id, const GroupOptions& options, std::unique_ptr<StateMachine> machine);

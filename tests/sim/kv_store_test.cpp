@@ -216,7 +216,10 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   sim::Summary all;
   Reached reached;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
-    const sim::Summary one = sim::run(seed, options(), store_subject(Bug::none, reached));
+    // Upgrades begin one version lower, so each raise has its seeds.
+    sim::Subject subject = store_subject(Bug::none, reached);
+    subject.machine_version -= static_cast<std::uint32_t>(seed % (kv::machine_version - 1));
+    const sim::Summary one = sim::run(seed, options(), subject);
     for (const auto& violation : one.violations) {
       INFO("seed " << violation.seed << " " << violation.invariant << ": " << violation.what);
       CHECK(false);

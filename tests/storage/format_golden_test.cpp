@@ -10,7 +10,7 @@
 #include "storage/record.hpp"
 #include "util/printable.hpp"
 
-namespace raft {
+namespace raft::format_golden_cases {
 namespace {
 
 constexpr GroupId group{0x0102};
@@ -114,6 +114,25 @@ TEST_CASE("records and snapshots of version 2 are as documented", "[storage][for
         "0000000000000000020000000300000003000000726563");
 }
 
+TEST_CASE("records and snapshots of version 3 are as documented", "[storage][format]") {
+  const auto raised =
+      std::make_shared<const Membership>(Membership{{{{1}, {0, 10}, "a"}}, {}, {3, 4}});
+  const std::vector entries{std::make_shared<const Entry>(Entry{{5}, {7}, {Duration(9)}, raised})};
+  const SnapshotMeta meta{{{5}, {7}}, {Duration(9)}, {{7}, raised}};
+  CHECK(util::hexadecimal(storage::encode_record(storage::entry_key(group, {7}), entries)) ==
+        "e0f4c06e030100000005000000000000000700000000000000090000000000000003010000000100"
+        "00000000000000000000000000000a00000000000000010000006101000000000000000000030000"
+        "0004000000");
+  CHECK(util::hexadecimal(storage::encode_record(storage::base_key(group), meta)) ==
+        "9ceae459030500000000000000070000000000000009000000000000000700000000000000010000"
+        "00010000000000000000000000000000000a00000000000000010000006101000000000000000000"
+        "0300000004000000");
+  CHECK(util::hexadecimal(storage::encode_snapshot_head(meta, "rec")) ==
+        "52414654534e41500353000000050000000000000007000000000000000900000000000000070000"
+        "000000000001000000010000000000000000000000000000000a0000000000000001000000610100"
+        "0000000000000000030000000400000003000000726563");
+}
+
 // Catches a node that cannot go back to the earlier release although its cluster was never raised.
 TEST_CASE("a raise that is replaced leaves no record of its format", "[storage][format]") {
   sim::Disk disk;
@@ -139,4 +158,4 @@ TEST_CASE("a raise that is replaced leaves no record of its format", "[storage][
   CHECK(write({2}, 2, {Noop{}}) == 1);
 }
 
-}  // namespace raft
+}  // namespace raft::format_golden_cases

@@ -7,7 +7,7 @@
 #include "system/browser.hpp"
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::healing_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -32,8 +32,8 @@ void rot(const fs::path& file) {
 
 // Until all stores have tables, and no log reaches back to its beginning.
 void fill(Cluster& cluster) {
-  wait_for("version 2",
-           [&] { return cluster.client(1).get("/v1/status").json().at("cluster_version") == 2; });
+  wait_for("version 3",
+           [&] { return cluster.client(1).get("/v1/status").json().at("cluster_version") == 3; });
   for (int key = 0; key < keys; ++key) {
     REQUIRE(cluster.client(1).put(path_of(key), value_of(key)).status == 201);
   }
@@ -225,4 +225,4 @@ TEST_CASE("nodes compare their data by themselves, and leadership follows priori
   }
 }
 
-}  // namespace system_test
+}  // namespace system_test::healing_cases

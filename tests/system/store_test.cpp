@@ -8,7 +8,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::store_cases {
 
 // So little log is kept that a store which does not know the keys cannot get them from there.
 TEST_CASE("a start with three flags finds the keys, whichever store they are in",
@@ -79,9 +79,9 @@ TEST_CASE("keys that are read on any node survive a scan", "[system][start][evic
     }
   };
   const auto commit = [&] { return writer.get("/v1/status").json().at("commit").as_int64(); };
-  wait_for("the limit is in force and the version is 2", [&] {
+  wait_for("the limit is in force and the version is 3", [&] {
     const auto status = writer.get("/v1/status").json();
-    return status.at("bytes_max") != 0 && status.at("cluster_version") == 2;
+    return status.at("bytes_max") != 0 && status.at("cluster_version") == 3;
   });
   write("old", 25);
   for (int id = 1; id <= 3; ++id) {
@@ -145,4 +145,4 @@ TEST_CASE("a full cache says so, and the space of deleted keys returns", "[syste
       "the files have shrunk", [&] { return stored() < 1'000'000; }, 2 * patience());
 }
 
-}  // namespace system_test
+}  // namespace system_test::store_cases

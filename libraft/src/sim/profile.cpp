@@ -138,7 +138,8 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   group.check_quorum = !dice.chance(5);
   group.lease_reads = group.check_quorum && dice.chance(35);
   group.thrifty = !dice.chance(25);
-  profile.is_library_old = dice.chance(60);
+  profile.earlier_library =
+      dice.chance(60) ? 1 : static_cast<std::uint32_t>(dice.between(2, newest_library_version + 1));
 
   Dice limits(seed * 8 + 3);
   if (profile.has(Fault::small_limits)) draw_limits(limits, group);

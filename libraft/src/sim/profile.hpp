@@ -24,8 +24,8 @@ struct Profile {
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.
   std::uint64_t late_turns = 0;     ///< Permille of turns that take in several events.
 
-  /// With Fault::upgrade: the earlier release has libraft's version 1, if the subject allows.
-  bool is_library_old = false;
+  /// With Fault::upgrade: libraft's version in the earlier release, if the subject allows it.
+  std::uint32_t earlier_library = newest_library_version;
 
   /// More directories are lost than the cluster can bear: it need not recover.
   bool is_over_limit = false;

@@ -1,5 +1,6 @@
 #include "sim/releases.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 #include "core/random.hpp"
@@ -12,8 +13,9 @@ ClusterVersion newer_release(const Subject& subject) {
 
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile) {
   const std::uint32_t machine = subject.machine_version - 1;
-  if (machine == 0 || (machine == 1 && profile.is_library_old)) return {};
-  return {newest_library_version, machine};
+  // The releases differ in at least one part, and library version 1 has only machine version 1.
+  if (machine == 0) return {std::min(profile.earlier_library, newest_library_version - 1), 1};
+  return {std::max(profile.earlier_library, machine == 1 ? 1U : 2U), machine};
 }
 
 Schedule draw_upgrades(const Profile& profile, Duration end) {
