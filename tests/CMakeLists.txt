@@ -40,45 +40,60 @@ if(LIBRAFT_SANITIZE)  # Catch itself is not checked, but would be the slowest fi
   set_source_files_properties(support/catch_main.cpp PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
 endif()
 
-# Builds what ctest runs and nothing else.
+# A test is in the quick tier if it says QUICK, and else in the long one: see docs/testing.md. These
+# targets build what ctest runs and nothing else: for all tests, and for the quick ones.
 add_custom_target(raft_tests)
+add_custom_target(raft_quick_tests)
+add_dependencies(raft_tests raft_quick_tests)
 
-# raft_test_program(NAME [APART] SOURCES ... USES ...) makes a test program, without registering it.
-# The compiler reads ten files at once, since their headers take longer than they do. APART: one by
-# one, for files whose helpers have the same names.
+# raft_test_program(NAME SOURCES ... USES ...) makes a test program, without registering it. The
+# compiler reads its files in groups, since their headers take longer than they do.
 function(raft_test_program name)
-  cmake_parse_arguments(TEST "APART" "" "SOURCES;USES" ${ARGN})
+  cmake_parse_arguments(TEST "" "" "SOURCES;USES" ${ARGN})
   add_executable(${name} ${TEST_SOURCES})
-  if(NOT TEST_APART)
-    set_target_properties(${name} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 10)
-  endif()
-  set_target_properties(${name} PROPERTIES POSITION_INDEPENDENT_CODE OFF)
+  set_target_properties(${name} PROPERTIES
+    UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20 POSITION_INDEPENDENT_CODE OFF)
   target_link_libraries(${name} PRIVATE ${TEST_USES} catch_main libraft_flags)
   target_compile_options(${name} PRIVATE ${test_options})
   target_precompile_headers(${name} REUSE_FROM catch_main)
   add_dependencies(raft_tests ${name})
 endfunction()
 
-# raft_register(NAME [OTHER_TREES] COMMAND ... [PROPERTIES ...]) tells ctest to run a command as a
-# test. OTHER_TREES: it uses what another tree has built. Those of the sanitizers' trees get the same
-# label, so that tests/run can run all the others before any other tree is built.
+# raft_register(NAME [QUICK] [OTHER_TREES] COMMAND ... [PROPERTIES ...]) tells ctest to run a command
+# as a test, and has its tier build the targets that the command names. OTHER_TREES: it uses what
+# another tree has built. The tests of the sanitizers' trees get the same label, and are never quick.
 function(raft_register name)
-  cmake_parse_arguments(TEST "OTHER_TREES" "" "COMMAND;PROPERTIES" ${ARGN})
+  cmake_parse_arguments(TEST "QUICK;OTHER_TREES" "" "COMMAND;PROPERTIES" ${ARGN})
   add_test(NAME ${test_prefix}${name} COMMAND ${TEST_COMMAND})
+  set(label long)
+  set(tier raft_tests)
   if(TEST_OTHER_TREES OR LIBRAFT_SANITIZE)
-    set_tests_properties(${test_prefix}${name} PROPERTIES LABELS other-trees)
+    set(label other-trees)
+  elseif(TEST_QUICK)
+    set(label quick)
+    set(tier raft_quick_tests)
   endif()
+  foreach(word ${TEST_COMMAND})
+    string(REGEX REPLACE ".*\\$<TARGET_FILE:([^>]+)>.*" "\\1" word "${word}")
+    if(TARGET "${word}")
+      add_dependencies(${tier} ${word})
+    endif()
+  endforeach()
   set(suppressions ${PROJECT_SOURCE_DIR}/tests/support)
-  # Only a test that hangs may reach the limit: on a busy machine some take minutes.
-  set_tests_properties(${test_prefix}${name} PROPERTIES TIMEOUT 900
+  # Only a test that hangs may reach the limit: on a busy machine some take minutes. Catch2 ends with
+  # 0 when a name or tag matches no test.
+  set_tests_properties(${test_prefix}${name} PROPERTIES LABELS ${label} TIMEOUT 900
+    SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "No tests ran;No test cases matched"
     ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;TSAN_OPTIONS=halt_on_error=1 suppressions='${suppressions}/tsan.supp'"
     ${TEST_PROPERTIES})
 endfunction()
 
-# raft_test(NAME [APART] SOURCES ... USES ...) makes a test program and registers it with ctest.
+# raft_test(NAME [QUICK] SOURCES ... USES ...) makes a test program and registers it with ctest.
 function(raft_test name)
-  raft_test_program(${name} ${ARGN})
-  raft_register(${name} COMMAND ${name})
+  cmake_parse_arguments(TEST "QUICK" "" "" ${ARGN})
+  raft_test_program(${name} ${TEST_UNPARSED_ARGUMENTS})
+  list(FILTER ARGN INCLUDE REGEX "^QUICK$")
+  raft_register(${name} ${ARGN} COMMAND ${name})
 endfunction()
 
 set(folders ${LIBRAFT_TEST_FOLDERS})

@@ -1,6 +1,6 @@
 include(${CMAKE_CURRENT_SOURCE_DIR}/model.cmake)
 
-raft_test(core_scenarios_test SOURCES
+raft_test(core_scenarios_test QUICK SOURCES
   scenarios_commit.cpp
   scenarios_election.cpp
   scenarios_flow.cpp
@@ -9,7 +9,7 @@ raft_test(core_scenarios_test SOURCES
   scenarios_thrift.cpp
   USES core_model)
 
-raft_test(core_operations_test SOURCES
+raft_test(core_operations_test QUICK SOURCES
   found_by_simulation.cpp
   past_bugs.cpp
   scenarios_durability.cpp
@@ -22,7 +22,7 @@ raft_test(core_operations_test SOURCES
   scenarios_trust.cpp
   USES core_model)
 
-raft_test(core_functions_test SOURCES
+raft_test(core_functions_test QUICK SOURCES
   log_test.cpp
   membership_change_test.cpp
   quorum_twin.cpp
@@ -32,10 +32,11 @@ raft_test(core_functions_test SOURCES
 # are registered here, so that they run wherever the scenarios do.
 add_executable(script_runner EXCLUDE_FROM_ALL script.cpp script_commands.cpp script_runner.cpp)
 target_link_libraries(script_runner PRIVATE core_model libraft_flags)
-add_dependencies(raft_tests script_runner)
+target_compile_options(script_runner PRIVATE ${test_options})
+set_target_properties(script_runner PROPERTIES UNITY_BUILD ON)
 file(GLOB scripts CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/scripts/*.txt)
 foreach(script ${scripts})
   get_filename_component(name ${script} NAME_WE)
-  raft_register(script.${name} COMMAND script_runner ${script})
+  raft_register(script.${name} QUICK COMMAND script_runner ${script})
 endforeach()
-raft_register(script_coverage COMMAND script_runner --coverage ${scripts})
+raft_register(script_coverage QUICK COMMAND script_runner --coverage ${scripts})

@@ -73,7 +73,8 @@ class Cluster {
   /// The clock goes on, every live node ticks, and after each tick all messages are delivered.
   void run_for(Duration duration);
   /// As run_for() until the condition holds; false if it does not within `limit`.
-  bool run_until(const std::function<bool()>& condition, Duration limit = std::chrono::seconds(20));
+  [[nodiscard]] bool run_until(const std::function<bool()>& condition,
+                               Duration limit = std::chrono::seconds(20));
 
   // --- inputs ---
   /// The clock goes on to the node's own election timeout. What it sends waits in the network.

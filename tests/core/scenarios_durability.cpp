@@ -13,14 +13,14 @@ std::vector<std::string> story(Instant clock) {
   Cluster cluster(setup);
   std::vector<std::string> lines;
   cluster.set_trace([&](const std::string& line) { lines.push_back(line); });
-  cluster.run_until([&] { return cluster.is_converged(); });
+  REQUIRE(cluster.run_until([&] { return cluster.is_converged(); }));
   const NodeId first = cluster.leader();
   REQUIRE(first);
   REQUIRE(cluster.propose(first, "x"));
   REQUIRE(cluster.read(first, true));
   cluster.run_for(1s);
   cluster.crash(first);
-  cluster.run_until([&] { return bool(cluster.leader()); });
+  REQUIRE(cluster.run_until([&] { return bool(cluster.leader()); }));
   REQUIRE(cluster.propose(cluster.leader(), "y"));
   cluster.restart(first);
   cluster.run_for(3s);

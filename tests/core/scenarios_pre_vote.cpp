@@ -109,7 +109,7 @@ TEST_CASE("PV-05 a node that returns with a smaller term completes an election",
       const auto moved = [&, to = to] { return cluster.leader() == to; };
       while (!moved()) {
         if (cluster.leader() == from) (void)cluster.transfer(from, to);
-        cluster.run_until(moved, 600ms);
+        if (cluster.run_until(moved, 600ms)) break;
       }
     }
     REQUIRE(cluster.run_until([&] { return cluster.core(n2).commit() >= index(3); }));

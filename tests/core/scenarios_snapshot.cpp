@@ -422,7 +422,7 @@ TEST_CASE("SN-09 an offer of the new leader replaces that of the old", "[SN-09][
     cluster.heal();
     REQUIRE(cluster.run_until([&] { return !cluster.snapshots_wanted(n1).empty(); }));
     cluster.offer_snapshot(n1, n3);
-    cluster.run_until([&] { return cluster.transfer_to(n3).has_value(); });
+    REQUIRE(cluster.run_until([&] { return cluster.transfer_to(n3).has_value(); }));
     cluster.crash(n1);
     REQUIRE(cluster.run_until([&] { return cluster.leader() == n2; }));
     REQUIRE(cluster.propose(n2, "x"));

@@ -3,7 +3,7 @@ if(LIBRAFT_SANITIZE MATCHES thread)
   return()
 endif()
 
-raft_test(durable_test APART
+raft_test(durable_test
   SOURCES file_snapshot_test.cpp prior_state_test.cpp ${PROJECT_SOURCE_DIR}/tests/system/ports.cpp
   USES libraft::raft)
 target_include_directories(durable_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)

@@ -9,7 +9,7 @@
 #include <libraft/file_snapshot.hpp>
 #include "durable/scratch.hpp"
 
-namespace raft {
+namespace raft::file_snapshot_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -201,4 +201,4 @@ TEST_CASE("what cannot be captured is named, and never read as a short snapshot"
   CHECK(fs::exists(scratch / "d"));
 }
 
-}  // namespace raft
+}  // namespace raft::file_snapshot_cases

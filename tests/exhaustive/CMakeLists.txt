@@ -13,6 +13,8 @@ add_library(raft_exhaustive STATIC EXCLUDE_FROM_ALL
   node_model.cpp
   reduction.cpp
   spill.cpp)
+set_target_properties(raft_exhaustive PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
+set_source_files_properties(reduction.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(raft_exhaustive PUBLIC core_model Boost::headers PRIVATE raft_wire libraft_flags)
 
 add_executable(raft-explore EXCLUDE_FROM_ALL explore.cpp)

@@ -1,4 +1,4 @@
-raft_test(http_test APART
+raft_test(http_test QUICK
   SOURCES
     backup_test.cpp
     browser_policy_test.cpp

@@ -6,7 +6,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::backup_cases {
 namespace {
 
 /// So many parts, and then the end or an error.
@@ -118,4 +118,4 @@ TEST_CASE("a store in memory gives one backup at a time", "[http][backup]") {
   CHECK(f.run_until([&] { return f.client().ask(get("/v1/snapshot")).status == 200; }));
 }
 
-}  // namespace http_test
+}  // namespace http_test::backup_cases

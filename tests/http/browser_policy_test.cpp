@@ -6,7 +6,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::browser_policy_cases {
 namespace {
 
 using kv::Method;
@@ -105,4 +105,4 @@ TEST_CASE("what is refused never reaches the cluster", "[http][web-pages]") {
   CHECK(client.ask(put("/v1/kv/a", "b", "Origin: http://test\r\n")).status == 201);
 }
 
-}  // namespace http_test
+}  // namespace http_test::browser_policy_cases

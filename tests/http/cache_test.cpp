@@ -11,7 +11,7 @@
 #include "http/raw_client.hpp"
 #include "kvserver/cache/housekeeper.hpp"
 
-namespace http_test {
+namespace http_test::cache_cases {
 namespace {
 
 using namespace kv;
@@ -239,4 +239,4 @@ TEST_CASE("totals are not reported until the node has caught up after its start"
   CHECK_FALSE(f.cache.facts().is_replaying);
 }
 
-}  // namespace http_test
+}  // namespace http_test::cache_cases

@@ -9,7 +9,7 @@
 
 #include "kvserver/process/exit_code.hpp"
 
-namespace kv {
+namespace kv::data_folder_cases {
 
 namespace fs = std::filesystem;
 
@@ -78,4 +78,4 @@ TEST_CASE("a temporary directory leaves nothing behind", "[http][data]") {
   CHECK_FALSE(fs::exists(path));
 }
 
-}  // namespace kv
+}  // namespace kv::data_folder_cases

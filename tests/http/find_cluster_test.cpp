@@ -7,7 +7,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::find_cluster_cases {
 namespace {
 
 using namespace kv;
@@ -87,4 +87,4 @@ TEST_CASE("when nobody answers in time, each address says why", "[http][join]") 
   CHECK(found->error().detail.find("status 503") != std::string::npos);
 }
 
-}  // namespace http_test
+}  // namespace http_test::find_cluster_cases

@@ -5,7 +5,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::http_limits_cases {
 
 TEST_CASE("a head that trickles is cut by one deadline", "[http][limits][H01]") {
   ServerFixture f(impatient());
@@ -321,4 +321,4 @@ TEST_CASE("every error on the wire says whether it was applied", "[http][limits]
   }
 }
 
-}  // namespace http_test
+}  // namespace http_test::http_limits_cases

@@ -5,7 +5,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::http_server_cases {
 
 TEST_CASE("requests and replies go back and forth on one connection", "[http][server]") {
   ServerFixture f;
@@ -391,4 +391,4 @@ TEST_CASE("large and small replies of a pipeline arrive whole and in order", "[h
   CHECK(client.ask(get("/v1/kv/0")).body == values[0]);
 }
 
-}  // namespace http_test
+}  // namespace http_test::http_server_cases

@@ -17,7 +17,7 @@
 #include "kvserver/http/client.hpp"
 #include "support/certificates.hpp"
 
-namespace http_test {
+namespace http_test::https_cases {
 namespace {
 
 namespace asio = boost::asio;
@@ -230,4 +230,4 @@ TEST_CASE("the certificate that expires first is found anywhere in the chain", "
         (first == 0 ? "this node's certificate" : "the CA certificate 'CN=" + issuer + "'"));
 }
 
-}  // namespace http_test
+}  // namespace http_test::https_cases

@@ -11,7 +11,7 @@
 #include "kvserver/process/data_folder.hpp"
 #include "storage/random.hpp"
 
-namespace kv {
+namespace kv::input_cases {
 
 using namespace std::chrono_literals;
 
@@ -132,4 +132,4 @@ TEST_CASE("a file is read with any line ends, up to its limit", "[http][input]")
   CHECK_THAT(input::read_lines(folder->path()).error().detail, Catch::Contains("directory"));
 }
 
-}  // namespace kv
+}  // namespace kv::input_cases

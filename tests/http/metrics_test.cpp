@@ -6,7 +6,7 @@
 #include <set>
 #include <sstream>
 
-namespace kv {
+namespace kv::metrics_cases {
 namespace {
 
 Facts some_facts() {
@@ -103,4 +103,4 @@ TEST_CASE("every sample belongs to a family with HELP and TYPE", "[http][metrics
   CHECK(samples > families.size());
 }
 
-}  // namespace kv
+}  // namespace kv::metrics_cases

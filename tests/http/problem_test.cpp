@@ -7,7 +7,7 @@
 #include "http/service_fixture.hpp"
 #include "kvserver/http/response.hpp"
 
-namespace kv {
+namespace kv::problem_cases {
 
 TEST_CASE("a problem as JSON", "[http][problem]") {
   Problem problem = problem_from({raft::Errc::no_leader}, {});
@@ -148,4 +148,4 @@ TEST_CASE("how a connection goes on is said where it is not the default", "[http
   CHECK(bytes(true, true).find("Connection: keep-alive") != std::string::npos);
 }
 
-}  // namespace kv
+}  // namespace kv::problem_cases

@@ -4,7 +4,7 @@
 
 #include "http/service_fixture.hpp"
 
-namespace http_test {
+namespace http_test::repetition_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -151,4 +151,4 @@ TEST_CASE("fingerprints and remembered replies keep their bytes", "[http][once]"
   CHECK(f.backend.remembered() == request + "\x81\x29\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"s);
 }
 
-}  // namespace http_test
+}  // namespace http_test::repetition_cases

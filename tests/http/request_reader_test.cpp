@@ -5,7 +5,7 @@
 #include <catch2/catch.hpp>
 #include <string>
 
-namespace kv {
+namespace kv::request_reader_cases {
 namespace {
 
 constexpr std::size_t body_bytes_max = 100;
@@ -219,4 +219,4 @@ TEST_CASE("no single byte in a head does harm", "[http][request][H16]") {
   }
 }
 
-}  // namespace kv
+}  // namespace kv::request_reader_cases

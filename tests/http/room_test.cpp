@@ -9,7 +9,7 @@
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/system.hpp"
 
-namespace http_test {
+namespace http_test::room_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -159,4 +159,4 @@ TEST_CASE("a long run of repeated requests is not taken for a restore", "[http][
   CHECK(f.backend.store().state().founded_at == Index{std::uint64_t{1} << 50});
 }
 
-}  // namespace http_test
+}  // namespace http_test::room_cases

@@ -10,7 +10,7 @@
 #include "http/service_fixture.hpp"
 #include "kvserver/api/help.hpp"
 
-namespace http_test {
+namespace http_test::routes_cases {
 namespace {
 
 class Routes : public Fixture {
@@ -579,4 +579,4 @@ TEST_CASE("every operation is told to people and programs", "[http][routes][tabl
   CHECK(text.find(routes_in_markdown()) != std::string::npos);
 }
 
-}  // namespace http_test
+}  // namespace http_test::routes_cases

@@ -5,7 +5,7 @@
 
 #include "http/service_fixture.hpp"
 
-namespace http_test {
+namespace http_test::service_cases {
 
 TEST_CASE("what is set can be got", "[http][service]") {
   Fixture f;
@@ -683,4 +683,4 @@ TEST_CASE("replies are counted by the class of their route", "[http][service]") 
   CHECK(f.serve(Method::get, "/metrics").content_type.starts_with("text/plain; version=0.0.4"));
 }
 
-}  // namespace http_test
+}  // namespace http_test::service_cases

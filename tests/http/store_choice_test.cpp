@@ -7,7 +7,7 @@
 
 #include "kvserver/process/data_folder.hpp"
 
-namespace kv {
+namespace kv::store_choice_cases {
 
 TEST_CASE("a directory keeps the store that it was begun with", "[http][data]") {
   const auto folder = TemporaryFolder::make();
@@ -47,4 +47,4 @@ TEST_CASE("a member keeps its store on disk when that folder is lost", "[http][d
   CHECK(*choose_store(path, {}, true) == StoreKind::memory);
 }
 
-}  // namespace kv
+}  // namespace kv::store_choice_cases

@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-namespace kv {
+namespace kv::target_cases {
 
 TEST_CASE("percent-encoding is undone exactly once", "[http][target][K02]") {
   CHECK(percent_decode("a%2Fb", Plus::plus) == "a/b");
@@ -61,4 +61,4 @@ TEST_CASE("what is printed cannot move a cursor", "[http][target][S12]") {
   CHECK(printable(std::string(100, 'x'), 10) == "xxxxxxxxxx...");
 }
 
-}  // namespace kv
+}  // namespace kv::target_cases

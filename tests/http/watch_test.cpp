@@ -7,7 +7,7 @@
 
 #include "http/server_fixture.hpp"
 
-namespace http_test {
+namespace http_test::watch_cases {
 namespace {
 
 using kv::Index;
@@ -494,4 +494,4 @@ TEST_CASE("watches and polls are asked for properly", "[http][watch]") {
         405);
 }
 
-}  // namespace http_test
+}  // namespace http_test::watch_cases

@@ -1,8 +1,8 @@
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
-  raft_test(kv_test APART SOURCES change_history_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
+  raft_test(kv_test QUICK SOURCES change_history_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
     rocks_store_test.cpp USES kvserver_store raft_rocks raft_util)
 endif()
 
 # Apart, so that it can run under the thread sanitizer without RocksDB's uninstrumented threads.
-raft_test(kv_threads_test SOURCES memory_store_threads_test.cpp watch_threads_test.cpp
+raft_test(kv_threads_test QUICK SOURCES memory_store_threads_test.cpp watch_threads_test.cpp
   USES kvserver_http libraft::raft)

@@ -4,7 +4,7 @@
 
 #include "support.hpp"
 
-namespace kv {
+namespace kv::change_history_cases {
 namespace {
 
 using test::Driver;
@@ -222,4 +222,4 @@ TEST_CASE("a store that is opened again begins behind what it holds", "[kv][watc
   CHECK(read_all(driver.store().changes(), {6}, all, plenty) == std::vector<std::uint64_t>{6});
 }
 
-}  // namespace kv
+}  // namespace kv::change_history_cases

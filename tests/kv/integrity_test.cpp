@@ -5,7 +5,7 @@
 
 #include "support.hpp"
 
-namespace kv {
+namespace kv::integrity_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -134,4 +134,4 @@ TEST_CASE("a store sets its files aside, shows nothing meanwhile, and is restore
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::integrity_cases

@@ -1,11 +1,12 @@
 #include "kvserver/kv/command.hpp"
 
 #include <limits>
+#include <map>
 #include <vector>
 
 #include "support.hpp"
 
-namespace kv {
+namespace kv::kv_command_cases {
 namespace {
 
 using test::erase_command;
@@ -98,19 +99,46 @@ TEST_CASE("a command with a flipped bit is refused or is another command", "[kv]
   }
 }
 
+// Chance alone makes nothing that decodes, so the bytes are those of a random command or reply,
+// with a few of them replaced.
 TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
   test::Random random(1);
-  for (int round = 0; round < 30'000; ++round) {
-    Bytes bytes = random.bytes(random.below(40));
-    // Past the first checks more often than chance would have it.
-    if (bytes.size() > 2 && !random.one_in(4)) {
-      bytes[0] = 1;
-      bytes[1] = static_cast<char>(1 + random.below(7));
-      bytes[2] = static_cast<char>(random.below(3));
+  const auto garbled = [&](Bytes bytes) {
+    for (auto left = random.below(4); left > 0; --left) {
+      bytes.replace(random.below(bytes.size()), 1, random.bytes(1));
     }
-    if (const auto decoded = decode_command(bytes)) CHECK(encode(*decoded) == bytes);
-    if (const auto replies = decode_replies(bytes)) CHECK(encode(*replies) == bytes);
+    return random.one_in(8) ? random.bytes(random.below(40)) : bytes;
+  };
+  std::map<Kind, int> commands;
+  std::map<bool, int> with_fingerprint;
+  std::map<Outcome, int> outcomes;
+  int refused = 0;
+  for (int round = 0; round < 30'000; ++round) {
+    const auto kind = static_cast<Kind>(1 + random.below(8));
+    const Bytes key = random.bytes(1 + random.below(4));
+    Bytes value = random.bytes(random.below(4));
+    if (kind == Kind::mark_read) append_mark({key, {}}, value.erase());
+    const Bytes bytes =
+        garbled(encode({{kind, key, value}}, random.one_in(2) ? Fingerprint(7) : Fingerprint()));
+    if (const auto decoded = decode_command(bytes)) {
+      const Fingerprint fingerprint = fingerprint_in(BytesView(bytes).substr(1));
+      CHECK(encode(*decoded, fingerprint) == bytes);
+      for (const Operation& operation : *decoded) ++commands[operation.kind];
+      ++with_fingerprint[fingerprint.has_value()];
+    } else {
+      ++refused;
+    }
+    const auto outcome = static_cast<Outcome>(1 + random.below(std::size_t(Outcome::malformed)));
+    const Bytes answer = garbled(encode(Replies{{outcome, {9}}}));
+    if (const auto replies = decode_replies(answer); replies && !fingerprint_in(answer)) {
+      CHECK(encode(*replies) == answer);
+      for (const Reply& reply : *replies) ++outcomes[reply.outcome];
+    }
   }
+  CHECK(commands.size() == std::size_t(Kind::mark_read));
+  CHECK(with_fingerprint.size() == 2);
+  CHECK(outcomes.size() == std::size_t(Outcome::malformed));
+  CHECK(refused > 1000);
 }
 
 // K03. A length that wraps at 65536 would write under another key.
@@ -173,4 +201,4 @@ TEST_CASE("integers are digits with or without a sign", "[kv][command]") {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::kv_command_cases

@@ -1,6 +1,6 @@
 #include "support.hpp"
 
-namespace kv {
+namespace kv::kv_snapshot_cases {
 namespace {
 
 using test::BytesReader;
@@ -171,4 +171,4 @@ TEST_CASE("a snapshot that claims a value of four gigabytes ends with an error",
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::kv_snapshot_cases

@@ -11,7 +11,7 @@
 #include "support.hpp"
 #include "support/no_descriptors.hpp"
 
-namespace kv {
+namespace kv::rocks_store_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -510,4 +510,4 @@ TEST_CASE("readers see times to live as of the moment of the keys", "[kv][rocks]
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::rocks_store_cases

@@ -73,6 +73,17 @@ class Lint(unittest.TestCase):
         for name, (_, finding) in expected.items():
             self.assertIn(finding, reports[name])
 
+    def test_sources_that_are_checked_together_are_analysed_with_their_headers(self):
+        self.write("CMakeLists.txt", PROJECT.replace("new.cpp", "new.cpp kvserver/other.cpp"))
+        self.write("kvserver/other.hpp", half("in_new_header"))
+        self.write("kvserver/other.cpp",
+                   '#include "other.hpp"\nint f() { int* p = nullptr; return *p; }\n')
+        output = self.lint(1)
+        self.assertIn("== kvserver/new.cpp kvserver/other.cpp\n", output)
+        self.assertRegex(output, "other.cpp:2:.*NullDereference")
+        self.assertRegex(output, "other.hpp:1:.*bugprone-integer-division")
+        self.assertIn("3 files checked, 1 checks with findings", output)
+
     def test_a_mistyped_name_is_an_error(self):
         self.lint(2, "kvserver/nwe.cpp")
 

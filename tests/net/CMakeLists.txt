@@ -1,4 +1,4 @@
-raft_test(net_test APART
+raft_test(net_test QUICK
   SOURCES
     settings_test.cpp
     hostile_peers_test.cpp

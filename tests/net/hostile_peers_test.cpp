@@ -16,6 +16,8 @@
 #include "net/worlds.hpp"
 #include "wire/connection_machine.hpp"
 
+namespace hostile_peers_cases {
+
 using namespace raft;
 using namespace raft::test;
 using namespace std::chrono_literals;
@@ -403,3 +405,5 @@ TEST_CASE("a peer's address that answers with garbage is retried and told in the
   CHECK(status.peers.at(0).last_error.find("bad frame") != std::string::npos);
   CHECK(node.recorder.events.empty());
 }
+
+}  // namespace hostile_peers_cases

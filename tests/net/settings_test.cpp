@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+namespace settings_cases {
+
 using namespace raft;
 
 // Catches: a valid address refused, or taken apart at the wrong place.
@@ -84,3 +86,5 @@ TEST_CASE("durations and sizes read and print as people write them", "[net][sett
     CHECK_FALSE(parse_size(bad));
   }
 }
+
+}  // namespace settings_cases

@@ -19,6 +19,9 @@
 #include "net/raw_client.hpp"
 #include "net/tcp_node.hpp"
 #include "net/worlds.hpp"
+#include "support/skip.hpp"
+
+namespace tcp_transport_cases {
 
 using namespace raft;
 using namespace raft::test;
@@ -102,8 +105,7 @@ TEST_CASE("nodes reach each other by name and by IPv6", "[net]") {
   Recorder recorder(NodeId{3});
   net::TcpTransport on_v6(context.get_executor(), NodeId{3}, {}, recorder, {});
   if (!on_v6.listen("[::1]:0")) {
-    WARN("this machine has no IPv6 loopback");
-    return;
+    return test_support::report_skip("this machine has no IPv6 loopback");
   }
   CHECK(on_v6.local_address().rfind("[::1]:", 0) == 0);
   node2.transport.set_peers({{NodeId{3}, on_v6.local_address()}});
@@ -354,3 +356,5 @@ TEST_CASE("transports work on strands of a context that several threads run", "[
   pool.join();
   CHECK(handler2.in_order);
 }
+
+}  // namespace tcp_transport_cases

@@ -23,6 +23,8 @@
 #include "net/worlds.hpp"
 #include "support/certificates.hpp"
 
+namespace tls_cases {
+
 using namespace raft;
 using namespace raft::test;
 using namespace std::chrono_literals;
@@ -233,3 +235,5 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
   REQUIRE_FALSE(expired);
   CHECK(expired.error().detail.find("certificate has expired") != std::string::npos);
 }
+
+}  // namespace tls_cases

@@ -8,6 +8,8 @@
 
 #include "net/worlds.hpp"
 
+namespace transport_conformance_cases {
+
 using namespace raft;
 using namespace raft::test;
 
@@ -593,3 +595,5 @@ TEMPLATE_TEST_CASE("a false address costs no link", "[net][transport]", TcpWorld
   REQUIRE(pair.world.run_until([&] { return pair.node1.saw("lost 2"); }));
   CHECK(pair.world.run_until([&] { return pair.is_connected(); }));
 }
+
+}  // namespace transport_conformance_cases

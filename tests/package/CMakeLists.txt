@@ -34,6 +34,5 @@ set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pk
 if(TARGET kvserver)
   add_dependencies(raft_tests kvserver)
   raft_register(package.debs
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debs.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION}
-    PROPERTIES SKIP_RETURN_CODE 77)
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debs.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION})
 endif()

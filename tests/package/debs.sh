@@ -4,7 +4,7 @@
 # the commands that would change the machine.
 set -euo pipefail
 build=$1 version=$2
-command -v dpkg-shlibdeps >/dev/null || exit 77
+command -v dpkg-shlibdeps >/dev/null || { echo "skipped: dpkg-shlibdeps is missing" && exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'echo "line $LINENO fails: $BASH_COMMAND" >&2' ERR

@@ -1,4 +1,4 @@
-raft_test(protocol_test APART SOURCES
+raft_test(protocol_test QUICK SOURCES
   allocations.cpp
   describe_test.cpp
   encoding_test.cpp

@@ -8,7 +8,7 @@
 
 #include <libraft/status.hpp>
 
-namespace raft {
+namespace raft::describe_cases {
 namespace {
 
 std::string line(MessageBody body) { return describe({{2}, {1}, {5}, std::move(body)}); }
@@ -52,4 +52,4 @@ TEST_CASE("names are those of the vocabulary", "[protocol][describe]") {
   CHECK(std::string(to_string(Refusal::wrong_cluster)) == "wrong cluster");
 }
 
-}  // namespace raft
+}  // namespace raft::describe_cases

@@ -8,7 +8,7 @@
 #include "protocol/service.hpp"
 #include "util/printable.hpp"
 
-namespace raft {
+namespace raft::encoding_cases {
 namespace {
 
 template <class Value>
@@ -172,4 +172,4 @@ TEST_CASE("only a snapshot of nothing has no membership", "[protocol][encoding]"
   CHECK_FALSE(decode<SnapshotMeta>(encoded(meta)));
 }
 
-}  // namespace raft
+}  // namespace raft::encoding_cases

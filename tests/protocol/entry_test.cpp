@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-namespace raft {
+namespace raft::entry_cases {
 namespace {
 
 Entry with(EntryBody body) { return {Term{2}, Index{3}, LogTime{Duration{4}}, std::move(body)}; }
@@ -40,4 +40,4 @@ TEST_CASE("an entry weighs its payload and a share for its header", "[protocol][
   CHECK(size_of(with(membership_at(std::string(100, 'a')))) > empty + 100);
 }
 
-}  // namespace raft
+}  // namespace raft::entry_cases

@@ -9,7 +9,7 @@
 #include "protocol/encoding.hpp"
 #include "protocol/random_messages.hpp"
 
-namespace raft {
+namespace raft::hostile_bytes_cases {
 namespace {
 
 // What the bytes are as a message, encoded again; absent: refused.
@@ -142,4 +142,4 @@ TEST_CASE("noise is refused or exactly what it says", "[protocol][hostile]") {
   }
 }
 
-}  // namespace raft
+}  // namespace raft::hostile_bytes_cases

@@ -2,7 +2,7 @@
 
 #include <libraft/membership.hpp>
 
-namespace raft {
+namespace raft::membership_cases {
 namespace {
 
 Member member(std::uint64_t id, Role role) {
@@ -56,4 +56,4 @@ TEST_CASE("a membership is written as people read it", "[protocol][membership]")
   CHECK(to_string(joint()) == "1 4 after 1 2 3 | 2 learner, 5 learner");
 }
 
-}  // namespace raft
+}  // namespace raft::membership_cases

@@ -5,7 +5,7 @@
 #include "protocol/equality.hpp"
 #include "protocol/random_messages.hpp"
 
-namespace raft {
+namespace raft::messages_cases {
 namespace {
 
 template <class Value>
@@ -172,4 +172,4 @@ TEST_CASE("an unknown kind is refused", "[protocol][encoding]") {
   }
 }
 
-}  // namespace raft
+}  // namespace raft::messages_cases

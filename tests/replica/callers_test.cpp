@@ -6,7 +6,7 @@
 #include "core/random.hpp"
 #include "replica/callers.hpp"
 
-namespace raft::replica {
+namespace raft::replica::callers_cases {
 namespace {
 
 Instant at(std::int64_t seconds) { return Instant(std::chrono::seconds(seconds)); }
@@ -115,4 +115,4 @@ TEST_CASE("whatever happens to callers, all indexes know the same ones", "[repli
   CHECK(callers.has_room(unlogged_bytes_max));
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::callers_cases

@@ -5,7 +5,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::ending_cases {
 namespace {
 
 using namespace raft::test;
@@ -48,6 +48,22 @@ struct Blocking {
 };
 
 }  // namespace
+
+// Catches a failed replica that finishes its snapshot and offers it to other nodes.
+TEST_CASE("a replica that fails while it writes a snapshot does not use it",
+          "[replica][snapshot]") {
+  Blocking node;
+  HandWorker& worker = node.group.node(node.id).worker;
+  node.replica.take_snapshot([](const Result<void>&) {});
+  node.group.settle();
+  REQUIRE(worker.waiting.size() == 1);
+  worker.run_one();  // The machine is captured, and the file is still to be written.
+  REQUIRE(worker.waiting.size() == 1);
+  const bool fails = GENERATE(false, true);
+  if (fails) node.replica.fail({Errc::storage_failed, "I/O error"});
+  worker.run_all();
+  CHECK(node.replica.status().counters.snapshots_taken == (fails ? 0 : 1));
+}
 
 // Catches a caller who is forgotten between the grant of the read and its turn at the machine.
 TEST_CASE("a read that waits for the machine can be given up", "[replica][reads]") {
@@ -242,4 +258,4 @@ TEST_CASE("a replica that runs out of memory in a turn fails and answers", "[rep
   CHECK(group.replica(leader).status().role == RoleNow::follower);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::ending_cases

@@ -9,7 +9,7 @@
 #include "storage/keys.hpp"
 #include "storage/snapshot_format.hpp"
 
-namespace raft::replica {
+namespace raft::replica::erasure_cases {
 namespace {
 
 constexpr GroupId erased_group{2};
@@ -197,4 +197,4 @@ TEST_CASE("a power cut leaves a group whole or erased, and the others whole",
   CHECK(outcomes.size() == 2);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::erasure_cases

@@ -7,7 +7,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::forwarding_cases {
 namespace {
 
 using namespace raft::test;
@@ -420,4 +420,4 @@ TEST_CASE("a transfer to the leader ends a pending one, also when a follower is 
   CHECK_FALSE(leader.core().leader_state()->transfer);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::forwarding_cases

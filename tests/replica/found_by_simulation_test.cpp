@@ -11,7 +11,7 @@
 #include "replica/hand_group.hpp"
 #include "replica/host.hpp"
 
-namespace raft::replica {
+namespace raft::replica::found_by_simulation_cases {
 namespace {
 
 using namespace raft::test;
@@ -189,4 +189,4 @@ TEST_CASE("found 13: a node that is no member yet asks whom it is told to ask",
   CHECK(node.identity.kept.joining.at(GroupId{0}) == std::vector<std::string>{"n1"});
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::found_by_simulation_cases

@@ -6,7 +6,7 @@
 #include "replica/hand_group.hpp"
 #include "replica/text_machine.hpp"
 
-namespace raft::test::healing {
+namespace raft::test::healing::healing_cases {
 
 using namespace std::chrono_literals;
 using Catch::Matchers::Contains;
@@ -411,4 +411,4 @@ TEST_CASE("digests are judged by a majority of each half, without learners", "[h
   CHECK(verdict({{{1}, 7}, {{2}, 7}, {{4}, 8}}) == Verdict::split);
 }
 
-}  // namespace raft::test::healing
+}  // namespace raft::test::healing::healing_cases

@@ -6,7 +6,7 @@
 #include "replica/hand_group.hpp"
 #include "replica/text_machine.hpp"
 
-namespace raft::test::leadership {
+namespace raft::test::leadership::leadership_cases {
 
 using namespace std::chrono_literals;
 
@@ -230,4 +230,4 @@ TEST_CASE("a leader counts the answers that came while it slept", "[replica][sle
   CHECK(leader.core().is_leader());
 }
 
-}  // namespace raft::test::leadership
+}  // namespace raft::test::leadership::leadership_cases

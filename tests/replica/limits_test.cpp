@@ -7,7 +7,7 @@
 #include "replica/hand_group.hpp"
 #include "replica/options_check.hpp"
 
-namespace raft::replica {
+namespace raft::replica::limits_cases {
 namespace {
 
 using namespace raft::test;
@@ -171,4 +171,4 @@ TEST_CASE("a reply that no frame holds leaves a caller on another node with an u
   CHECK(machines[leader]->applied == 3);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::limits_cases

@@ -6,7 +6,7 @@
 
 #include "core/random.hpp"
 
-namespace raft::replica {
+namespace raft::replica::log_sizes_cases {
 namespace {
 
 constexpr std::uint64_t coarseness = std::uint64_t{64} << 10;
@@ -77,4 +77,4 @@ TEST_CASE("reaching back gives no more than was asked", "[replica][log-sizes]") 
   CHECK(sizes.reaching_back(1000 * coarseness) == Index{1});
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::log_sizes_cases

@@ -6,7 +6,7 @@
 
 #include "history.hpp"
 
-namespace raft::replica {
+namespace raft::replica::machine_cases {
 namespace {
 
 using namespace raft::test;
@@ -327,4 +327,4 @@ TEST_CASE("a head that is not readable is corrupt", "[replica][machine]") {
   }
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::machine_cases

@@ -7,7 +7,7 @@
 #include "replica/replica.hpp"
 #include "storage/snapshot_format.hpp"
 
-namespace raft::replica {
+namespace raft::replica::open_cases {
 namespace {
 
 using namespace raft::test;
@@ -302,4 +302,4 @@ TEST_CASE("the store of another cluster or group is refused", "[replica][open]")
   CHECK(refusal(start) == Errc::conflict);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::open_cases

@@ -12,7 +12,7 @@
 #include "core/random.hpp"
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::past_bugs_cases {
 namespace {
 
 using namespace raft::test;
@@ -304,4 +304,4 @@ TEST_CASE("past bug 42: a command is passed on by one node only, and once",
     CHECK(group.replica(id).core().log().last_index() == Index{3});
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::past_bugs_cases

@@ -7,7 +7,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::promises_cases {
 namespace {
 
 using namespace raft::test;
@@ -511,4 +511,4 @@ TEST_CASE("who cuts its log for a later term shows that term at once", "[found-1
   CHECK(cut.term == Term{2});
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::promises_cases

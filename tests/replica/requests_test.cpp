@@ -10,7 +10,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::requests_cases {
 namespace {
 
 using namespace raft::test;
@@ -153,4 +153,4 @@ TEST_CASE("the only voter records the log's time before it stops", "[replica][tr
   CHECK(only.is_idle());
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::requests_cases

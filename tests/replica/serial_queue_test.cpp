@@ -6,7 +6,7 @@
 
 #include "hand_ports.hpp"
 
-namespace raft::replica {
+namespace raft::replica::serial_queue_cases {
 
 // Two jobs of one machine at the same time would be a data race in the user's code.
 TEST_CASE("jobs that may block run one at a time and in order", "[bug-40][replica][serial-queue]") {
@@ -77,4 +77,4 @@ TEST_CASE("a long job among short ones keeps its place", "[bug-40][replica][seri
   CHECK(trace == "a.B!c.D!e.f.");
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::serial_queue_cases

@@ -9,7 +9,7 @@
 #include "core/random.hpp"
 #include "util/printable.hpp"
 
-namespace raft::replica {
+namespace raft::replica::sessions_cases {
 namespace {
 
 using Verdict = Sessions::Verdict;
@@ -361,4 +361,4 @@ TEST_CASE("the records of sessions are as documented", "[replica][sessions][form
   CHECK(text_of(changes.back()) == "7265706c792f312f61 " + replies);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::sessions_cases

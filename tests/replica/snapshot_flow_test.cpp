@@ -7,7 +7,7 @@
 #include "replica/hand_group.hpp"
 #include "storage/keys.hpp"
 
-namespace raft::replica {
+namespace raft::replica::snapshot_flow_cases {
 namespace {
 
 using namespace raft::test;
@@ -309,4 +309,4 @@ TEST_CASE("a leader replaces corrupt old entries by a snapshot", "[replica][snap
   CHECK(storage::LogStore(node.disk.engine(), history_group).recover());
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::snapshot_flow_cases

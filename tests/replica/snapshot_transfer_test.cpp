@@ -8,7 +8,7 @@
 #include "replica/snapshot_receiver.hpp"
 #include "replica/snapshot_sender.hpp"
 
-namespace raft::replica {
+namespace raft::replica::snapshot_transfer_cases {
 namespace {
 
 using namespace raft::test;
@@ -644,4 +644,4 @@ TEST_CASE("a snapshot that cannot be made is tried again later", "[replica][snap
   leading.ask_for_snapshot();
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::snapshot_transfer_cases

@@ -6,7 +6,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::status_cases {
 namespace {
 
 using namespace raft::test;
@@ -176,4 +176,4 @@ TEST_CASE("a replica whose log lacks a committed entry says so and stops", "[rep
   CHECK(node.replica->failure()->code == Errc::corrupt);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::status_cases

@@ -5,7 +5,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::trust_cases {
 namespace {
 
 using namespace raft::test;
@@ -110,4 +110,4 @@ TEST_CASE("requests of strangers are not heard", "[replica][trust]") {
   CHECK(leader.core().log().last_index() == last);
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::trust_cases

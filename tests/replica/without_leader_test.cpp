@@ -6,7 +6,7 @@
 
 #include "replica/hand_group.hpp"
 
-namespace raft::replica {
+namespace raft::replica::without_leader_cases {
 namespace {
 
 using namespace raft::test;
@@ -187,4 +187,4 @@ TEST_CASE("a turn that answers callers asks for no other one", "[replica][withou
   CHECK(told.lines == Lines{"read: done", "proposal: done"});
 }
 
-}  // namespace raft::replica
+}  // namespace raft::replica::without_leader_cases

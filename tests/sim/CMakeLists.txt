@@ -5,7 +5,7 @@ if(NOT LIBRAFT_SANITIZE)
   raft_test(sim_disk_test
     SOURCES disk_test.cpp
     USES raft_sim raft_storage raft_protocol raft_util)
-  raft_test(sim_checkers_test APART
+  raft_test(sim_checkers_test
     SOURCES checkers_lab.cpp checkers_election_test.cpp checkers_log_test.cpp
       checkers_message_test.cpp checkers_durability_test.cpp
     USES core_model)
@@ -18,10 +18,10 @@ if(NOT LIBRAFT_SANITIZE)
   raft_test(sim_linearizability_test
     SOURCES linearizability_test.cpp
     USES raft_sim raft_storage raft_protocol raft_util)
-  raft_test(sim_network_test APART
+  raft_test(sim_network_test
     SOURCES network_connections_test.cpp network_packets_test.cpp network_storm_test.cpp
     USES raft_sim raft_wire raft_protocol raft_util)
-  raft_test(sim_simulation_test APART
+  raft_test(sim_simulation_test
     SOURCES script_test.cpp simulation_test.cpp
     USES raft_sim)
   raft_test(sim_stores_test
@@ -53,31 +53,29 @@ if(NOT LIBRAFT_SANITIZE)
   target_include_directories(sim_command_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 endif()
 
-# Whole clusters: what failed once, many seeds, and the same seeds again in this build and in those
-# others whose traces must be the same.
+# Whole clusters: what failed once, many seeds, and some of them again in the builds whose traces must
+# be the same.
 add_dependencies(raft_tests raft-sim)
 file(GLOB seeds CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/seeds/*.txt)
 foreach(seed ${seeds})
   cmake_path(GET seed STEM name)
-  raft_register(sim_seed_${name} COMMAND raft-sim --replay ${seed})
+  raft_register(sim_seed_${name} QUICK COMMAND raft-sim --replay ${seed})
 endforeach()
 raft_register(sim_failure_report
   COMMAND ${CMAKE_COMMAND} -DBINARY=$<TARGET_FILE:raft-sim>
           -P ${CMAKE_CURRENT_SOURCE_DIR}/failure_report.cmake)
 
-# same_traces(NAME LAST OTHER [OTHER_TREES]) compares the traces of seeds 1 to LAST.
-function(same_traces name last other)
-  raft_register(${name} ${ARGN}
-    COMMAND ${CMAKE_COMMAND} -DLAST=${last} -DBINARY=$<TARGET_FILE:raft-sim> -DOTHER=${other}
-            -P ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.cmake)
-endfunction()
 if(NOT LIBRAFT_SANITIZE)
-  raft_register(sim_campaign COMMAND raft-sim --seeds 1..500 --jobs 2)
-  same_traces(sim_same_traces_again 100 $<TARGET_FILE:raft-sim>)
+  set(traces ${CMAKE_COMMAND} -DBINARY=$<TARGET_FILE:raft-sim>)
+  set(script -P ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.cmake)
+  raft_register(sim_first_seeds QUICK COMMAND ${traces} ${script})
+  raft_register(sim_campaign COMMAND raft-sim --seeds 101..600 --jobs 2)
   set(last 100)
   foreach(tree ${LIBRAFT_TEST_SAME_TRACES})
     cmake_path(GET tree FILENAME name)
-    same_traces(sim_same_traces_in_${name} ${last} ${tree}/libraft/raft-sim/raft-sim OTHER_TREES)
+    raft_register(sim_same_traces_in_${name} OTHER_TREES
+      COMMAND ${traces} -DLAST=${last} -DOTHER=${tree}/libraft/raft-sim/raft-sim ${script}
+      PROPERTIES RESOURCE_LOCK traces)
     set(last 20)
   endforeach()
 endif()

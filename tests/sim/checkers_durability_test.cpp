@@ -5,7 +5,7 @@
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers_lab.hpp"
 
-namespace raft::sim {
+namespace raft::sim::checkers_durability_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -310,4 +310,4 @@ TEST_CASE("more handed out than a machine takes is D10", "[sim][checkers]") {
   CHECK(hand_out(limits.command_bytes_max + (std::size_t{64} << 10)) == "D10");
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::checkers_durability_cases

@@ -6,7 +6,7 @@
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers_lab.hpp"
 
-namespace raft::sim {
+namespace raft::sim::checkers_election_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -259,4 +259,4 @@ TEST_CASE("a leader that lacks what is committed is E13", "[sim][checkers]") {
   }
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::checkers_election_cases

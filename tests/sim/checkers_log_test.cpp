@@ -6,7 +6,7 @@
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers_lab.hpp"
 
-namespace raft::sim {
+namespace raft::sim::checkers_log_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -353,4 +353,4 @@ TEST_CASE("bytes of a snapshot that was not offered, or too many, are P6", "[sim
   CHECK(lab.violated() == "P6");
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::checkers_log_cases

@@ -5,7 +5,7 @@
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers_lab.hpp"
 
-namespace raft::sim {
+namespace raft::sim::checkers_message_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -271,4 +271,4 @@ TEST_CASE("a number that two requests of a node bear is R7", "[sim][checkers]") 
   CHECK(lab.violated() == "R7");
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::checkers_message_cases

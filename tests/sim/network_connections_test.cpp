@@ -7,7 +7,7 @@
 
 #include "sim/network_world.hpp"
 
-namespace raft {
+namespace raft::network_connections_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -240,4 +240,4 @@ TEST_CASE("the death of a process is told at once in calm weather", "[sim][netwo
   world.meet();
 }
 
-}  // namespace raft
+}  // namespace raft::network_connections_cases

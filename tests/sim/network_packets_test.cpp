@@ -7,7 +7,7 @@
 
 #include "sim/network_world.hpp"
 
-namespace raft {
+namespace raft::network_packets_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -208,4 +208,4 @@ TEST_CASE("a paused process gets everything in order afterwards", "[sim][network
   }
 }
 
-}  // namespace raft
+}  // namespace raft::network_packets_cases

@@ -7,7 +7,7 @@
 #include "core/random.hpp"
 #include "sim/network_world.hpp"
 
-namespace raft {
+namespace raft::network_storm_cases {
 namespace {
 
 using namespace std::chrono_literals;
@@ -118,4 +118,4 @@ TEST_CASE("after a storm all find each other again", "[sim][network]") {
   }
 }
 
-}  // namespace raft
+}  // namespace raft::network_storm_cases

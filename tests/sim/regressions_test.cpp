@@ -116,6 +116,19 @@ TEST_CASE("no disk is lost that a change on its way will need", "[sim][regressio
   CHECK_FALSE(scene.its_operator.can_lose(NodeId{2}));
 }
 
+// Its membership may be out of date, and the operator would wipe a node that a newer one needs.
+TEST_CASE("the operator does not ask a deposed leader who the members are", "[sim][regression]") {
+  Scene scene(profile_of(3));
+  const NodeId deposed = scene.world.leader();
+  scene.world.pause(deposed, 60s);
+  const auto is_replaced = [&] { return scene.world.leader() && scene.world.leader() != deposed; };
+  REQUIRE(scene.world.run_until(is_replaced, 30s));
+  scene.world.crash(scene.world.leader());
+  REQUIRE(scene.world.replica(deposed)->core().is_leader());
+  CHECK_FALSE(scene.world.leader());
+  CHECK_FALSE(scene.its_operator.can_lose(deposed));
+}
+
 // After an apply() that has thrown, a flush would store its predecessors under the last commit.
 TEST_CASE("the simulated store flushes only what was committed", "[sim][regression]") {
   struct Count final : MemoryMachine {

@@ -1,20 +1,29 @@
-# Seeds 1 to LAST in BINARY and in OTHER, which must be there: their traces have equal hashes.
-function(hashes_of binary result)
-  execute_process(COMMAND ${binary} --seeds 1..${LAST} --jobs 2 --hashes
-                  OUTPUT_VARIABLE hashes ERROR_VARIABLE said RESULT_VARIABLE code)
+# Runs seeds 1 to 100 in BINARY, and keeps the hashes of their traces in a file. With OTHER, which must
+# be there: its seeds 1 to LAST have the same hashes, and the file serves unless BINARY is newer.
+function(write_hashes binary last file)
+  file(REMOVE ${file})
+  execute_process(COMMAND ${binary} --seeds 1..${last} --jobs 2 --hashes
+                  OUTPUT_VARIABLE hashes RESULT_VARIABLE code)
   if(NOT code EQUAL 0 OR hashes STREQUAL "")
-    message(FATAL_ERROR "${binary} ends with ${code}: ${said}")
+    execute_process(COMMAND ${binary} --seeds 1..${last} --jobs 2)  # Prints the violations.
+    message(FATAL_ERROR "${binary} ends with ${code}")
   endif()
-  set(${result} "${hashes}" PARENT_SCOPE)
+  file(WRITE ${file} "${hashes}")
 endfunction()
 
-if(NOT EXISTS ${OTHER})
+set(own ${CMAKE_CURRENT_BINARY_DIR}/traces_expected.txt)
+set(others ${CMAKE_CURRENT_BINARY_DIR}/traces_found.txt)
+if(NOT DEFINED OTHER OR ${BINARY} IS_NEWER_THAN ${own})
+  write_hashes(${BINARY} 100 ${own})
+endif()
+if(NOT DEFINED OTHER)
+  return()
+elseif(NOT EXISTS ${OTHER})
   message(FATAL_ERROR "not built: ${OTHER}")
 endif()
-hashes_of(${BINARY} expected)
-hashes_of(${OTHER} found)
+write_hashes(${OTHER} ${LAST} ${others})
+file(STRINGS ${own} expected LIMIT_COUNT ${LAST})
+file(STRINGS ${others} found)
 if(NOT found STREQUAL expected)
-  file(WRITE traces_expected.txt "${expected}")
-  file(WRITE traces_found.txt "${found}")
-  message(FATAL_ERROR "${OTHER} gives other traces: see traces_expected.txt, traces_found.txt")
+  message(FATAL_ERROR "${OTHER} gives other traces: see ${own} and ${others}")
 endif()

@@ -9,7 +9,7 @@
 #include "sim/profile.hpp"
 #include "sim/script.hpp"
 
-namespace raft::sim {
+namespace raft::sim::script_cases {
 namespace {
 
 Options small() {
@@ -108,4 +108,4 @@ TEST_CASE("of a long text the last lines are kept", "[sim][script]") {
   CHECK(lines.text() == "two\nthree\n");
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::script_cases

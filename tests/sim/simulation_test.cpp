@@ -6,7 +6,7 @@
 
 #include <libraft/sim.hpp>
 
-namespace raft::sim {
+namespace raft::sim::simulation_cases {
 namespace {
 
 Options small() {
@@ -243,4 +243,4 @@ TEST_CASE("a release that changes a command before the cluster is raised is foun
   CHECK(first_violation(subject).invariant == "D8");
 }
 
-}  // namespace raft::sim
+}  // namespace raft::sim::simulation_cases

@@ -2,7 +2,7 @@
 # RocksDB's own threads synchronise, and takes what they hand over for races.
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
   # The schema, over the simulated disk only.
-  raft_test(storage_schema_test APART
+  raft_test(storage_schema_test QUICK
     SOURCES
       boot_mark_test.cpp
       format_golden_test.cpp
@@ -16,7 +16,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
     USES raft_sim raft_storage raft_protocol raft_util)
 
   # The real disk: RocksDB, POSIX files, locks.
-  raft_test(storage_disk_test APART
+  raft_test(storage_disk_test
     SOURCES
       directory_lock_test.cpp
       disk_journal.cpp
@@ -34,7 +34,7 @@ endif()
 # Every place at which the disk can fail, one after the other: thousands of databases are opened. A
 # sanitizer would see nothing that it does not see in the tests above.
 if(NOT LIBRAFT_SANITIZE)
-  raft_test_program(storage_crash_test APART
+  raft_test_program(storage_crash_test
     SOURCES
       disk_journal.cpp
       fault_file_system.cpp
@@ -52,7 +52,7 @@ if(NOT LIBRAFT_SANITIZE)
 endif()
 
 # Apart, so that it can run under ThreadSanitizer without waiting for the others.
-raft_test(storage_thread_test
+raft_test(storage_thread_test QUICK
   SOURCES
     large_files_test.cpp
     storage_thread_test.cpp

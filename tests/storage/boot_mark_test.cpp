@@ -6,7 +6,7 @@
 #include "sim/disk.hpp"
 #include "storage/identity.hpp"
 
-namespace raft {
+namespace raft::boot_mark_cases {
 namespace {
 
 using storage::IdentityFile;
@@ -81,4 +81,4 @@ TEST_CASE("a power cut at any moment of a start leaves a directory that starts",
   }
 }
 
-}  // namespace raft
+}  // namespace raft::boot_mark_cases

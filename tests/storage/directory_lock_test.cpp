@@ -10,7 +10,7 @@
 #include "log_samples.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::directory_lock_cases {
 namespace {
 
 using storage::DirectoryLock;
@@ -74,4 +74,4 @@ TEST_CASE("a directory that everyone may write to is refused", "[storage][lock][
   CHECK_FALSE(std::filesystem::exists(folder / "open/LOCK"));
 }
 
-}  // namespace raft
+}  // namespace raft::directory_lock_cases

@@ -5,7 +5,7 @@
 
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::disk_space_cases {
 namespace {
 
 using storage::DiskSpace;
@@ -66,4 +66,4 @@ TEST_CASE("no reserve is made where it would take the last space", "[storage][sp
   CHECK_FALSE(std::filesystem::exists(folder / "reserve"));
 }
 
-}  // namespace raft
+}  // namespace raft::disk_space_cases

@@ -12,7 +12,7 @@
 #include "storage/posix_files.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::file_system_cases {
 namespace {
 
 using storage::FileSystem;
@@ -141,4 +141,4 @@ TEST_CASE("the time that a write took counts towards the rate at which files gro
   CHECK(storage::next_due(begun, storage::growth_per_second, begun + 60s) > begun + 59'900ms);
 }
 
-}  // namespace raft
+}  // namespace raft::file_system_cases

@@ -36,7 +36,7 @@ extern "C" int fsync(int descriptor) {
   return static_cast<int>(::syscall(SYS_fsync, descriptor));
 }
 
-namespace raft::storage {
+namespace raft::storage::folder_sync_cases {
 
 // Would catch a data directory that a power cut takes away whole.
 TEST_CASE("a folder that a killed process has just made is synced into its parent",
@@ -63,4 +63,4 @@ TEST_CASE("the names in a folder are synced when it is opened for writing",
   CHECK(synced_by([&] { return PosixFiles::open(top / "data"); }).contains(top / "data"));
 }
 
-}  // namespace raft::storage
+}  // namespace raft::storage::folder_sync_cases

@@ -4,7 +4,7 @@
 #include "log_samples.hpp"
 #include "sim/disk.hpp"
 
-namespace raft {
+namespace raft::identity_cases {
 namespace {
 
 using storage::Identity;
@@ -108,4 +108,4 @@ TEST_CASE("a full or failing disk does not touch the old identity", "[storage][i
   CHECK(value_of(read_identity(disk.files())) == identity_with_boot(1));
 }
 
-}  // namespace raft
+}  // namespace raft::identity_cases

@@ -10,7 +10,7 @@
 #include "storage/rocks_engine.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::kv_engine_cases {
 namespace {
 
 using storage::KvBatch;
@@ -193,4 +193,4 @@ TEMPLATE_TEST_CASE("an engine behaves like an ordered map", "[storage][engine][m
   CHECK(contents(world.engine(), "300", "700").size() < expected.size());
 }
 
-}  // namespace raft
+}  // namespace raft::kv_engine_cases

@@ -6,7 +6,7 @@
 #include "sim/disk.hpp"
 #include "storage/log_store.hpp"
 
-namespace raft {
+namespace raft::log_crash_cases {
 namespace {
 
 using storage::KvBatch;
@@ -102,4 +102,4 @@ TEST_CASE("life goes on after any number of power cuts", "[storage][log][crash][
   }
 }
 
-}  // namespace raft
+}  // namespace raft::log_crash_cases

@@ -8,7 +8,7 @@
 
 #include <libraft/bytes.hpp>
 
-namespace raft {
+namespace raft::log_rot_cases {
 namespace {
 
 using storage::describe_key;
@@ -263,4 +263,4 @@ TEST_CASE("a disk that cannot be read fails the recovery", "[storage][log][error
   CHECK(LogStore(world.engine, group).read({4}, {5}, plenty).code() == Errc::storage_failed);
 }
 
-}  // namespace raft
+}  // namespace raft::log_rot_cases

@@ -4,7 +4,7 @@
 #include "sim/disk.hpp"
 #include "storage/keys.hpp"
 
-namespace raft {
+namespace raft::log_store_cases {
 namespace {
 
 using storage::KvBatch;
@@ -306,4 +306,4 @@ TEST_CASE("groups do not see each other", "[storage][log][groups]") {
   }
 }
 
-}  // namespace raft
+}  // namespace raft::log_store_cases

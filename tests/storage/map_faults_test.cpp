@@ -10,7 +10,7 @@
 #include "storage/map_database.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::map_faults_cases {
 namespace {
 
 std::unique_ptr<DurableMap> open_over(const std::shared_ptr<rocksdb::FileSystem>& files,
@@ -174,4 +174,4 @@ TEST_CASE("a replacement that reports a shortage has changed nothing", "[storage
   if (has_switched) CHECK_FALSE(map->commit({10}, {}));
 }
 
-}  // namespace raft
+}  // namespace raft::map_faults_cases

@@ -8,7 +8,7 @@
 #include "random.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::ordered_map_cases {
 namespace {
 
 using Content = std::map<Bytes, Bytes>;
@@ -472,4 +472,4 @@ TEST_CASE("keys that collide under a hash cost no more than others", "[storage][
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::ordered_map_cases

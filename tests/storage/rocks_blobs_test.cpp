@@ -6,7 +6,7 @@
 #include "rocks_workload.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_blobs_cases {
 namespace {
 
 constexpr std::size_t record_bytes = 20'000;
@@ -116,4 +116,4 @@ TEST_CASE_METHOD(BusyLog, "a blob file that is damaged or lost is reported",
   CHECK_THAT(read.error().detail, Catch::Contains(folder / "damaged"));
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_blobs_cases

@@ -13,7 +13,7 @@
 #include "storage/wal_tail.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_crash_cases {
 namespace {
 
 constexpr std::size_t steps = 30;
@@ -313,4 +313,4 @@ TEST_CASE("a power cut during the recovery from a power cut loses nothing",
   report("RocksDB under power cuts while it recovers", places, judge);
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_crash_cases

@@ -15,7 +15,7 @@
 #include "support/no_descriptors.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_damage_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -279,4 +279,4 @@ TEST_CASE("a scan that cannot open a table says so", "[storage][rocks][errors]")
   }
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_damage_cases

@@ -17,7 +17,7 @@
 #include "support/no_descriptors.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_errors_cases {
 namespace {
 
 using storage::KvBatch;
@@ -304,4 +304,4 @@ TEST_CASE("a database folder that cannot be made is named", "[storage][rocks][er
   CHECK_THAT(engine.error().detail, Catch::Contains("/proc/no-such-folder"));
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_errors_cases

@@ -5,7 +5,7 @@
 #include "rocks_workload.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_failures_cases {
 namespace {
 
 constexpr std::size_t steps = 20;
@@ -132,4 +132,4 @@ TEST_CASE("whichever write finds no space, the store pauses and goes on",
   std::cout << "RocksDB on a full disk: " << filled << " places\n";
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_failures_cases

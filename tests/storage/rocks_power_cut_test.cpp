@@ -12,7 +12,7 @@
 #include "storage/rocks_engine.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_power_cut_cases {
 namespace {
 
 namespace fs = std::filesystem;
@@ -253,4 +253,4 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
   }
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_power_cut_cases

@@ -11,7 +11,7 @@
 #include "rocks_workload.hpp"
 #include "temporary_folder.hpp"
 
-namespace raft {
+namespace raft::rocks_rot_cases {
 namespace {
 
 constexpr std::size_t steps = 24;
@@ -214,4 +214,4 @@ TEST_CASE("a write-ahead log that is lost or cut behind a flush is refused",
   CHECK(open(lost).code() == Errc::corrupt);
 }
 
-}  // namespace raft
+}  // namespace raft::rocks_rot_cases

@@ -5,7 +5,7 @@
 #include "sim/disk.hpp"
 #include "snapshot_samples.hpp"
 
-namespace raft {
+namespace raft::snapshot_crash_cases {
 namespace {
 
 using storage::SnapshotFiles;
@@ -167,4 +167,4 @@ TEST_CASE("a power cut during recovery changes nothing", "[storage][snapshot][cr
   }
 }
 
-}  // namespace raft
+}  // namespace raft::snapshot_crash_cases

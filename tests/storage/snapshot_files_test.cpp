@@ -8,7 +8,7 @@
 #include "storage/disk_space.hpp"
 #include "util/crc32c.hpp"
 
-namespace raft {
+namespace raft::snapshot_files_cases {
 namespace {
 
 using storage::SnapshotFiles;
@@ -467,4 +467,4 @@ TEST_CASE("another or a damaged file of the same entry is received over", "[stor
   CHECK(transfer.follower.file_of(transfer.info) == transfer.leader.file_of(transfer.info));
 }
 
-}  // namespace raft
+}  // namespace raft::snapshot_files_cases

@@ -4,7 +4,7 @@ if(NOT TARGET kvserver)
   return()
 endif()
 
-raft_test_program(system_test APART
+raft_test_program(system_test
   SOURCES
     beginning_test.cpp
     binaries.cpp
@@ -49,7 +49,8 @@ add_dependencies(raft_tests raft-sim)  # The documents run it.
 
 add_executable(three_nodes EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/three_nodes.cpp)
 target_link_libraries(three_nodes PRIVATE libraft::raft libraft_flags)
-add_dependencies(system_test three_nodes)
+target_compile_options(three_nodes PRIVATE ${test_options})
+add_dependencies(raft_tests three_nodes)
 
 # The client of docs/clients.md as it stands there.
 set(document ${PROJECT_SOURCE_DIR}/docs/clients.md)
@@ -61,7 +62,8 @@ file(CONFIGURE OUTPUT clients.hpp CONTENT "${blocks}" @ONLY)
 add_executable(clients_client EXCLUDE_FROM_ALL clients/client.cpp)
 target_include_directories(clients_client PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(clients_client PRIVATE Boost::headers Threads::Threads libraft_flags)
-add_dependencies(system_test clients_client)
+target_compile_options(clients_client PRIVATE ${test_options})
+add_dependencies(raft_tests clients_client)
 
 # The shims are loaded into whatever the server is, so they are compiled without sanitizers.
 add_library(slow_sync_shim MODULE EXCLUDE_FROM_ALL slow_sync_shim.cpp)
@@ -73,7 +75,8 @@ endforeach()
 
 set_source_files_properties(binaries.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON COMPILE_DEFINITIONS
   "CLIENT=\"$<TARGET_FILE:clients_client>\";THREE_NODES=\"$<TARGET_FILE:three_nodes>\";SYNC_SHIM_LIBRARY=\"$<TARGET_FILE:slow_sync_shim>:$<TARGET_FILE:power_cut_shim>\";REPOSITORY=\"${PROJECT_SOURCE_DIR}\"")
-set_source_files_properties(http_client.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
+set_source_files_properties(http_client.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
+  SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Each kind is a test of its own for ctest. They begin before all others, for they take longest, and
 # are listed in that order.
@@ -84,7 +87,7 @@ function(register_kind prefix kind server patience)
     SERVER_UNDER_TEST=set:${server} SERVER_PATIENCE=set:${patience} SIMULATOR=set:$<TARGET_FILE:raft-sim>)
 endfunction()
 
-set(kinds crash start membership session retry watch stop raft-port token)
+set(kinds crash membership session retry watch stop raft-port token)
 foreach(tree ${LIBRAFT_TEST_SERVERS})
   cmake_path(GET tree FILENAME name)
   foreach(kind ${kinds})
@@ -96,9 +99,14 @@ endforeach()
 # A sanitizer's runtime does not go with a preloaded library; and the demo is a script around the
 # same server.
 if(NOT LIBRAFT_SANITIZE)
-  list(PREPEND kinds beginning moving sync documents disk-full space)
+  list(PREPEND kinds beginning moving sync documents disk-full space start)
   list(APPEND kinds ui healing clients offline replace snapshot-crash power-cut demo three-nodes)
 endif()
+set(quick_kinds crash healing membership power-cut retry session stop token watch)
 foreach(kind ${kinds})
-  register_kind("" ${kind} $<TARGET_FILE:kvserver> 10)
+  set(tier)
+  if(kind IN_LIST quick_kinds)
+    set(tier QUICK)
+  endif()
+  register_kind("" ${kind} $<TARGET_FILE:kvserver> 10 ${tier})
 endforeach()

@@ -14,7 +14,7 @@
 #include "system/document.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::beginning_cases {
 
 namespace {
 
@@ -169,7 +169,7 @@ TEST_CASE("a joining node that dies at any step joins when it is started again",
 }
 
 TEST_CASE("a node that waits to be added goes on waiting after a restart", "[system][beginning]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   cluster.start_new(2, "--join=wait");
   // It answers HTTP before that.
@@ -204,7 +204,7 @@ TEST_CASE("joining with the data of another cluster is refused", "[system][begin
 
 TEST_CASE("a member does not wait for the target of a --join that it ignores",
           "[system][beginning]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   REQUIRE(cluster.stop(1) == Ended{0, 0});
   const OccupiedPort silent;  // Whoever dials it is neither refused nor answered.
@@ -217,7 +217,7 @@ TEST_CASE("a member does not wait for the target of a --join that it ignores",
 
 TEST_CASE("a node that cannot be asked is not added, and nobody waits for it",
           "[system][beginning][O11]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   const OccupiedPort silent;
   const std::string nobody = free_address();
@@ -242,7 +242,7 @@ TEST_CASE("a node that cannot be asked is not added, and nobody waits for it",
 }
 
 TEST_CASE("a node with another id than the announced one is not added", "[system][beginning]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   cluster.start_new(3, "--join=wait");
   wait_for("node 3 waits", [&] { return cluster.client(3).get("/livez").status == 200; });
@@ -287,4 +287,4 @@ TEST_CASE("systemd hears that a node is ready only once it has joined", "[system
   ::close(systemd);
 }
 
-}  // namespace system_test
+}  // namespace system_test::beginning_cases

@@ -41,7 +41,7 @@ Browser::Browser()
       driver_(driver(folder_, address_)),
       client_(address_, std::chrono::seconds(30)) {
   wait_for("chromedriver answers", [&] {
-    if (!driver_.is_running()) FAIL("chromedriver does not start; tests/run installs it");
+    if (!driver_.is_running()) FAIL("chromedriver does not start; tests/run --long installs it");
     return client_.get("/status").status == 200;
   });
   session_ = ask("", capabilities()).at("sessionId").as_string().c_str();

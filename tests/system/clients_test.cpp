@@ -10,7 +10,7 @@
 #include "system/cluster.hpp"
 #include "system/document.hpp"
 
-namespace system_test {
+namespace system_test::clients_cases {
 
 namespace {
 
@@ -174,4 +174,4 @@ TEST_CASE("ccache works with a cache a fifth the size of its output", "[system][
   CHECK(status().at("full") == false);
 }
 
-}  // namespace system_test
+}  // namespace system_test::clients_cases

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include <algorithm>
 #include <boost/json/value.hpp>
 #include <exception>
 #include <fstream>
@@ -66,8 +67,7 @@ Cluster::~Cluster() {
 }
 
 void Cluster::found(int size) {
-  start_new(1, "--bootstrap=true");
-  wait_ready(1);
+  bootstrap_at_once();
   for (int id = 2; id <= size; ++id) {
     start_new(id, "--join=" + http(1));
     wait_voter(id);
@@ -75,11 +75,22 @@ void Cluster::found(int size) {
   }
 }
 
+// A founder listens for former peers for two seconds, unless the system has just chosen its port.
+// Certificates name 127.0.0.1, so a cluster with TLS has to wait.
+void Cluster::bootstrap_at_once() {
+  const bool has_tls = std::ranges::any_of(
+      options_, [](const std::string& option) { return option.starts_with("--tls-ca="); });
+  start_new(1, "--bootstrap=true", has_tls ? "" : private_host() + ":0");
+  wait_ready(1);
+  nodes_.at(1).raft =
+      client(1).get("/v1/cluster").json().at("members").at(0).at("raft").as_string();
+}
+
 // A port that was free a moment ago may be taken by now: then others are tried.
-void Cluster::start_new(int id, const std::string& how) {
+void Cluster::start_new(int id, const std::string& how, const std::string& raft) {
   for (int tries = 0; tries < 5; ++tries) {
     nodes_[id].http = free_address();
-    nodes_[id].raft = free_address();
+    nodes_[id].raft = raft.empty() ? free_address() : raft;
     const std::size_t log_before = log(id).size();
     launch(id, {how, "--store=" + store_});
     if (!lost_its_port(id, log_before)) return;

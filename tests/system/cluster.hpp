@@ -46,7 +46,7 @@ class TemporaryFolder {
 
 using Words = std::vector<std::string>;
 
-/// Every process test runs over both stores.
+/// Runs a test with both stores. For tests in which the store plays a part.
 inline const char* any_store() { return GENERATE("memory", "rocksdb"); }
 
 class Cluster {
@@ -60,7 +60,7 @@ class Cluster {
   void found(int size = 3);
 
   /// Starts a node for the first time, with --bootstrap=true or --join=..., and does not wait.
-  void start_new(int id, const std::string& how);
+  void start_new(int id, const std::string& how, const std::string& raft = {});
   /// Starts it again with --http, --raft and --node only.
   void restart(int id);
   /// The same, and waits until it is ready.
@@ -115,6 +115,7 @@ class Cluster {
     std::unique_ptr<Process> process;
   };
 
+  void bootstrap_at_once();
   void launch(int id, const Words& more);
   std::filesystem::path switches(int id) const;
   bool lost_its_port(int id, std::size_t log_before);

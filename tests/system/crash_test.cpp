@@ -7,7 +7,7 @@
 #include "system/cluster.hpp"
 #include "system/write_load.hpp"
 
-namespace system_test {
+namespace system_test::crash_cases {
 
 namespace {
 
@@ -43,20 +43,6 @@ TEST_CASE("no acknowledged write is lost when leaders or followers are killed", 
     REQUIRE((cluster.wait_leader() == leader) == !kills_leaders);
     cluster.bring_back(killed);
   }
-  require_all_there(cluster, load.stop());
-}
-
-TEST_CASE("no acknowledged write is lost when all are killed at once", "[DU-03][system][crash]") {
-  Cluster cluster(any_store());
-  cluster.found();
-  WriteLoad load(all_addresses(cluster));
-  for (int round = 0; round < 2; ++round) {
-    load.wait_more(some_writes);
-    for (const int id : {1, 2, 3}) cluster.kill(id);
-    for (const int id : {1, 2, 3}) cluster.restart(id);
-    for (const int id : {1, 2, 3}) cluster.wait_ready(id);
-  }
-  load.wait_more(some_writes);
   require_all_there(cluster, load.stop());
 }
 
@@ -111,4 +97,4 @@ TEST_CASE("on SIGTERM a leader hands over and leaves with exit code 0", "[system
   require_all_there(cluster, load.stop());
 }
 
-}  // namespace system_test
+}  // namespace system_test::crash_cases

@@ -6,7 +6,7 @@
 
 #include "system/browser.hpp"
 
-namespace system_test {
+namespace system_test::dashboard_cases {
 namespace {
 
 std::string page_of(const Cluster& cluster, int id) { return "http://" + cluster.http(id) + "/ui"; }
@@ -173,4 +173,4 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
            [&] { return cluster.log(viewed).find("n" + silence) != std::string::npos; });
 }
 
-}  // namespace system_test
+}  // namespace system_test::dashboard_cases

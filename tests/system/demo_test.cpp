@@ -11,7 +11,7 @@
 #include "system/document.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::demo_cases {
 
 namespace {
 
@@ -124,4 +124,4 @@ TEST_CASE("the demo starts three nodes, shows commands that work and ends with C
   CHECK(demo.interrupt() == Ended{0, 0});
 }
 
-}  // namespace system_test
+}  // namespace system_test::demo_cases

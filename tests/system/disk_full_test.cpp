@@ -7,7 +7,7 @@
 #include "system/cluster.hpp"
 #include "system/write_load.hpp"
 
-namespace system_test {
+namespace system_test::disk_full_cases {
 
 namespace {
 
@@ -148,4 +148,4 @@ TEST_CASE("a cluster of one whose disk is full answers reads and goes on", "[sys
   CHECK(cluster.client(1).get("/v1/kv/before").body == "x");
 }
 
-}  // namespace system_test
+}  // namespace system_test::disk_full_cases

@@ -5,12 +5,13 @@
 #include <set>
 #include <sstream>
 
+#include "support/skip.hpp"
 #include "system/binaries.hpp"
 #include "system/cluster.hpp"
 #include "system/document.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::documents_cases {
 
 namespace {
 
@@ -100,6 +101,10 @@ void run(const fs::path& folder, const std::string& commands) {
   INFO(commands << "\n--- printed\n" << read_all(command.log));
   INFO("--- servers\n" << read_all(folder / "servers.log"));
   CHECK(ended == Ended{0, 0});
+  std::ifstream printed(command.log);
+  for (std::string line; std::getline(printed, line);) {
+    if (line.starts_with("skipped: ")) test_support::report_skip(line.substr(line.find(' ') + 1));
+  }
 }
 
 }  // namespace
@@ -134,4 +139,4 @@ TEST_CASE("the files for operators name what exists", "[system][documents]") {
   run(folder.path(), commands);
 }
 
-}  // namespace system_test
+}  // namespace system_test::documents_cases

@@ -5,7 +5,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::former_cluster_cases {
 
 namespace {
 
@@ -92,4 +92,4 @@ TEST_CASE("a recovered cluster gives out no index again", "[system][offline]") {
   for (const int id : {1, 3}) check_clients_are_told(cluster, id, kept_at, lost);
 }
 
-}  // namespace system_test
+}  // namespace system_test::former_cluster_cases

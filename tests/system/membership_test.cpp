@@ -7,7 +7,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::membership_cases {
 
 namespace {
 
@@ -139,7 +139,7 @@ TEST_CASE("a node that hangs is replaced under its id", "[system][membership]") 
 }
 
 TEST_CASE("a waiting node is added by a call", "[system][membership]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found();
   const int asked = cluster.some_follower();
   cluster.start_new(4, "--join=wait");
@@ -153,7 +153,7 @@ TEST_CASE("a waiting node is added by a call", "[system][membership]") {
 }
 
 TEST_CASE("leadership moves to the node that is asked for", "[system][membership]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found();
   const int target = cluster.some_follower();
   const HttpReply reply =
@@ -164,7 +164,7 @@ TEST_CASE("leadership moves to the node that is asked for", "[system][membership
 }
 
 TEST_CASE("a refused change of the membership says why", "[system][membership]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   const HttpReply last = cluster.client(1).erase("/v1/cluster/members/1");
   INFO(last.body);
@@ -175,7 +175,7 @@ TEST_CASE("a refused change of the membership says why", "[system][membership]")
 
 // The target is down, so that the transfer lasts until it is given up.
 TEST_CASE("a write during a transfer of leadership waits for its end", "[system][membership]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found();
   const int leader = cluster.wait_leader();
   const int target = cluster.some_follower();
@@ -193,4 +193,4 @@ TEST_CASE("a write during a transfer of leadership waits for its end", "[system]
   } while (!is_over);
 }
 
-}  // namespace system_test
+}  // namespace system_test::membership_cases

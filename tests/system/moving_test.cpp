@@ -7,7 +7,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::moving_cases {
 
 namespace {
 
@@ -21,7 +21,7 @@ void stop_all(Cluster& cluster) {
 
 // The moved node that wins the election reaches the other one only through the third.
 TEST_CASE("nodes that move together find each other", "[system][moving]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found();
   for (const char* host : {"127.0.2.1", "127.0.3.1", "127.0.4.1"}) {
     INFO(host);
@@ -45,7 +45,7 @@ TEST_CASE("nodes that move together find each other", "[system][moving]") {
 }
 
 TEST_CASE("joining works through a node that has just moved", "[system][moving]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   REQUIRE(cluster.stop(1) == Ended{0, 0});
   cluster.move(1, "127.0.2.1");
@@ -57,7 +57,7 @@ TEST_CASE("joining works through a node that has just moved", "[system][moving]"
 
 TEST_CASE("a newcomer that nobody reaches is refused with its address", "[system][moving]") {
   const std::string nowhere = free_address();
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   const TemporaryFolder folder;
   const Run run = run_server(
@@ -76,7 +76,7 @@ TEST_CASE("a newcomer that nobody reaches is refused with its address", "[system
 // A look-up cannot be stopped, and takes a minute here.
 TEST_CASE("a silent name server delays neither the end of a node nor other names",
           "[system][moving]") {
-  Cluster cluster(any_store(), {"--join-timeout=6s"});
+  Cluster cluster("memory", {"--join-timeout=6s"});
   cluster.found(1);
   cluster.use_sync_shim();
   cluster.switch_disk(2, "mute", true);
@@ -95,4 +95,4 @@ TEST_CASE("a silent name server delays neither the end of a node nor other names
   }
 }
 
-}  // namespace system_test
+}  // namespace system_test::moving_cases

@@ -4,9 +4,10 @@
 #include <catch2/catch.hpp>
 #include <fstream>
 
+#include "support/skip.hpp"
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::offline_cases {
 
 namespace {
 
@@ -146,8 +147,9 @@ TEST_CASE("recover leaves the directory of another user alone", "[system][offlin
   Cluster cluster("memory");
   cluster.found(1);
   REQUIRE(cluster.stop(1) == Ended{0, 0});
-  // Only root can give files away.
-  if (::chown((cluster.data(1) / "log").c_str(), 65534, 65534) != 0) return;
+  if (::chown((cluster.data(1) / "log").c_str(), 65534, 65534) != 0) {
+    return test_support::report_skip("only root can give a data directory to another user");
+  }
   const Run run = run_on(cluster, 1, "recover", {"--keep=1", "--yes"});
   CHECK(run.ended == Ended{77, 0});
   CHECK(mentions(run, "runuser -u nobody --"));
@@ -221,4 +223,4 @@ TEST_CASE("what is no whole backup founds nothing", "[system][offline]") {
   CHECK_FALSE(std::filesystem::exists(folder.path() / "data"));
 }
 
-}  // namespace system_test
+}  // namespace system_test::offline_cases

@@ -56,20 +56,27 @@ ends_at_once() {  # ends_at_once [COMMAND...]: the command starts the node, perh
 }
 ends_at_once
 container=(unshare --map-root-user --pid --kill-child)
-if "${container[@]}" true && [ -e /proc/$$/task/$$/children ]; then ends_at_once "${container[@]}"; fi
+if "${container[@]}" true && [ -e /proc/$$/task/$$/children ]; then
+  ends_at_once "${container[@]}"
+else
+  echo "skipped: this machine makes no namespace in which a node is process 1"
+fi
+
+has() { command -v "$1" || { echo "skipped: $1 is missing" && false; }; }
 
 # With the real program in the place where it is not installed.
 for unit in kvserver@.service kvserver-replace@.service; do
   sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/$unit" >$unit
-  if command -v systemd-analyze; then
+  if has systemd-analyze; then
     systemd-analyze verify "$PWD/$unit"
     systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/$unit" >security
   fi
 done
 # By default systemd gives up after five starts in ten seconds, as on a disk that is full for a while.
 grep -qx StartLimitIntervalSec=0 kvserver@.service
-if command -v promtool; then promtool check rules "$ops/alerts.yaml"; fi
-if docker compose version; then docker compose -f "$ops/compose.yaml" config -q; fi
-if python3 -c 'import yaml'; then
-  python3 -c 'import sys, yaml; [yaml.safe_load(open(f)) for f in sys.argv[1:]]' "$ops"/*.yaml
+if has promtool; then promtool check rules "$ops/alerts.yaml"; fi
+if docker compose version; then
+  docker compose -f "$ops/compose.yaml" config -q
+elif has docker-compose; then
+  docker-compose -f "$ops/compose.yaml" config -q
 fi

@@ -56,10 +56,14 @@ std::uint16_t take_block() {
   throw std::runtime_error("other test programs use all ports");
 }
 
-std::uint16_t next_candidate() {
+std::uint16_t own_block() {
   static const std::uint16_t block = take_block();
+  return block;
+}
+
+std::uint16_t next_candidate() {
   static unsigned next = 0;
-  return static_cast<std::uint16_t>(block + 1 + next++ % (block_size - 1));
+  return static_cast<std::uint16_t>(own_block() + 1 + next++ % (block_size - 1));
 }
 
 // A bound socket and its port.
@@ -97,6 +101,12 @@ std::string free_address() {
   return to_text(bound.port);
 }
 
+std::string private_host() {
+  static unsigned next = 0;
+  return "127.1." + std::to_string(own_block() / block_size) + "." +
+         std::to_string(1 + next++ % 254);
+}
+
 std::string free_decade() {
   for (int tries = 0; tries < 1000; ++tries) {
     std::string address = free_address();
@@ -124,7 +134,8 @@ OccupiedPort::~OccupiedPort() { close(socket_); }
 
 bool closes_after(const std::string& address, const std::string& bytes) {
   const auto port = static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1)));
-  const sockaddr_in to = loopback(port);
+  sockaddr_in to = loopback(port);
+  inet_pton(AF_INET, address.substr(0, address.rfind(':')).c_str(), &to.sin_addr);
   const int handle = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   bool closed = false;
   if (connect(handle, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0) {

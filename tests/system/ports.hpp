@@ -12,6 +12,10 @@ std::string free_address();
 /// The same without its last digit: 0 to 2 in its place are three addresses where nobody listens.
 std::string free_decade();
 
+/// An address of loopback that no other caller or test program gets. Outgoing connections come from
+/// 127.0.0.1, so any port there stays free while its node is down.
+std::string private_host();
+
 /// Listens on a free port for as long as it lives, and never accepts.
 class OccupiedPort {
  public:

@@ -9,7 +9,7 @@
 #include "system/document.hpp"
 #include "system/write_load.hpp"
 
-namespace system_test {
+namespace system_test::power_cut_cases {
 
 namespace {
 
@@ -88,7 +88,7 @@ TEST_CASE("a start after a kill may lose power at any of its syncs", "[system][p
 }
 
 TEST_CASE("no acknowledged write is lost when all are killed and then lose power",
-          "[system][power-cut]") {
+          "[DU-03][system][power-cut]") {
   Cluster cluster(any_store(), {"--snapshot-log-bytes=64KiB"});
   cluster.use_sync_shim();
   cluster.found();
@@ -107,4 +107,4 @@ TEST_CASE("no acknowledged write is lost when all are killed and then lose power
   require_all_there(cluster, load.stop());
 }
 
-}  // namespace system_test
+}  // namespace system_test::power_cut_cases

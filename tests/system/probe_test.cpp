@@ -8,10 +8,10 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::probe_cases {
 
 TEST_CASE("a node that still looks for its cluster is alive and not ready", "[system][start]") {
-  Cluster cluster(any_store(), {"--join-timeout=60s"});
+  Cluster cluster("memory", {"--join-timeout=60s"});
   cluster.start_new(1, "--join=" + free_address());
   wait_for("the node is alive", [&] { return cluster.client(1).get("/livez").status == 200; });
   const HttpReply ready = cluster.client(1).get("/readyz");
@@ -69,4 +69,4 @@ TEST_CASE("all of a data directory is for its owner only", "[system][start]") {
   }
 }
 
-}  // namespace system_test
+}  // namespace system_test::probe_cases

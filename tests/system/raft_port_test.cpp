@@ -7,7 +7,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::raft_port_cases {
 
 namespace {
 
@@ -23,7 +23,7 @@ std::int64_t frames_rejected(const Cluster& cluster, int id) {
 
 TEST_CASE("garbage on the Raft port is closed and counted, and harms nobody",
           "[system][raft-port][P01]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found();
   const int leader = cluster.wait_leader();
   std::mt19937 random(1);
@@ -87,4 +87,4 @@ TEST_CASE("a node warns when its CA expires before its own certificate", "[syste
   CHECK_THAT(cluster.log(1), Catch::Contains("starts: TLS is on, tokens are off"));
 }
 
-}  // namespace system_test
+}  // namespace system_test::raft_port_cases

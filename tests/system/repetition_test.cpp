@@ -4,7 +4,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::repetition_cases {
 
 namespace {
 
@@ -103,4 +103,4 @@ TEST_CASE("a value that was read by writes leaves the cluster with its key", "[s
   }
 }
 
-}  // namespace system_test
+}  // namespace system_test::repetition_cases

@@ -5,7 +5,7 @@
 #include "system/cluster.hpp"
 #include "system/document.hpp"
 
-namespace system_test {
+namespace system_test::replace_cases {
 
 namespace {
 
@@ -144,4 +144,4 @@ TEST_CASE("replace changes nothing where it would do harm", "[system][replace]")
   CHECK(cluster.client(3).get("/v1/cluster").json().at("members").as_array().size() == 3);
 }
 
-}  // namespace system_test
+}  // namespace system_test::replace_cases

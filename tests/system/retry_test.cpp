@@ -12,7 +12,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::retry_cases {
 
 namespace {
 
@@ -162,4 +162,4 @@ TEST_CASE("writes that are repeated until they are answered are executed once ea
   CHECK(last.headers.at("x-kv-version") == std::to_string(next));
 }
 
-}  // namespace system_test
+}  // namespace system_test::retry_cases

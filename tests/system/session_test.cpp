@@ -6,7 +6,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::session_cases {
 
 namespace {
 
@@ -103,7 +103,7 @@ TEST_CASE("the session of the documents works to the letter", "[system][session]
 }
 
 TEST_CASE("a bench tells what the cluster does, and leaves nothing behind", "[system][session]") {
-  Cluster cluster(any_store());
+  Cluster cluster("memory");
   cluster.found(1);
   const TemporaryFolder folder;
   const std::string server = cluster.http(1);
@@ -117,4 +117,4 @@ TEST_CASE("a bench tells what the cluster does, and leaves nothing behind", "[sy
   CHECK(run_server(folder, {"bench", nobody, "--seconds=1"}).ended == Ended{failure, 0});
 }
 
-}  // namespace system_test
+}  // namespace system_test::session_cases

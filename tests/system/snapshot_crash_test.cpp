@@ -8,7 +8,7 @@
 #include "system/cluster.hpp"
 #include "system/write_load.hpp"
 
-namespace system_test {
+namespace system_test::snapshot_crash_cases {
 
 namespace {
 
@@ -77,4 +77,4 @@ TEST_CASE("no acknowledged write is lost when nodes die between snapshots and cu
   require_all_there(cluster, load.stop());
 }
 
-}  // namespace system_test
+}  // namespace system_test::snapshot_crash_cases

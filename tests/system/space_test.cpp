@@ -7,7 +7,7 @@
 #include "system/cluster.hpp"
 #include "system/document.hpp"
 
-namespace system_test {
+namespace system_test::space_cases {
 
 namespace {
 
@@ -148,4 +148,4 @@ TEST_CASE("a full cache catches up by snapshot within the memory of its default 
   CHECK(std::stoi(status.substr(status.find(field) + field.size())) < 256 * 1024);
 }
 
-}  // namespace system_test
+}  // namespace system_test::space_cases

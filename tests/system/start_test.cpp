@@ -14,7 +14,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::start_cases {
 
 namespace {
 
@@ -54,34 +54,14 @@ bool mentions(const Run& run, const std::string& text) {
 
 }  // namespace
 
+// tests/http/options_test.cpp has the table of wrong flags.
 TEST_CASE("wrong flags end with exit code 2 and name the flag", "[system][start]") {
   const TemporaryFolder folder;
-  struct Row {
-    const char* flag;
-    const char* named;
-  };
-  const Row row = GENERATE(values<Row>({{"--no-such-flag=1", "no-such-flag"},
-                                        {"--bootstra", "bootstra"},
-                                        {"stray", "stray"},
-                                        {"--http=nonsense", "nonsense"},
-                                        {"--http=127.0.0.1:99999", "99999"},
-                                        {"--raft=nonsense", "nonsense"},
-                                        {"--node=zero", "zero"},
-                                        {"--node=0", "node"},
-                                        {"--store=tape", "tape"},
-                                        {"--join-timeout=5x", "5x"},
-                                        {"--max-value=1furlong", "1furlong"}}));
-  Words words = {"--http=" + free_address(), "--raft=" + free_address(), "--node=1", "--bootstrap"};
-  const std::string flag = row.flag;
-  const std::string name = flag.substr(0, flag.find('=') + 1);
-  // The wrong one takes the place of the right one.
-  std::erase_if(words,
-                [&](const std::string& word) { return !name.empty() && word.starts_with(name); });
-  words.push_back(flag);
-  const Run run = run_server(folder, words);
+  const Run run = run_server(folder, {"--http=" + free_address(), "--raft=" + free_address(),
+                                      "--node=1", "--bootstrap", "--store=tape"});
   INFO(run.log);
   CHECK(run.ended == Ended{exit_code::usage, 0});
-  CHECK(mentions(run, row.named));
+  CHECK(mentions(run, "tape"));
   CHECK_FALSE(std::filesystem::exists(folder.path() / "data"));
 }
 
@@ -252,15 +232,15 @@ TEST_CASE("a new cluster begins at the newest version unless that is held",
   cluster.start_new(1, "--bootstrap=true");
   cluster.wait_ready(1);
   wait_for("a new cluster has the newest version",
-           [&] { return status(1).at("cluster_version") == 2; });
+           [&] { return status(1).at("cluster_version") == 3; });
 
   Cluster held("memory", {"--hold-version=1"});
   held.found(1);
   CHECK(held.client(1).put("/v1/kv/k", "v").status == 201);
   const auto members = held.client(1).get("/v1/cluster").json();
   CHECK(members.at("cluster_version") == 1);
-  CHECK(members.at("members").at(0).at("max_version") == 2);
+  CHECK(members.at("members").at(0).at("max_version") == 3);
   CHECK(members.at("members").at(0).at("hold_version") == 1);
 }
 
-}  // namespace system_test
+}  // namespace system_test::start_cases

@@ -14,7 +14,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::stop_cases {
 namespace {
 
 namespace asio = boost::asio;
@@ -96,4 +96,4 @@ TEST_CASE("a log that is not read stops neither the node nor its end", "[system]
   ::close(collector);
 }
 
-}  // namespace system_test
+}  // namespace system_test::stop_cases

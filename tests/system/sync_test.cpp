@@ -6,7 +6,7 @@
 #include "system/cluster.hpp"
 #include "system/write_load.hpp"
 
-namespace system_test {
+namespace system_test::sync_cases {
 
 namespace {
 
@@ -120,4 +120,4 @@ TEST_CASE("disks that stand still together unseat nobody", "[system][sync]") {
   require_all_there(cluster, load.stop());
 }
 
-}  // namespace system_test
+}  // namespace system_test::sync_cases

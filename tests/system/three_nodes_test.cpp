@@ -15,7 +15,7 @@
 #include "system/cluster.hpp"
 #include "system/ports.hpp"
 
-namespace system_test {
+namespace system_test::three_nodes_cases {
 
 namespace {
 
@@ -148,4 +148,4 @@ TEST_CASE("three nodes do each job once while one after the other is killed", "[
   CHECK(jobs.size() <= answered.size() + unanswered.size());
 }
 
-}  // namespace system_test
+}  // namespace system_test::three_nodes_cases

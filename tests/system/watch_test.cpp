@@ -7,7 +7,7 @@
 
 #include "system/cluster.hpp"
 
-namespace system_test {
+namespace system_test::watch_cases {
 namespace {
 
 struct Event {
@@ -132,4 +132,4 @@ TEST_CASE("a long poll at a follower hears of a write at the leader", "[system][
   CHECK(polled.headers["etag"] == "\"" + std::to_string(after) + "\"");
 }
 
-}  // namespace system_test
+}  // namespace system_test::watch_cases

@@ -3,13 +3,15 @@ if(NOT clang_format)
   set(clang_format clang-format-14)
 endif()
 
-raft_test(tidy_test SOURCES
+raft_test_program(tidy_test SOURCES
   files_test.cpp
   layer_rules.cpp
   layers_test.cpp
   source_tree.cpp
   tables_test.cpp
   text_test.cpp)
+raft_register(tidy_test QUICK COMMAND tidy_test "~[format]")
+raft_register(tidy_format COMMAND tidy_test "[format]")
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")
 set_source_files_properties(text_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON

@@ -4,6 +4,7 @@
 #include <regex>
 #include <set>
 
+#include "support/skip.hpp"
 #include "tidy/source_tree.hpp"
 
 namespace tidy {
@@ -71,7 +72,8 @@ TEST_CASE("no work is left open in a comment", "[tidy][text]") {
 TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]") {
   auto files = with_extension(files_below("tests"), {".cpp", ".hpp"});
   std::erase_if(files, [](const fs::path& file) {
-    return is_below(file, "tests/system") || is_below(file, "tests/bench");
+    return is_below(file, "tests/system") || is_below(file, "tests/bench") ||
+           is_below(file, "tests/compat/examples");  // Copies of programs that are no tests.
   });
   expect_nowhere(files,
                  std::regex("\\b(sleep"
@@ -83,14 +85,13 @@ TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]")
 }
 
 // The formatting changes from one version of clang-format to the next; ours is 14.
-TEST_CASE("all code is formatted", "[tidy][text]") {
+TEST_CASE("all code is formatted", "[tidy][format]") {
   const std::string tool = CLANG_FORMAT;
   const Printed version = run(tool + " --version");
   INFO("looked for clang-format-14: " << version.text);
   REQUIRE(version.status == 0);
   if (version.text.find("version 14.") == std::string::npos) {
-    WARN("not checked: " << tool << " is not version 14");
-    return;
+    return test_support::report_skip("the formatting needs version 14 of " + tool);
   }
   std::string command = "cd '" + root().native() + "' && " + tool + " --dry-run --Werror";
   for (const fs::path& file : with_extension(files_below(""), {".cpp", ".hpp"})) {

@@ -1,4 +1,4 @@
-raft_test(util_test SOURCES
+raft_test(util_test QUICK SOURCES
   bytes_test.cpp
   crc32c_test.cpp
   error_test.cpp

@@ -1,4 +1,4 @@
-raft_test(wire_test APART SOURCES
+raft_test(wire_test QUICK SOURCES
   backoff_test.cpp
   connection_machine_test.cpp
   frame_test.cpp

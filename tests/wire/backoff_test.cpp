@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstdint>
 
+namespace backoff_cases {
+
 using namespace raft;
 using namespace raft::wire;
 using namespace std::chrono_literals;
@@ -34,3 +36,5 @@ TEST_CASE("pauses differ with the random value", "[wire][backoff]") {
   Backoff second({20ms, 2s});
   CHECK(first.next(0) != second.next(5'000'000));
 }
+
+}  // namespace backoff_cases

@@ -7,7 +7,7 @@
 #include "protocol/random_messages.hpp"
 #include "wire/machines.hpp"
 
-namespace raft::wire {
+namespace raft::wire::connection_machine_cases {
 namespace {
 
 Message to_2(MessageBody body = TimeoutNow{}) { return {{1}, {2}, {1}, std::move(body)}; }
@@ -325,4 +325,4 @@ TEST_CASE("well framed noise closes the connection or is a valid message", "[wir
   }
 }
 
-}  // namespace raft::wire
+}  // namespace raft::wire::connection_machine_cases

@@ -8,7 +8,7 @@
 #include "protocol/allocations.hpp"
 #include "util/crc32c.hpp"
 
-namespace raft::wire {
+namespace raft::wire::frame_cases {
 namespace {
 
 Bytes frame(std::uint8_t version, FrameType type, GroupId group, BytesView payload) {
@@ -141,4 +141,4 @@ TEST_CASE("no frame with a flipped bit is taken", "[wire][frame]") {
   }
 }
 
-}  // namespace raft::wire
+}  // namespace raft::wire::frame_cases

@@ -2,7 +2,7 @@
 
 #include "wire/machines.hpp"
 
-namespace raft::wire {
+namespace raft::wire::handshake_cases {
 namespace {
 
 Hello speaking(Hello hello, std::uint16_t min, std::uint16_t max) {
@@ -260,4 +260,4 @@ TEST_CASE("of two connections both ends keep the same one", "[wire][handshake]")
   }
 }
 
-}  // namespace raft::wire
+}  // namespace raft::wire::handshake_cases

@@ -9,7 +9,7 @@
 #include "protocol/service.hpp"
 #include "wire/frame.hpp"
 
-namespace raft {
+namespace raft::limits_cases {
 namespace {
 
 constexpr std::size_t client_bytes_max = 64;
@@ -90,4 +90,4 @@ TEST_CASE("a heartbeat takes 81 bytes and its reply 74", "[wire][limits]") {
   CHECK(wire::frame_header_bytes + bytes_of(MessageBody{HeartbeatReply{}}) == 74);
 }
 
-}  // namespace raft
+}  // namespace raft::limits_cases

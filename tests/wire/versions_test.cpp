@@ -4,7 +4,7 @@
 #include "util/printable.hpp"
 #include "wire/machines.hpp"
 
-namespace raft::wire {
+namespace raft::wire::versions_cases {
 namespace {
 
 /// Node 1, which speaks version 2, has dialled node 2, which speaks up to `version`.
@@ -138,4 +138,4 @@ TEST_CASE("the hello of release aa8bf2e is recognised", "[wire][versions]") {
              Catch::Contains("aa8bf2e") && Catch::Contains("stop all nodes"));
 }
 
-}  // namespace raft::wire
+}  // namespace raft::wire::versions_cases
