@@ -23,6 +23,15 @@ libraft_require(RocksDB "librocksdb-dev")
 if(RocksDB_VERSION VERSION_LESS 7.8)
   message(FATAL_ERROR "libraft needs RocksDB 7.8 or newer; ${RocksDB_DIR} has ${RocksDB_VERSION}.")
 endif()
+# A merge that cannot read a table drops data without an error (RocksDB's pull request 11782). The
+# fault came with 8.1, and 8.3.3, 8.5.1 and 8.6.3 mend it on their branches.
+if((RocksDB_VERSION VERSION_GREATER_EQUAL 8.1 AND RocksDB_VERSION VERSION_LESS 8.3.3) OR
+   (RocksDB_VERSION VERSION_GREATER_EQUAL 8.4 AND RocksDB_VERSION VERSION_LESS 8.5.1) OR
+   (RocksDB_VERSION VERSION_GREATER_EQUAL 8.6 AND RocksDB_VERSION VERSION_LESS 8.6.3))
+  message(FATAL_ERROR
+    "RocksDB ${RocksDB_VERSION} can lose data when it merges files after a read error. "
+    "Use 7.8 to 8.0, or 8.6.3 or newer, instead of the one in ${RocksDB_DIR}.")
+endif()
 libraft_require(OpenSSL "libssl-dev")
 libraft_require(Threads "libc6-dev")
 

@@ -49,6 +49,8 @@ if(NOT LIBRAFT_SANITIZE)
       watched_env.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
   raft_register(storage_crash_test COMMAND storage_crash_test PROPERTIES COST 1 TIMEOUT 900)
+  raft_register(rocksdb_versions
+    COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
 endif()
 
 # Apart, so that it can run under ThreadSanitizer without waiting for the others.
