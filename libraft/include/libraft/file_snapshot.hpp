@@ -1,5 +1,6 @@
 // Snapshots of a state machine whose state is a file or a folder. Both directions hold one slice of
-// the data in memory at a time.
+// the data in memory at a time. The holes of a sparse file are sent and restored as zeros, so it
+// takes its full size in a snapshot and on the disk that restores it.
 #pragma once
 
 #include <cstdint>
