@@ -25,6 +25,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       file_system_test.cpp
       folder_sync_test.cpp
       kv_engine_test.cpp
+      map_shortage_test.cpp
       ordered_map_test.cpp
       rocks_errors_test.cpp
       rocks_power_cut_test.cpp

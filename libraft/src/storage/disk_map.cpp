@@ -320,6 +320,9 @@ class DiskMap final : public DurableMap {
     applied_ = applied.value;
     // After storage_full the caller would continue with the old content, which is gone.
     if (auto flushed = database_->flush(); !flushed) return fail(flushed.error());
+    if (database_->durable() < applied) {
+      return fail(database_->error_of(Status::IOError("the restored state is not in the files")));
+    }
     // Else the old files go when others are merged with them, which may be never.
     const rocksdb::Slice begin = to_slice(old);
     const Bytes last = storage::end_of(old);

@@ -116,6 +116,30 @@ bool has_tables(const std::string& path) {
   return false;
 }
 
+bool is_all_flushed(rocksdb::DB& db) {
+  const auto is_zero = [&db](const std::string& property) {
+    std::uint64_t number = 0;
+    return db.GetIntProperty(property, &number) && number == 0;
+  };
+  return is_zero(rocksdb::DB::Properties::kNumImmutableMemTable) &&
+         is_zero(rocksdb::DB::Properties::kNumRunningFlushes);
+}
+
+// Once RocksDB before 8.9 has recovered from a full disk, Flush() starts a flush and returns at
+// once. It still reports a background error, so it is called again now and then.
+template <class Predicate>
+rocksdb::Status flush_until(rocksdb::DB& db, const rocksdb::FlushOptions& options,
+                            Predicate is_done) {
+  constexpr int polls_per_flush = 100;
+  for (int polls = 0;; polls = (polls + 1) % polls_per_flush) {
+    if (polls == 0) {
+      if (rocksdb::Status status = db.Flush(options); !status.ok()) return status;
+    }
+    if (is_done()) return {};
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
+}
+
 rocksdb::Options make_options(const DiskMapOptions& options) {
   auto table = common_table_options(rocksdb::NewLRUCache(options.block_cache_bytes));
   table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
@@ -224,6 +248,10 @@ void MapDatabase::close() {
     db_->DisableManualCompaction();
     compactor_.join();
   }
+  // RocksDB may not wait for its own last flush. If this one fails, the log has the entries.
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;
+  flush_until(*db_, options, [this] { return is_all_flushed(*db_); }).PermitUncheckedError();
   rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
   while (!listener_->waits_for_space() && db_->Resume().IsBusy()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
@@ -330,7 +358,7 @@ void MapDatabase::request_flush(Index committed) const {
 }
 
 Result<void> MapDatabase::flush() const {
-  rocksdb::Status status = db_->Flush(rocksdb::FlushOptions{});
+  rocksdb::Status status = flush_until(*db_, {}, [this] { return is_all_flushed(*db_); });
   // The listener may not have heard of it yet.
   if (status.ok()) status = listener_->read(*db_);
   return status.IsNotFound() ? Result<void>{} : result_of(status);
@@ -356,6 +384,7 @@ bool MapDatabase::take_compaction_request() {
 
 // In small steps, since each keeps its input files until it ends and the disk may be short.
 void MapDatabase::compact() {
+  if (!flush_beside_writer()) return;
   const auto set_step = [this](std::uint64_t bytes) {
     db_->SetOptions({{"max_compaction_bytes", std::to_string(bytes)}}).PermitUncheckedError();
   };
@@ -367,6 +396,17 @@ void MapDatabase::compact() {
   // Corruption becomes damage(). After other failures the files stay as they are.
   static_cast<void>(result_of(db_->CompactRange(options, nullptr, nullptr)));
   set_step(usual_step);
+}
+
+// The writer may fill memtables without a pause, so only its last commit so far is waited for.
+Result<void> MapDatabase::flush_beside_writer() const {
+  Bytes bytes;
+  const bool has_commit = db_->Get({}, to_slice(applied_key), &bytes).ok();
+  const Index committed{has_commit ? util::Reader(bytes).u64() : 0};
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;
+  return result_of(
+      flush_until(*db_, options, [&] { return durable() >= committed || is_all_flushed(*db_); }));
 }
 
 rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {

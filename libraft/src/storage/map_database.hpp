@@ -82,7 +82,7 @@ class MapDatabase {
   Result<void> write(rocksdb::WriteBatch& batch) const;
   /// `committed` is in the memtable: what a flush that begins now will cover.
   void request_flush(Index committed) const;
-  /// Returns when everything written is in synced files.
+  /// Returns when everything written is in synced files. No thread may write meanwhile.
   Result<void> flush() const;
   /// Flushes and compacts everything on a thread of its own; once more if that is under way.
   void request_compaction() RAFT_EXCLUDES(mutex_);
@@ -96,6 +96,7 @@ class MapDatabase {
   Result<void> open_files(const rocksdb::Options& options, bool read_only);
   bool take_compaction_request() RAFT_EXCLUDES(mutex_);
   void compact() RAFT_EXCLUDES(mutex_);
+  Result<void> flush_beside_writer() const;
 
   const std::string path_;
   const DiskMapOptions options_;
