@@ -195,4 +195,57 @@ TEST_CASE("a map waits for its flushes after a full disk", "[storage][rocks][sho
   }
 }
 
+// Would catch errors that RocksDB takes for fatal while the map reports a pause.
+TEST_CASE("a flush is repeated after a quota or a lack of memory", "[storage][rocks][shortage]") {
+  std::list<Disk> disks;
+  for (const Fault& fault : {Fault{Call::append, ".sst", EDQUOT},
+                             {Call::append, ".sst", ENOMEM},
+                             {Call::sync, ".sst", EDQUOT},
+                             {Call::close, ".sst", EDQUOT},
+                             {Call::sync_folder, "", EDQUOT},
+                             {Call::append, "MANIFEST", EDQUOT},
+                             {Call::sync, "MANIFEST", ENOMEM}}) {
+    disks.emplace_back().begin_failing_flush(fault);
+  }
+  for (Disk& disk : disks) {
+    disk.await_recovery();
+    CHECK(disk.durable_after_reopening() == Index{2});
+  }
+}
+
+TEST_CASE("a map continues after a merge has met a quota or a lack of memory",
+          "[storage][rocks][shortage]") {
+  std::list<Disk> disks;
+  for (const Fault& fault : {Fault{Call::append, ".sst", EDQUOT},
+                             {Call::read, ".sst", ENOMEM},
+                             {Call::append, "MANIFEST", EDQUOT}}) {
+    const Disk& disk = disks.emplace_back();
+    for (const std::uint64_t index : {1U, 2U}) {
+      disk.commit(index);
+      check_done(disk.database->flush());
+    }
+    disk.files->arm(fault);
+    const rocksdb::Status merged = (*disk.database)->CompactRange({}, nullptr, nullptr);
+    REQUIRE_FALSE(merged.ok());
+    CHECK(disk.database->error_of(merged).code == Errc::storage_full);
+  }
+  for (const Disk& disk : disks) {
+    disk.commit(3);
+    disk.map->request_durable({3});
+    while (disk.map->durable_index() < Index{3}) std::this_thread::yield();
+  }
+}
+
+// Would catch a node that waits for a recovery which RocksDB never attempts.
+TEST_CASE("a fatal status is no shortage, whatever its text", "[storage][rocks][shortage]") {
+  using rocksdb::Status;
+  const Disk disk;
+  const auto code_of = [&](Status::Severity severity) {
+    return disk.database->error_of({Status::IOError("Disk quota exceeded"), severity}).code;
+  };
+  CHECK(code_of(Status::kHardError) == Errc::storage_full);
+  CHECK(code_of(Status::kFatalError) == Errc::storage_failed);
+  CHECK(code_of(Status::kUnrecoverableError) == Errc::storage_failed);
+}
+
 }  // namespace raft::map_shortage_cases

@@ -1,10 +1,12 @@
 #include "storage/map_database.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <mutex>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -79,32 +81,108 @@ class FlushListener final : public rocksdb::EventListener {
 
 namespace {
 
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+
 constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
 
-// RocksDB tries a flush or compaction again by itself, as it does on a full disk, if the error says
-// that this makes sense. It does where descriptors are short: their limit is no broken disk.
+// RocksDB repeats a flush or compaction by itself only after "no space" or an error that is marked
+// as retryable. A quota or a lack of memory or descriptors would be fatal.
+IOStatus marked(IOStatus status) {
+  if (status.ok()) return status;
+  const std::string text = status.ToString();
+  if (storage_error(text).code != Errc::storage_full) return status;
+  const bool lacks_descriptors =
+      text.find(std::generic_category().message(EMFILE)) != std::string::npos;
+  if (!status.IsNoSpace() && !lacks_descriptors) status = IOStatus::NoSpace(text);
+  status.SetRetryable(true);
+  return status;
+}
+
+// A failed sync may be a shortage here, unlike in the log: RocksDB abandons that table or manifest
+// and writes a new one.
+class PatientWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  IODebugContext* context) override {
+    return marked(target()->Append(data, options, context));
+  }
+  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
+                  const rocksdb::DataVerificationInfo& info, IODebugContext* context) override {
+    return marked(target()->Append(data, options, info, context));
+  }
+  IOStatus RangeSync(std::uint64_t offset, std::uint64_t bytes, const IOOptions& options,
+                     IODebugContext* context) override {
+    return marked(target()->RangeSync(offset, bytes, options, context));
+  }
+  IOStatus Sync(const IOOptions& options, IODebugContext* context) override {
+    return marked(target()->Sync(options, context));
+  }
+  IOStatus Fsync(const IOOptions& options, IODebugContext* context) override {
+    return marked(target()->Fsync(options, context));
+  }
+  IOStatus Close(const IOOptions& options, IODebugContext* context) override {
+    return marked(target()->Close(options, context));
+  }
+};
+
+class PatientTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  using FSRandomAccessFileOwnerWrapper::FSRandomAccessFileOwnerWrapper;
+
+  IOStatus Read(std::uint64_t offset, std::size_t bytes, const IOOptions& options,
+                rocksdb::Slice* result, char* scratch, IODebugContext* context) const override {
+    return marked(target()->Read(offset, bytes, options, result, scratch, context));
+  }
+};
+
+class PatientFolder final : public rocksdb::FSDirectoryWrapper {
+ public:
+  using FSDirectoryWrapper::FSDirectoryWrapper;
+
+  IOStatus Fsync(const IOOptions& options, IODebugContext* context) override {
+    return marked(FSDirectoryWrapper::Fsync(options, context));
+  }
+  IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* context,
+                               const rocksdb::DirFsyncOptions& reason) override {
+    return marked(FSDirectoryWrapper::FsyncWithDirOptions(options, context, reason));
+  }
+};
+
+// Marks the shortages of the calls that flushes, compactions and the manifest make.
 class PatientFiles final : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "PatientFiles"; }
 
-  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
-                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
-                                    rocksdb::IODebugContext* context) override {
-    return marked(target()->NewWritableFile(name, options, file, context));
+  IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* file,
+                           IODebugContext* context) override {
+    return wrap<PatientWritableFile>(target()->NewWritableFile(name, options, file, context), file);
   }
-  rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
-                                        const rocksdb::FileOptions& options,
-                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
-                                        rocksdb::IODebugContext* context) override {
-    return marked(target()->NewRandomAccessFile(name, options, file, context));
+  IOStatus NewRandomAccessFile(const std::string& name, const rocksdb::FileOptions& options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                               IODebugContext* context) override {
+    return wrap<PatientTable>(target()->NewRandomAccessFile(name, options, file, context), file);
+  }
+  IOStatus NewDirectory(const std::string& name, const IOOptions& options,
+                        std::unique_ptr<rocksdb::FSDirectory>* folder,
+                        IODebugContext* context) override {
+    return wrap<PatientFolder>(target()->NewDirectory(name, options, folder, context), folder);
+  }
+  IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
+                      IODebugContext* context) override {
+    return marked(target()->RenameFile(from, to, options, context));
   }
 
  private:
-  static rocksdb::IOStatus marked(rocksdb::IOStatus status) {
-    const bool passes = !status.ok() && storage_error(status.ToString()).code == Errc::storage_full;
-    if (passes) status.SetRetryable(true);
-    return status;
+  template <class Wrapper, class File>
+  static IOStatus wrap(IOStatus opened, std::unique_ptr<File>* file) {
+    if (opened.ok()) *file = std::make_unique<Wrapper>(std::move(*file));
+    return marked(std::move(opened));
   }
 };
 
@@ -306,6 +384,8 @@ Result<void> MapDatabase::verify(const rocksdb::LiveFileMetaData& table) const {
 
 Error MapDatabase::error_of(const rocksdb::Status& status) const {
   Error error = storage_error(path_ + ": " + status.ToString());
+  // RocksDB never recovers from such a status, whatever has caused it.
+  if (status.severity() >= rocksdb::Status::kFatalError) error.code = Errc::storage_failed;
   if (!status.IsCorruption()) return error;
   error.code = Errc::corrupt;
   const util::MutexLock lock(mutex_);
