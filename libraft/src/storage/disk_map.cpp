@@ -16,6 +16,7 @@
 #include <libraft/bytes.hpp>
 #include <libraft/ordered_map.hpp>
 #include "storage/map_database.hpp"
+#include "util/shared_mutex.hpp"
 
 namespace raft {
 namespace {
@@ -172,7 +173,7 @@ class DiskMap final : public DurableMap {
   }
 
   Result<void> scan(const Range& range, const Visitor& visit) const override {
-    std::shared_lock<std::shared_mutex> hold;
+    std::shared_lock<util::SharedMutex> hold;
     std::optional<rocksdb::ManagedSnapshot> moment;
     std::optional<MapScan> at;
     {
@@ -335,7 +336,7 @@ class DiskMap final : public DurableMap {
   const std::shared_ptr<MapDatabase> database_;
 
   // Set by the writer under the mutex, so that the writer reads it without and others with it.
-  mutable std::shared_mutex mutex_;
+  mutable util::SharedMutex mutex_;
   BytesView generation_;
   bool is_quarantined_ = false;
 

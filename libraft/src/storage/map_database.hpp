@@ -20,6 +20,7 @@
 #include <libraft/ordered_map.hpp>
 #include "storage/rocks_common.hpp"
 #include "util/mutex.hpp"
+#include "util/shared_mutex.hpp"
 
 namespace raft::storage {
 
@@ -51,7 +52,7 @@ class MapDatabase {
   /// holds. After an error the only calls are this one and the requests below.
   Result<void> start_anew() RAFT_EXCLUDES(mutex_);
   /// Keeps the database open, for a thread other than the one that calls start_anew().
-  std::shared_lock<std::shared_mutex> hold() const { return std::shared_lock(gate_); }
+  std::shared_lock<util::SharedMutex> hold() const { return std::shared_lock(gate_); }
 
   /// A snapshot that lasts until release() or start_anew(). Lock it only under a hold.
   using Moment = std::weak_ptr<rocksdb::ManagedSnapshot>;
@@ -102,7 +103,7 @@ class MapDatabase {
   const DiskMapOptions options_;
   const std::shared_ptr<FlushListener> listener_;
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
-  mutable std::shared_mutex gate_;
+  mutable util::SharedMutex gate_;
   std::shared_ptr<PacedDeletion> deleting_;
   std::unique_ptr<rocksdb::DB> db_;
   mutable util::Mutex mutex_;

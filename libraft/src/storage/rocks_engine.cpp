@@ -21,6 +21,7 @@
 #include "storage/rocks_iterator.hpp"
 #include "storage/wal_files.hpp"
 #include "storage/wal_tail.hpp"
+#include "util/shared_mutex.hpp"
 
 namespace raft::storage {
 namespace {
@@ -352,7 +353,7 @@ class RocksEngine::Impl {
       std::make_shared<PacedDeletion>(env_, folder_, growth_per_second);
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
   /// Held by readers, and by resume() alone while it exchanges the database.
-  mutable std::shared_mutex reopening_;
+  mutable util::SharedMutex reopening_;
   std::unique_ptr<rocksdb::DB> db_;      ///< Null: the last resume() found no space.
   std::uint64_t bytes_to_open_ = 0;      ///< When it was closed.
   bool is_waiting_ = false;              ///< The last try to open it found no space.
