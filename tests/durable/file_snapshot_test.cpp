@@ -105,6 +105,45 @@ TEST_CASE("a file is its bytes, also after its name is gone", "[files]") {
   CHECK(tree_at(scratch / "") == Tree{{"to", content}});
 }
 
+// Would catch a state that leaves its disk, or a restore that succeeds at another path.
+TEST_CASE("a restore follows symbolic links and keeps them", "[files][links]") {
+  const Scratch scratch;
+  plant(scratch / "", {{"app/", ""}, {"disk/bin/", ""}, {"disk/file", "old"}, {"disk/d/x", "old"}});
+  for (const std::string name : {"bin", "file", "d", "absent"}) {
+    fs::create_symlink("../disk/" + name, scratch / "app/" + name);
+  }
+  fs::create_symlink(scratch / "app/file", scratch / "app/chain");
+  const Tree links = tree_at(scratch / "app");
+  SECTION("to a file") {
+    const std::string path = scratch / GENERATE("app/file", "app/chain", "app/bin/../file");
+    restore_file(*snapshot_of("new"), path).value();
+    CHECK(tree_at(scratch / "disk").at("file") == "new");
+  }
+  SECTION("to a file that does not exist yet") {
+    restore_file(*snapshot_of("new"), scratch / "app/absent").value();
+    CHECK(tree_at(scratch / "disk")["absent"] == "new");
+  }
+  SECTION("to a folder") {
+    const std::string path = scratch / GENERATE("app/d", "app/d/", "app/d/.", "app/bin/../d");
+    restore_folder(*snapshot_of(golden_folder()), path).value();
+    CHECK(tree_at(scratch / "disk/d") == Tree{{"d/", ""}, {"d/f", "hi"}});
+    CHECK_FALSE(fs::exists(scratch / "disk/d.part"));
+  }
+  CHECK(tree_at(scratch / "app").size() == links.size());
+  for (const auto& entry : fs::directory_iterator(scratch / "app")) CHECK(entry.is_symlink());
+}
+
+TEST_CASE("a path that leads nowhere is refused, and no link replaces a file", "[files][links]") {
+  const Scratch scratch;
+  plant(scratch / "", {{"file", "old"}});
+  fs::create_symlink("loop", scratch / "loop");
+  fs::create_symlink("file", scratch / "link");
+  CHECK_FALSE(restore_file(*snapshot_of("new"), scratch / "loop"));
+  CHECK_FALSE(restore_file(*snapshot_of("new"), scratch / "missing/../file"));
+  CHECK(replace_path(scratch / "link", scratch / "file"));
+  CHECK(read_all(*snapshot_of_file(scratch / "file", AfterReading::keep)).value() == "old");
+}
+
 TEST_CASE("the format of a folder stays as it is", "[files][golden]") {
   const Scratch scratch;
   restore_folder(*snapshot_of(golden_folder()), scratch / "f").value();

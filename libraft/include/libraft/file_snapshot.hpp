@@ -34,6 +34,8 @@ std::unique_ptr<SnapshotReader> failed_snapshot(Error error);
 /// For restore(): writes a snapshot to `path` + ".part", and then moves that to `path` as
 /// replace_path() does. Only this user may read the result. An error before the move leaves `path`
 /// as it was, and removes the partial copy. Errors: the reader's, and those of storage_error().
+///
+/// If `path` is a symbolic link, it stays: the copy is written beside its target and replaces that.
 Result<void> restore_file(SnapshotReader& snapshot, const std::string& path);
 
 /// The same for a snapshot_of_folder(). Further errors: corrupt, newer_format.
@@ -42,6 +44,7 @@ Result<void> restore_folder(SnapshotReader& snapshot, const std::string& path);
 /// Moves a file or folder to `to`, and removes what was there. A power cut leaves at `to` either
 /// all of the old or all of the new, and after the return the new; it may leave the other one at
 /// `from`. Both must be on one file system, which must support RENAME_EXCHANGE to replace a folder.
+/// Symbolic links are followed and kept. A mount point cannot be replaced: use a folder in it.
 /// Errors: those of storage_error().
 Result<void> replace_path(const std::string& from, const std::string& to);
 

@@ -47,10 +47,24 @@ struct Item {
   std::uint64_t size = 0;
 };
 
-/// Without a slash at its end.
-fs::path normal(const std::string& path) {
-  const fs::path whole = fs::path(path).lexically_normal();
-  return whole.has_filename() ? whole : whole.parent_path();
+/// A path to the same place whose last part is a name and no symbolic link, so that rename() can
+/// replace it. The place need not exist. ".." is left to the system: after a link it is not the
+/// folder that the text suggests.
+Result<fs::path> resolve(const std::string& given) {
+  constexpr int links_max = 40;  // As in Linux.
+  fs::path path = given;
+  for (int links = 0; links <= links_max; ++links) {
+    if (!path.has_filename()) path = path.parent_path();
+    std::error_code error;
+    if (path.filename() == "." || path.filename() == "..") path = fs::weakly_canonical(path, error);
+    if (error) return posix_error(error.value(), "resolve", given);
+    if (!path.has_filename()) path = path.parent_path();
+    const fs::path target = fs::read_symlink(path, error);
+    if (error.value() == EINVAL || error.value() == ENOENT) return path;
+    if (error) return posix_error(error.value(), "resolve", given);
+    path = path.parent_path() / target;
+  }
+  return posix_error(ELOOP, "resolve", given);
 }
 
 /// All that is below a folder, by name.
@@ -340,10 +354,12 @@ Result<void> write_folder(SnapshotReader& snapshot, const fs::path& folder) {
 template <class Write>
 Result<void> restore_by(const std::string& path, Write write) {
   if (path.empty()) return Error{Errc::invalid_argument, "the path to restore to is empty"};
-  const fs::path part = normal(path) += ".part";
+  const Result<fs::path> target = resolve(path);
+  if (!target) return target.error();
+  const fs::path part = target->native() + ".part";
   Result<void> result = remove_path(part);
   if (result) result = write(part);
-  if (result) result = replace_path(part, path);
+  if (result) result = replace_path(part, *target);
   if (!result) static_cast<void>(remove_path(part));
   return result;
 }
@@ -374,20 +390,23 @@ Result<void> restore_folder(SnapshotReader& snapshot, const std::string& path) {
 }
 
 Result<void> replace_path(const std::string& from, const std::string& to) {
-  if (auto synced = sync_tree(from); !synced) return synced;
-  const fs::path target = normal(to);
-  const bool is_renamed = ::rename(from.c_str(), target.c_str()) == 0;
+  const Result<fs::path> source = resolve(from);
+  if (!source) return source.error();
+  const Result<fs::path> target = resolve(to);
+  if (!target) return target.error();
+  if (auto synced = sync_tree(*source); !synced) return synced;
+  const bool is_renamed = ::rename(source->c_str(), target->c_str()) == 0;
   if (!is_renamed &&
       ((errno != ENOTEMPTY && errno != EEXIST) ||
-       ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, target.c_str(), RENAME_EXCHANGE) != 0)) {
+       ::renameat2(AT_FDCWD, source->c_str(), AT_FDCWD, target->c_str(), RENAME_EXCHANGE) != 0)) {
     return posix_error(errno, "move " + from + " to", to);
   }
   // From here on the old state is gone, so no error may look like one that changed nothing.
-  if (const auto synced = sync_path(target.has_parent_path() ? target.parent_path() : ".");
+  if (const auto synced = sync_path(target->has_parent_path() ? target->parent_path() : ".");
       !synced) {
     return Error{Errc::storage_failed, synced.error().detail};
   }
-  if (!is_renamed) static_cast<void>(remove_path(from));
+  if (!is_renamed) static_cast<void>(remove_path(*source));
   return {};
 }
 
