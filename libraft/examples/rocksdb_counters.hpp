@@ -5,6 +5,7 @@
 #pragma once
 
 #include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 #include <rocksdb/version.h>
@@ -53,6 +54,7 @@ class Counters final : public raft::DurableStateMachine {
     std::vector<raft::MetaRecord> records;
     scan(meta_prefix, first_name, [&](const std::string& key, const std::string& value) {
       records.push_back({key.substr(meta_prefix.size()), value});
+      return true;
     });
     return records;
   }
@@ -103,10 +105,12 @@ class Counters final : public raft::DurableStateMachine {
   }
 
   bool has_prior_state() const override {
-    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}));
-    at->SeekToFirst();
-    check(at->status());
-    return at->Valid() && at->key() != applied_key;
+    bool has_foreign_keys = false;
+    scan({}, {}, [&](const std::string& first_key, const std::string&) {
+      has_foreign_keys = first_key != applied_key;
+      return false;
+    });
+    return has_foreign_keys;
   }
 
   /// The value of a key, with the changes that are staged; 0 if it has none.
@@ -123,6 +127,7 @@ class Counters final : public raft::DurableStateMachine {
     std::string text;
     scan(first_name, {}, [&](const std::string& name, const std::string& value) {
       text.append(name).append("=").append(value).append(" ");
+      return true;
     });
     return text;
   }
@@ -161,12 +166,25 @@ class Counters final : public raft::DurableStateMachine {
     check(batch.Put(applied_key, std::to_string(applied.value)));
   }
 
-  /// Visits the keys from `first` up to `end`; an empty `end` means all.
+  /// Visits the keys from `first` up to `end`, until `visit` returns false; an empty `end` means
+  /// all. Before RocksDB 8.6.3, an iterator that applies range tombstones may end early with a good
+  /// status if it cannot read a table. So this one ignores them, and Get() confirms each key.
   template <class Visit>
   void scan(const std::string& first, const std::string& end, Visit visit) const {
-    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator({}));
+    rocksdb::ManagedSnapshot moment(db_.get());
+    rocksdb::ReadOptions exact;
+    exact.snapshot = moment.snapshot();
+    rocksdb::ReadOptions all_keys = exact;
+#if ROCKSDB_MAJOR < 9
+    all_keys.ignore_range_deletions = true;
+#endif
+    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(all_keys));
     for (at->Seek(first); at->Valid() && (end.empty() || at->key().compare(end) < 0); at->Next()) {
-      visit(at->key().ToString(), at->value().ToString());
+      std::string value;
+      const rocksdb::Status found = db_->Get(exact, at->key(), &value);
+      if (found.IsNotFound()) continue;
+      check(found);
+      if (!visit(at->key().ToString(), value)) break;
     }
     check(at->status());
   }

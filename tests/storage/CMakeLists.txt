@@ -22,6 +22,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       directory_lock_test.cpp
       disk_journal.cpp
       disk_space_test.cpp
+      example_scan_test.cpp
       fault_file_system.cpp
       file_system_test.cpp
       folder_sync_test.cpp
@@ -31,6 +32,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       rocks_errors_test.cpp
       rocks_power_cut_test.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
+  target_include_directories(storage_disk_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 endif()
 
 # Every place at which the disk can fail, one after the other: thousands of databases are opened. A
