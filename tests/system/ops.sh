@@ -74,6 +74,8 @@ for unit in kvserver@.service kvserver-replace@.service; do
 done
 # By default systemd gives up after five starts in ten seconds, as on a disk that is full for a while.
 grep -qx StartLimitIntervalSec=0 kvserver@.service
+# A conversion or a restore takes as long as its data needs.
+grep -qx TimeoutStartSec=infinity kvserver@.service
 if has promtool; then promtool check rules "$ops/alerts.yaml"; fi
 if docker compose version; then
   docker compose -f "$ops/compose.yaml" config -q
