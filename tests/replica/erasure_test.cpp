@@ -7,6 +7,7 @@
 #include "core/random.hpp"
 #include "replica/hand_ports.hpp"
 #include "storage/keys.hpp"
+#include "storage/snapshot_files.hpp"
 #include "storage/snapshot_format.hpp"
 
 namespace raft::replica::erasure_cases {
@@ -158,6 +159,25 @@ TEST_CASE("an erased replica does not take its former removal for a new one",
   CHECK_FALSE(node.log.recover().value().hard_state.erased);
   node.append(entry_naming(5, {1, 2}));
   CHECK(node.core->removed());
+}
+
+// Would catch a full copy of a dropped group that stays on the disk.
+TEST_CASE("an erasure removes the group's damaged snapshots, and no others", "[replica][erasure]") {
+  ErasingNode node;
+  for (const GroupId group : {GroupId{1}, erased_group}) {
+    REQUIRE(storage::SnapshotFiles(node.disk.files(), group).quarantine(Index{1}));
+  }
+  SECTION("at once") { REQUIRE(node.erase()); }
+  SECTION("at the start after a crash") {
+    storage::KvBatch batch;
+    REQUIRE(node.log.stage_erasure(batch));
+    REQUIRE(node.disk.engine().write(batch, true));
+    REQUIRE(finish_erasures(node.disk.engine(), node.disk.files(), *node.identity()));
+  }
+  const EntryId last{Term{4}, Index{1}};
+  const std::vector<std::string> kept{storage::snapshot_name(GroupId{1}, last) + ".damaged",
+                                      storage::snapshot_name(GroupId{3}, last)};
+  CHECK_THAT(node.disk.files().list().value(), Catch::UnorderedEquals(kept));
 }
 
 TEST_CASE("a power cut leaves a group whole or erased, and the others whole",

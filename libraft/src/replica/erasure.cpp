@@ -1,7 +1,9 @@
 #include "replica/erasure.hpp"
 
+#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "storage/log_store.hpp"
 #include "storage/snapshot_format.hpp"
@@ -9,13 +11,20 @@
 namespace raft::replica {
 namespace {
 
+// SnapshotFiles::quarantine() appends the ending.
+std::optional<storage::SnapshotName> parse_also_if_damaged(std::string name) {
+  constexpr std::string_view ending = ".damaged";
+  if (name.ends_with(ending)) name.resize(name.size() - ending.size());
+  return storage::parse_snapshot_name(name);
+}
+
 template <class Predicate>
 Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_erased) {
   const Result<std::vector<std::string>> names = snapshots.list();
   if (!names) return names.error();
   bool has_removed = false;
   for (const std::string& name : *names) {
-    const auto parsed = storage::parse_snapshot_name(name);
+    const auto parsed = parse_also_if_damaged(name);
     if (!parsed || !is_erased(parsed->group)) continue;
     if (const Result<void> removed = snapshots.remove(name); !removed) return removed.error();
     has_removed = true;
