@@ -511,6 +511,23 @@ void warn_of_secrets(const Settings& settings, std::vector<std::string>& warning
   }
 }
 
+// These values are valid, but hardly what their writer meant.
+void warn_of_slips(const Settings& settings, const Options& options,
+                   std::vector<std::string>& warnings) {
+  const std::string limit(input::trim(settings.text("max-data")));
+  const std::uint64_t bytes = options.data_bytes_max.value_or(0);
+  const bool lacks_unit = limit.find_first_not_of("0123456789.") == limit.npos;
+  if (lacks_unit && bytes != 0 && bytes < (std::uint64_t{1} << 20)) {
+    warnings.push_back("--max-data=" + limit + " is a number of bytes; add a unit, for example " +
+                       limit + "MiB");
+  }
+  if (options.data.find('$') != std::string::npos) {
+    warnings.push_back(
+        "--data=" + printable(options.data) +
+        " is taken literally, since no variable is expanded here; write the whole path");
+  }
+}
+
 EarlyExit help(const po::options_description& description) {
   std::ostringstream text;
   text << version_line() << ": a replicated key-value store\n\n"
@@ -551,6 +568,7 @@ std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::stri
           "--tls-key");
     }
     warn_of_secrets(settings, configuration.warnings);
+    warn_of_slips(settings, options, configuration.warnings);
     configuration.only_checks = settings.is_on("check-config");
     return configuration;
   } catch (const Usage& usage) {

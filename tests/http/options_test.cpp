@@ -232,6 +232,17 @@ TEST_CASE("a security setting that is given but empty is warned about", "[http][
   CHECK(good({"--dev", "--tls-cert=", "--tls-key=", "--check-config"}).warnings.size() == 2);
 }
 
+TEST_CASE("a limit without its unit and a variable in a path are warned about", "[http][options]") {
+  const auto warnings = [](const std::string& flag) {
+    return good({"--node=1", "--check-config", flag}).warnings;
+  };
+  CHECK_THAT(warnings("--max-data=512").at(0), Catch::Contains("512MiB"));
+  CHECK_THAT(warnings("--data=$HOME/kv").at(0), Catch::Contains("$HOME/kv is taken literally"));
+  for (const char* flag : {"--max-data=0", "--max-data=512B", "--max-data=1048576", "--data=kv"}) {
+    CHECK(warnings(flag).empty());
+  }
+}
+
 // Orchestrators set KVSERVER_PORT and the like for a service of this name.
 TEST_CASE("a variable that names no setting is warned about", "[http][options]") {
   const Configuration configuration = good({"--node=1"}, {{"KVSERVER_PORT", "tcp://10.0.0.1"}});
