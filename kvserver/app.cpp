@@ -83,6 +83,9 @@ class App {
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
+    if (launch_.exits_once_joined && !is_accepted_ && shutdown_.exit_code() == exit_code::success) {
+      return end({exit_code::failure, "the replacement was interrupted; repeat the command"});
+    }
     return shutdown_.exit_code();
   }
 
@@ -157,6 +160,7 @@ class App {
   Failure open_folder() {
     data_ = options_.data;
     if (options_.dev) {
+      shutdown_.defer_signals();  // Only an orderly end removes the folder.
       auto folder = TemporaryFolder::make();
       if (!folder) return {exit_code::cannot_create, folder.error().detail};
       temporary_ = *std::move(folder);
@@ -244,7 +248,8 @@ class App {
     housekeeper_->start();
     greet();
     co_await joining_->wait_until_accepted();
-    if (!shutdown_.has_begun()) notify("READY=1");
+    is_accepted_ = !shutdown_.has_begun();
+    if (is_accepted_) notify("READY=1");
     if (launch_.exits_once_joined) shutdown_.begin();
   }
 
@@ -400,6 +405,7 @@ class App {
   const Launch launch_;
   const bool quarantines_store_;
   bool is_store_damaged_ = false;
+  bool is_accepted_ = false;  // By its cluster, if the node has asked to join.
   StoreKind store_kind_ = StoreKind::memory;
   Failure store_damage_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.

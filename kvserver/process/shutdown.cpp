@@ -43,10 +43,19 @@ void end_at_once_on(int signal) {
 }  // namespace
 
 Shutdown::Shutdown(asio::io_context& context, const raft::LogWriter& log)
-    : context_(context), log_(log), signals_(context, SIGINT, SIGTERM) {}
+    : context_(context), log_(log), signals_(context) {
+  end_at_once_on(SIGINT);
+  end_at_once_on(SIGTERM);
+}
+
+void Shutdown::defer_signals() {
+  signals_.add(SIGINT);
+  signals_.add(SIGTERM);
+}
 
 void Shutdown::watch(const Parts& parts) {
   parts_ = std::make_unique<const Parts>(parts);
+  defer_signals();
   signals_.async_wait([this](boost::system::error_code cancelled, int signal) {
     if (cancelled) return;
     signals_.clear();

@@ -32,9 +32,12 @@ class Shutdown {
     Housekeeper& housekeeper;
   };
 
-  /// From here on SIGINT and SIGTERM wait for watch(). Both arguments outlive it.
+  /// From here on SIGINT and SIGTERM end the process at once, as a crash would: what precedes
+  /// watch() may take long and can be repeated. Both arguments outlive it.
   Shutdown(boost::asio::io_context& context, const raft::LogWriter& log);
 
+  /// From here on the signals wait for watch().
+  void defer_signals();
   /// Called once, before the context runs. The shutdown ends by stopping the context.
   void watch(const Parts& parts);
   /// Begins the shutdown, as SIGTERM does.

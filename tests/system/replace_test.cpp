@@ -1,9 +1,12 @@
 // `kvserver replace`: a node with damaged or lost files comes back under its id.
 #include <catch2/catch.hpp>
+#include <csignal>
 #include <fstream>
 
+#include "system/binaries.hpp"
 #include "system/cluster.hpp"
 #include "system/document.hpp"
+#include "system/ports.hpp"
 
 namespace system_test::replace_cases {
 
@@ -56,6 +59,28 @@ Run replace(const Cluster& cluster, int id, const fs::path& data, const Words& m
   Run run = run_server(folder, words);
   UNSCOPED_INFO(run.log << cluster.log(1));
   return run;
+}
+
+/// Sends the signal to a replacement as soon as it has logged `line`.
+std::optional<Ended> interrupt_replace(const Cluster& cluster, int id, const std::string& flag,
+                                       const std::string& line, int signal) {
+  const TemporaryFolder folder;
+  Command command;
+  command.words = {kvserver_program(),
+                   "replace",
+                   "--then-exit",
+                   "--node=" + std::to_string(id),
+                   "--data=" + cluster.data(id).native(),
+                   "--http=127.0.0.1:0",
+                   "--raft=127.0.0.1:0",
+                   flag};
+  command.folder = folder.path();
+  command.log = folder.path() / "log";
+  Process process(command);
+  wait_for("it logs " + line,
+           [&] { return read_all(command.log).find(line) != std::string::npos; });
+  process.send(signal);
+  return process.wait(patience());
 }
 
 }  // namespace
@@ -142,6 +167,24 @@ TEST_CASE("replace changes nothing where it would do harm", "[system][replace]")
   CHECK(kept_folders(cluster, 3).empty());
   cluster.bring_back(3);
   CHECK(cluster.client(3).get("/v1/cluster").json().at("members").as_array().size() == 3);
+}
+
+// Catches a command that goes on after Ctrl-C, or reports success for half of its work.
+TEST_CASE("a signal stops a replacement", "[system][replace]") {
+  Cluster cluster("memory");
+  cluster.found();
+  cluster.kill(3);
+  const std::string dead_end = "--advertise-raft=" + free_address();
+  cluster.kill(2);
+  cluster.kill(1);
+  for (const int signal : {SIGINT, SIGTERM}) {
+    REQUIRE(interrupt_replace(cluster, 3, dead_end, "starts", signal) == Ended{-1, signal});
+  }
+  CHECK(kept_folders(cluster, 3).empty());
+  cluster.restart(1);
+  cluster.bring_back(2);
+  CHECK(cluster.role_of(3, 2) == "voter");
+  CHECK(interrupt_replace(cluster, 3, dead_end, "not yet a member", SIGINT) == Ended{1, 0});
 }
 
 }  // namespace system_test::replace_cases
