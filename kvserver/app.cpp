@@ -247,6 +247,7 @@ class App {
     caretaker_->start();
     housekeeper_->start();
     greet();
+    if (options_.joins_as_learner) co_await joining_->ask_to_be_added(http_address());
     co_await joining_->wait_until_accepted();
     is_accepted_ = !shutdown_.has_begun();
     if (is_accepted_) notify("READY=1");

@@ -59,20 +59,29 @@ struct Question {
   const raft::Address address;
   const ClientTls tls;
   const std::string token;
+  const std::string new_member;
   std::atomic<bool> is_answered{false};
   raft::Result<JoinTarget> answer = unreachable("no answer in time");  // The thread's until then.
 };
 
+raft::Error refusal_in(const raft::Result<HttpAnswer>& answer) {
+  if (!answer) return answer.error();
+  const bool wants_token = answer->status == 401 || answer->status == 403;
+  return unreachable("answers with status " + std::to_string(answer->status) +
+                     (wants_token ? "; give a token with the right admin by --join-token-file"
+                                  : reason_in(answer->body)));
+}
+
 asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
   const auto executor = co_await asio::this_coro::executor;
   HttpClient client(executor, question.address, question.tls, question.token);
+  if (!question.new_member.empty()) {
+    const auto added = co_await client.ask("POST", "/v1/cluster/members", question.new_member);
+    if (!added || added->status != 201) co_return refusal_in(added);
+  }
   const auto answer = co_await client.ask("POST", "/v1/cluster/join");
-  if (!answer) co_return answer.error();
-  if (answer->status == 200) co_return parse_join_target(answer->body);
-  const bool wants_token = answer->status == 401 || answer->status == 403;
-  co_return unreachable("answers with status " + std::to_string(answer->status) +
-                        (wants_token ? "; give a token with the right admin by --join-token-file"
-                                     : reason_in(answer->body)));
+  if (!answer || answer->status != 200) co_return refusal_in(answer);
+  co_return parse_join_target(answer->body);
 }
 
 // A thread for each question, which nothing waits for: the look-up of a name cannot be
@@ -94,7 +103,8 @@ asio::awaitable<raft::Result<JoinTarget>> ask_each(const Contacts& contacts,
   asio::steady_timer pause(co_await asio::this_coro::executor);
   std::string reasons;
   for (const raft::Address& address : contacts.addresses) {
-    const std::shared_ptr<Question> question(new Question{address, contacts.tls, contacts.token});
+    const std::shared_ptr<Question> question(
+        new Question{address, contacts.tls, contacts.token, contacts.new_member});
     const auto limit = std::min(until, Clock::now() + attempt_timeout);
     ask_on_a_thread(question, limit);
     while (!question->is_answered && Clock::now() < limit + question_interval) {

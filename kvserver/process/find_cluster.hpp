@@ -27,6 +27,9 @@ struct Contacts {
   std::vector<raft::Address> addresses;  ///< Of their HTTP ports.
   ClientTls tls;
   std::string token;  ///< Empty: they know no tokens.
+  /// A body for `POST /v1/cluster/members`, which a node must accept before it is asked for its
+  /// cluster. Empty: none.
+  std::string new_member{};
 };
 
 /// Asks each address once, in turn, until one answers with a cluster. Errors: timed_out, whose

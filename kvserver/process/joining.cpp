@@ -6,6 +6,8 @@
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 #include <chrono>
 #include <utility>
 
@@ -124,6 +126,21 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
   }
 }
 
+// libraft promotes every node that joins by itself, so a learner waits and has a member add it.
+asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
+  boost::json::object member;
+  member["id"] = options_.node.value;
+  member["raft"] = node_.address();
+  member["http"] = http_address;
+  member["role"] = "learner";
+  Contacts contacts = contacts_;
+  contacts.new_member = boost::json::serialize(member);
+  const auto added = co_await find_cluster(contacts, options_.join_timeout, log_);
+  if (added || shutdown_.has_begun()) co_return;
+  shutdown_.fail(exit_code::unreachable, "no member adds this node as a learner: " +
+                                             added.error().detail + advice(raft::Errc::timed_out));
+}
+
 // The node knows it once it has the entry that names it, perhaps after a large snapshot.
 asio::awaitable<void> Joining::wait_until_accepted() const {
   asio::steady_timer pause(node_.executor());
@@ -153,13 +170,14 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   }
   raft::Founding founding;
   founding.cluster = target->cluster;
-  founding.join = std::move(target->raft);
+  founding.wait_to_be_added = options_.joins_as_learner;
+  if (!founding.wait_to_be_added) founding.join = target->raft;
   // Some is left at least: 0 would mean for ever.
   founding.join_timeout =
       std::max<raft::Duration>(options_.join_timeout - (std::chrono::steady_clock::now() - started),
                                std::chrono::milliseconds(100));
   log_.info("joining cluster " + raft::to_string(founding.cluster) + " through " +
-            founding.join.front());
+            target->raft.front());
   co_return founding;
 }
 

@@ -39,6 +39,8 @@ class Joining {
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
   /// The group has started. It outlives this.
   void attach(const raft::Group& group) { group_ = &group; }
+  /// Has a member add this node as a learner, or begins the shutdown. The group has started.
+  boost::asio::awaitable<void> ask_to_be_added(std::string http_address);
   /// With --join, waits until the cluster has accepted this node or the node is shutting down.
   boost::asio::awaitable<void> wait_until_accepted() const;
 

@@ -30,6 +30,7 @@ struct Options {
   std::string restore;              ///< A backup to found the cluster on; empty: none.
   std::vector<raft::Address> join;  ///< HTTP addresses.
   bool join_wait = false;
+  bool joins_as_learner = false;  ///< No flag: a replacement sets it.
   raft::Duration join_timeout{0};
   std::string join_token_file;
   std::optional<StoreKind> store;  ///< Absent: the data directory says, memory for a new one.

@@ -15,6 +15,7 @@
 #include <exception>
 #include <filesystem>
 #include <functional>
+#include <optional>
 #include <thread>
 
 #include <libraft/offline.hpp>
@@ -29,12 +30,15 @@ namespace {
 /// Has one node of a cluster remove a member.
 class Removal {
  public:
-  /// `own`: the cluster that the member's files name, if they still do.
-  Removal(const Contacts& contacts, raft::Address asked, raft::NodeId member, raft::ClusterId own)
+  /// `own`: the cluster that the member's files name, if they still do. `role` is set to the
+  /// member's role if the cluster still has the member; it outlives this.
+  Removal(const Contacts& contacts, raft::Address asked, raft::NodeId member, raft::ClusterId own,
+          std::optional<raft::Role>& role)
       : client_(context_.get_executor(), asked, contacts.tls, contacts.token),
         asked_(std::move(asked)),
         member_(member),
-        own_(own) {}
+        own_(own),
+        role_(role) {}
 
   /// A failure with exit_code::unreachable may pass, or another node may do better.
   Failure run(std::chrono::steady_clock::time_point until) {
@@ -50,6 +54,9 @@ class Removal {
     const auto status = co_await client_.ask("GET", "/v1/status");
     if (!status || status->status != 200) co_return failure_of(status);
     if (Failure failure = judge(status->body)) co_return failure;
+    const auto cluster = co_await client_.ask("GET", "/v1/cluster");
+    if (!cluster || cluster->status != 200) co_return failure_of(cluster);
+    if (Failure failure = note_role(cluster->body)) co_return failure;
     const std::string target = "/v1/cluster/members/" + raft::to_string(member_);
     const auto removed = co_await client_.ask("DELETE", target);
     // 404: an earlier attempt or the operator has removed it.
@@ -99,22 +106,38 @@ class Removal {
     }
   }
 
+  Failure note_role(const std::string& body) {
+    try {
+      const boost::json::value cluster = boost::json::parse(body);
+      for (const boost::json::value& member : cluster.at("members").as_array()) {
+        if (member.at("id").to_number<std::uint64_t>() != member_.value) continue;
+        role_ =
+            member.at("role").as_string() == "learner" ? raft::Role::learner : raft::Role::voter;
+      }
+      return {};
+    } catch (const std::exception&) {
+      return {exit_code::unreachable, "it is not a kvserver"};
+    }
+  }
+
   boost::asio::io_context context_{1};
   HttpClient client_;
   const raft::Address asked_;
   const raft::NodeId member_;
   const raft::ClusterId own_;
+  std::optional<raft::Role>& role_;
   Failure result_{exit_code::unreachable, "no answer in time"};
 };
 
 // Asks the contacts in turn, and keeps only the one that has done it.
-Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::ClusterId own) {
+Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::ClusterId own,
+                            std::optional<raft::Role>& role) {
   constexpr auto attempt_time = std::chrono::seconds(5);
   const auto until = std::chrono::steady_clock::now() + options.join_timeout;
   for (;;) {
     std::string reasons;
     for (const raft::Address& address : contacts.addresses) {
-      Failure failure = Removal(contacts, address, options.node, own)
+      Failure failure = Removal(contacts, address, options.node, own, role)
                             .run(std::chrono::steady_clock::now() + attempt_time);
       if (!failure) contacts.addresses = {address};
       if (failure.exit_code != exit_code::unreachable) return failure;
@@ -136,6 +159,21 @@ void add_members(const raft::Inspection& found, raft::NodeId self,
       addresses.push_back(*address);
     }
   }
+}
+
+// The role that the log last gave to the node. A learner that awaits its promotion counts as a
+// voter.
+std::optional<raft::Role> role_in(const raft::Inspection& found, raft::NodeId self) {
+  std::optional<raft::Role> role;
+  for (const auto& [id, group] : found.groups) {
+    for (const raft::LoggedMembership& logged : group.memberships) {
+      const raft::Member* member = logged.membership->find(self);
+      if (member == nullptr) continue;
+      const bool is_learner = member->role == raft::Role::learner && !member->promote;
+      role = is_learner ? raft::Role::learner : raft::Role::voter;
+    }
+  }
+  return role;
 }
 
 std::string folder_for_old_files(const std::string& data) {
@@ -175,6 +213,7 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   if (options.dev) return {exit_code::usage, "a node with --dev has no cluster to return to"};
   if (Failure failure = refuse_foreign_folder(options.data)) return failure;
   raft::ClusterId own;
+  std::optional<raft::Role> logged_role;
   const auto found = raft::inspect(options.data, raft::MachineKind::is_durable);
   if (!found && found.code() != raft::Errc::data_missing) {
     return {exit_code_of(found.code()), found.error().detail};
@@ -188,27 +227,35 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
       own = identity->cluster;
     }
     add_members(*found, options.node, contacts.addresses);
+    logged_role = role_in(*found, options.node);
   }
-  // An interrupted attempt may have moved the files that name the cluster and the store.
+  // An interrupted attempt may have moved the files that name the cluster, the role and the store.
   std::vector<std::string> folders{options.data};
+  const bool is_joining = found && found->identity && found->identity->joining;
   for (const std::string& kept : replaced_folders(options.data)) {
-    if (own && !contacts.addresses.empty()) break;
+    if (own && !contacts.addresses.empty() && (logged_role || !is_joining)) break;
     folders.push_back(kept);
     const auto former = raft::inspect(kept, raft::MachineKind::is_durable);
     if (!former) continue;
     if (!own && former->identity) own = former->identity->cluster;
     add_members(*former, options.node, contacts.addresses);
+    if (!logged_role) logged_role = role_in(*former, options.node);
   }
   if (contacts.addresses.empty()) {
     return {exit_code::usage, options.data +
                                   " names no other member; add --join=HOST:PORT with the --http "
                                   "address of one, in place of any --bootstrap"};
   }
-  if (Failure failure = remove_from_cluster(options, contacts, own)) {
+  std::optional<raft::Role> role = logged_role;
+  if (Failure failure = remove_from_cluster(options, contacts, own, role)) {
     failure.text = node + " is not replaced, and its files stay in place: " + failure.text;
     return failure;
   }
-  log.warning("replacing " + node + ": the cluster has removed the former member");
+  // The cluster also shows a voter as a learner until it has caught up.
+  options.joins_as_learner = role == raft::Role::learner && logged_role != raft::Role::voter;
+  log.warning("replacing " + node +
+              ": the cluster has removed the former member; it returns as a " +
+              (options.joins_as_learner ? "learner" : "voter"));
 
   const auto has_store = [](const std::string& folder) {
     return store_in(folder) == StoreKind::rocksdb;

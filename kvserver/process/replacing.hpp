@@ -14,8 +14,8 @@ namespace kv {
 
 /// Removes the member with this node's id from its cluster, moves the node's files into a new
 /// subfolder of its data directory, and changes `options` and `contacts` so that a start joins that
-/// cluster. The files stay in place unless the member is removed, and the call may be repeated
-/// after any failure. Blocks for up to --join-timeout.
+/// cluster in the same role. The files stay in place unless the member is removed, and the call may
+/// be repeated after any failure. Blocks for up to --join-timeout.
 Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log);
 
 /// The subfolders in which replacements have kept a node's files, the newest first.

@@ -187,4 +187,30 @@ TEST_CASE("a signal stops a replacement", "[system][replace]") {
   CHECK(interrupt_replace(cluster, 3, dead_end, "not yet a member", SIGINT) == Ended{1, 0});
 }
 
+// As a voter it would count toward the majority, and stopping it would stop all writes.
+TEST_CASE("a replaced learner stays a learner", "[system][replace]") {
+  Cluster cluster("memory");
+  cluster.found(1);
+  cluster.start_new(2, "--join=wait");
+  const std::string member = R"({"id":2,"role":"learner","raft":")" + cluster.raft(2) +
+                             R"(","http":")" + cluster.http(2) + R"("})";
+  wait_for("node 2 is added",
+           [&] { return cluster.client(1).post("/v1/cluster/members", member).status == 201; });
+  cluster.wait_ready(2);
+  cluster.kill(2);
+  // Only the cluster knows the role, or only the files that an interrupted attempt has moved.
+  if (GENERATE(true, false)) {
+    cluster.forget_data(2);
+  } else {
+    const std::string dead_end = "--advertise-raft=" + free_address();
+    REQUIRE(interrupt_replace(cluster, 2, dead_end, "not yet a member", SIGKILL));
+    REQUIRE(cluster.role_of(2, 1).empty());
+  }
+  const Words join{"--join-timeout=30s", "--join=" + cluster.http(1)};
+  REQUIRE(replace(cluster, 2, cluster.data(2), join).ended == Ended{0, 0});
+  // A node that awaits its promotion is not ready.
+  cluster.bring_back(2);
+  CHECK(cluster.role_of(2, 1) == "learner");
+}
+
 }  // namespace system_test::replace_cases
