@@ -221,6 +221,10 @@ class App {
     raft::GroupOptions options;
     options.founding = std::move(founding);
     options.attributes = http_address();
+    // The other founders tell their HTTP addresses once the cluster has a leader.
+    for (raft::InitialMember& member : options.founding.initial_members) {
+      if (member.id == options_.node) member.attributes = options.attributes;
+    }
     options.machine_version = machine_version;
     if (const auto held = options_.hold_version) options.hold_version = {*held, *held};
     options.integrity.compare = true;
@@ -369,7 +373,7 @@ class App {
   void fail(const raft::Error& error) {
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
-    const int code = exit_code_of(error.code);
+    const int code = joining_->exit_code_for(error.code);
     shutdown_.fail(code, why + joining_->advice(error.code) +
                              advice(code, /*is_refused=*/error.code == raft::Errc::id_taken));
   }

@@ -11,9 +11,11 @@ FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
       curl libboost-program-options1.81.0 librocksdb7.8 libssl3 && \
     rm -rf /var/lib/apt/lists/* && \
-    useradd --system kvserver && install -d -o kvserver -m 700 /data
+    groupadd --system --gid 999 kvserver && useradd --system --uid 999 --gid 999 kvserver && \
+    install -d -o kvserver -m 700 /data
 COPY --from=build /build/kvserver/kvserver /usr/local/bin/
-USER kvserver
+# Kubernetes can tell only from a number that the user is not root.
+USER 999:999
 VOLUME /data
 EXPOSE 6000 7000
 ENV KVSERVER_HTTP=0.0.0.0:6000 KVSERVER_RAFT=0.0.0.0:7000 KVSERVER_DATA=/data

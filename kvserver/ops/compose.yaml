@@ -3,6 +3,9 @@
 # port that it publishes, so that redirects and the dashboard's links work from the host.
 x-node: &node
   image: kvserver
+  environment:
+    KVSERVER_MEMBERS: 1=node1:7000,2=node2:7000,3=node3:7000
+    KVSERVER_JOIN: node1:6000,node2:6000,node3:6000
   # Docker cannot choose by exit code, and a node that has ended on damaged or newer data (74, 76)
   # must stay down.
   restart: "no"
@@ -12,17 +15,17 @@ services:
   node1:
     <<: *node
     build: {context: ../.., dockerfile: kvserver/ops/Dockerfile}
-    command: --node=1 --advertise-http=127.0.0.1:6000 --advertise-raft=node1:7000 --insecure --bootstrap
+    command: --node=1 --advertise-http=127.0.0.1:6000 --insecure
     ports: ["127.0.0.1:6000:6000"]
     volumes: ["node1:/data"]
   node2:
     <<: *node
-    command: --node=2 --advertise-http=127.0.0.1:6001 --advertise-raft=node2:7000 --insecure --join=node1:6000
+    command: --node=2 --advertise-http=127.0.0.1:6001 --insecure
     ports: ["127.0.0.1:6001:6000"]
     volumes: ["node2:/data"]
   node3:
     <<: *node
-    command: --node=3 --advertise-http=127.0.0.1:6002 --advertise-raft=node3:7000 --insecure --join=node1:6000
+    command: --node=3 --advertise-http=127.0.0.1:6002 --insecure
     ports: ["127.0.0.1:6002:6000"]
     volumes: ["node3:/data"]
 

@@ -21,21 +21,29 @@ namespace {
 
 namespace asio = boost::asio;
 
-constexpr const char* ways_to_begin =
-    "To found a new cluster, add --bootstrap; to join one, add --join=HOST:PORT with the --http "
-    "address of any of its nodes";
+constexpr const char* join_flag = "--join=HOST:PORT with the --http address of any of its nodes";
+
+std::string ways_to_begin(const Options& options) {
+  const std::string found = options.members.empty()
+                                ? "add --members or --bootstrap"
+                                : "list node " + raft::to_string(options.node) + " in --members";
+  return "To found a new cluster, " + found + "; to join one, add " + join_flag;
+}
 
 }  // namespace
 
 Failure refuse_to_guess(const Options& options) {
-  const bool begins = options.bootstrap || options.join_wait || !options.join.empty();
+  const bool begins = options.bootstrap || options.listed() != nullptr || options.join_wait ||
+                      !options.join.empty();
   if (content_of(options.data) == FolderContent::data) return {};
-  if (!begins) return {exit_code::usage, options.data + " holds no data. " + ways_to_begin};
+  if (!begins)
+    return {exit_code::usage, options.data + " holds no data. " + ways_to_begin(options)};
   return verify_restore(options);
 }
 
 Failure verify_restore(const Options& options) {
-  if (options.restore.empty() || content_of(options.data) == FolderContent::data) return {};
+  if (options.restore.empty() || !options.is_founder()) return {};
+  if (content_of(options.data) == FolderContent::data) return {};
   const auto backup = raft::verify_backup(options.restore);
   if (backup) return {};
   return {exit_code::data_missing, "--restore: " + backup.error().detail};
@@ -56,6 +64,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   // A join that was interrupted may have come to nothing, so the node asks the addresses again.
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
+  if (options_.listed() != nullptr && !options_.join_wait) co_return co_await found_or_join();
   if (!options_.join.empty()) co_return co_await join();
   if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
     shutdown_.fail(exit_code::usage,
@@ -70,8 +79,26 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   founding.wait_to_be_added = options_.join_wait;
   // A node that waits to be added does so after a restart, too, without a word.
   if (options_.bootstrap || options_.join_wait || identity.joining) co_return founding;
-  shutdown_.fail(exit_code::usage, data_ + " belongs to no cluster yet. " + ways_to_begin);
+  shutdown_.fail(exit_code::usage,
+                 data_ + " belongs to no cluster yet. " + ways_to_begin(options_));
   co_return std::nullopt;
+}
+
+// A listed node joins if --join leads to a cluster now. Otherwise it founds one, which is safe even
+// if that cluster is only out of reach: all listed nodes must agree, and a member never does.
+asio::awaitable<std::optional<raft::Founding>> Joining::found_or_join() {
+  const auto target = co_await ask_for_cluster(contacts_);
+  if (shutdown_.has_begun()) co_return std::nullopt;
+  if (target) {
+    if (!options_.restore.empty()) log_.warning("--restore is ignored: --join leads to a cluster");
+    co_return co_await join();
+  }
+  is_founding_ = true;
+  raft::Founding founding;
+  founding.initial_members = options_.members;
+  founding.backup = options_.restore;
+  founding.join_timeout = options_.join_timeout;
+  co_return founding;
 }
 
 // The directory belongs to a cluster, or is on its way into one: what was begun goes on, whatever
@@ -79,6 +106,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
 raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   raft::Founding founding;
   founding.bootstrap = options_.bootstrap;
+  founding.initial_members = options_.members;  // Where to look for members that have moved.
   founding.join_timeout = options_.join_timeout;
   if (options_.join_wait) log_.info(ignored("--join", identity));
   if (!options_.restore.empty()) log_.info(ignored("--restore", identity));
@@ -143,6 +171,8 @@ asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
 
 // The node knows it once it has the entry that names it, perhaps after a large snapshot.
 asio::awaitable<void> Joining::wait_until_accepted() const {
+  // The other founders may be started only once this one has reported its start.
+  if (is_founding_) co_return;
   asio::steady_timer pause(node_.executor());
   while (!options_.join.empty() && !group_->status().is_member && !shutdown_.has_begun()) {
     notify("EXTEND_TIMEOUT_USEC=10000000");
@@ -181,13 +211,24 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   co_return founding;
 }
 
+int Joining::exit_code_for(raft::Errc error) const {
+  const bool is_list_wrong = is_founding_ && error == raft::Errc::invalid_argument;
+  return is_list_wrong ? exit_code::usage : exit_code_of(error);
+}
+
 std::string Joining::advice(raft::Errc error) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string where =
         options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
     return "; to give the id to this directory, remove that member first: curl -X DELETE " +
-           scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node);
+           scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node) +
+           (is_founding_ && options_.join.empty() ? ", and add --join=HOST:PORT" : "");
+  }
+  if (error == raft::Errc::conflict && is_founding_) {
+    return std::string(
+               "; to join a cluster that exists, start this node while that runs, and give it ") +
+           join_flag;
   }
   if (error == raft::Errc::removed) {
     return "; to come back as a new member, empty " + data_ +

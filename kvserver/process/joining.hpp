@@ -44,11 +44,14 @@ class Joining {
   /// With --join, waits until the cluster has accepted this node or the node is shutting down.
   boost::asio::awaitable<void> wait_until_accepted() const;
 
+  /// The exit code for an error that has ended the group.
+  int exit_code_for(raft::Errc error) const;
   /// What the operator can do about an error that has ended the group, as a clause to append. Empty
   /// if the error is not about membership.
   std::string advice(raft::Errc error) const;
 
  private:
+  boost::asio::awaitable<std::optional<raft::Founding>> found_or_join();
   raft::Founding resume(const raft::NodeIdentity& identity);
   boost::asio::awaitable<void> look_for_members(raft::NodeIdentity identity);
   boost::asio::awaitable<std::optional<raft::Founding>> join();
@@ -62,6 +65,7 @@ class Joining {
   Shutdown& shutdown_;
   const raft::LogWriter& log_;
   const raft::Group* group_ = nullptr;
+  bool is_founding_ = false;  // With the other nodes of --members.
 };
 
 }  // namespace kv

@@ -154,6 +154,28 @@ std::string read_join(const std::string& text, Options& to) {
   return {};
 }
 
+std::string read_members(const std::string& text, Options& to) {
+  for (const std::string_view part : input::list(text)) {
+    const std::size_t equals = part.find('=');
+    const auto id = raft::parse_number(input::trim(part.substr(0, equals)));
+    const auto address = raft::parse_address(input::trim(part.substr(equals + 1)));
+    if (id.value_or(0) == 0 || !address || is_wildcard(*address) || address->port == 0) {
+      return "'" + printable(part) +
+             "' is not ID=HOST:PORT, with an id from 1 and the Raft address that others dial; for "
+             "example 1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000";
+    }
+    const raft::InitialMember member{{*id}, to_string(*address)};
+    for (const raft::InitialMember& other : to.members) {
+      if (other.id == member.id) return "node " + raft::to_string(member.id) + " is listed twice";
+      if (other.address == member.address) return member.address + " is listed twice";
+    }
+    to.members.push_back(member);
+  }
+  std::ranges::sort(to.members, {}, [](const auto& member) { return member.id.value; });
+  // A lone member could ask no other node whether its cluster exists already.
+  return expect(to.members.size() > 1, "two members at least are meant; one node uses --bootstrap");
+}
+
 std::string read_host_names(const std::string& text, Options& to) {
   for (const std::string_view name : input::list(text)) {
     if (name.find_first_of(":/* \"'") != name.npos) return "names are meant, without ports: A,B,C";
@@ -201,10 +223,13 @@ constexpr Flag flags[] = {
     {"raft", "127.0.0.1:7000", read_address<&Options::raft>, "address for other nodes, HOST:PORT"},
     {"node", "", read_node, "this node's id, a number from 1; required"},
     {"data", "", read_path<&Options::data>, "data directory; default: data/node-ID"},
+    {"members", "", read_members,
+     "create a cluster of these nodes, ID=HOST:PORT,... with their Raft addresses; give all nodes "
+     "the same"},
     {"bootstrap", "false", read_switch<&Options::bootstrap>,
-     "create a new cluster; give it to the first node only"},
+     "create a cluster of this node alone; give it to the first node only"},
     {"restore", "", read_path<&Options::restore>,
-     "with --bootstrap: start from this backup, a file from GET /v1/snapshot"},
+     "with --members or --bootstrap: start from this backup, a file from GET /v1/snapshot"},
     {"join", "", read_join,
      "join a cluster through the HTTP addresses A,B,C of its nodes, or 'wait' to be added"},
     {"join-timeout", "30s", read_duration<&Options::join_timeout, 100, 86'400'000>,
@@ -437,6 +462,30 @@ void check_raft_address(const Settings& settings, const Options& options) {
   }
 }
 
+// The list says where a node is reached, so all nodes can have the same flags.
+void take_place_in_list(const Settings& settings, Options& options) {
+  const raft::InitialMember* listed = options.listed();
+  if (listed == nullptr) return;
+  const std::string entry =
+      "node " + raft::to_string(options.node) + " is listed at " + listed->address;
+  if (listed->address == to_string(options.http) || listed->address == options.advertise_http) {
+    settings.reject("members", entry + ", its HTTP address; Raft addresses are meant");
+  }
+  if (options.advertise_raft.empty()) {
+    if (!settings.is_given("raft") && listed->address != to_string(options.raft)) {
+      settings.reject("members", entry + "; listen there with --raft=" + listed->address);
+    }
+    if (is_wildcard(options.raft)) options.advertise_raft = listed->address;
+  }
+  // The common --join may name this node too, which cannot take itself in.
+  raft::Address own = options.http;
+  const auto dialled = raft::parse_address(listed->address);
+  if (is_wildcard(own) && dialled) own.host = dialled->host;
+  std::erase_if(options.join, [&](const raft::Address& address) {
+    return address == own || to_string(address) == options.advertise_http;
+  });
+}
+
 // What flags say together.
 void check(const Settings& settings, const Options& options) {
   if (!options.node) {
@@ -446,8 +495,12 @@ void check(const Settings& settings, const Options& options) {
   if (options.bootstrap && (options.join_wait || !options.join.empty())) {
     throw Usage{"--bootstrap founds a cluster, --join joins one: choose"};
   }
-  if (!options.restore.empty() && !options.bootstrap) {
-    throw Usage{"--restore is for a new cluster: add --bootstrap"};
+  if (options.bootstrap && !options.members.empty()) {
+    throw Usage{std::string(options.dev ? "--dev" : "--bootstrap") +
+                " founds a cluster of this node alone, --members one of several: choose"};
+  }
+  if (!options.restore.empty() && !options.bootstrap && options.members.empty()) {
+    throw Usage{"--restore is for a new cluster: add --bootstrap or --members"};
   }
   if (options.http == options.raft && options.http.port != 0) {
     throw Usage{"--http and --raft are both " + to_string(options.http) +
@@ -482,6 +535,7 @@ Options read_options(const Settings& settings) {
   } else if (options.data.empty()) {
     options.data = "data/node-" + raft::to_string(options.node);
   }
+  take_place_in_list(settings, options);
   // All names that the flags give to this node are its own.
   options.host_names.push_back(options.http.host);
   options.host_names.push_back(options.raft.host);
@@ -526,6 +580,15 @@ void warn_of_slips(const Settings& settings, const Options& options,
         "--data=" + printable(options.data) +
         " is taken literally, since no variable is expanded here; write the whole path");
   }
+  if (!options.restore.empty() && !options.is_founder()) {
+    warnings.push_back("--restore is ignored on this node; give it to node " +
+                       raft::to_string(options.members.front().id) + ", which founds the cluster");
+  }
+  if (!options.members.empty() && options.listed() == nullptr && options.join.empty() &&
+      !options.join_wait) {
+    warnings.push_back("--members does not list node " + raft::to_string(options.node) +
+                       ", so its first start needs --join");
+  }
 }
 
 EarlyExit help(const po::options_description& description) {
@@ -534,6 +597,7 @@ EarlyExit help(const po::options_description& description) {
        << "  kvserver --node=1 --bootstrap            start the first node of a cluster\n"
        << "  kvserver --node=2 --http=127.0.0.1:6001 --raft=127.0.0.1:7001 \\\n"
        << "           --join=127.0.0.1:6000           add another node\n"
+       << "  kvserver --node=N --members=1=A,2=B,3=C  start node N of three, with their --raft\n"
        << "  kvserver --dev                           run a single node with temporary data\n"
        << "  kvserver inspect --data=DIR              verify a stopped node's data, or a backup\n"
        << "  kvserver replace [--then-exit] FLAGS     rejoin after data was corrupted or lost\n"
@@ -548,6 +612,11 @@ EarlyExit wrong_usage(const std::string& text) {
 }
 
 }  // namespace
+
+const raft::InitialMember* Options::listed() const {
+  const auto found = std::ranges::find(members, node, &raft::InitialMember::id);
+  return found == members.end() ? nullptr : &*found;
+}
 
 std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::string>& arguments) {
   try {

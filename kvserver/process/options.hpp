@@ -25,7 +25,8 @@ struct Options {
   bool insecure = false;
   std::string token_file;  ///< Empty: clients need no token.
   raft::NodeId node;
-  std::string data;  ///< Empty with --dev: temporary.
+  std::string data;                          ///< Empty with --dev: temporary.
+  std::vector<raft::InitialMember> members;  ///< The founders, by ascending id; empty: none.
   bool bootstrap = false;
   std::string restore;              ///< A backup to found the cluster on; empty: none.
   std::vector<raft::Address> join;  ///< HTTP addresses.
@@ -50,6 +51,11 @@ struct Options {
   std::optional<std::uint32_t> hold_version;  ///< The cluster is not raised above it.
   raft::Duration compare_every{0};            ///< 0: only on request.
   std::uint32_t priority = 1;
+
+  /// This node's entry in `members`; null if it has none.
+  const raft::InitialMember* listed() const;
+  /// Whether this is the node that writes the first entry of a new cluster, and so reads `restore`.
+  bool is_founder() const { return bootstrap || (!members.empty() && members.front().id == node); }
 };
 
 struct Configuration {

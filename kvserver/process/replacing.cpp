@@ -267,6 +267,7 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     log.warning("its files are kept in " + kept + "; delete them when you no longer need them");
   }
   options.bootstrap = false;
+  options.members.clear();
   options.restore.clear();
   options.join_wait = false;
   options.join = contacts.addresses;

@@ -113,6 +113,19 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--allow-host=kv.example:80"}, "without ports"},
       {{"--node=1", "--bootstrap=maybe"}, "bootstrap"},
       {{"--node=1", "--bootstrap", "--join=h:1"}, "choose"},
+      {{"--node=1", "--members=a:1,b:1"}, "'a:1' is not ID=HOST:PORT"},
+      {{"--node=1", "--members=1,2"}, "'1' is not ID=HOST:PORT"},
+      {{"--node=1", "--members=0=a:1,1=b:1"}, "'0=a:1' is not"},
+      {{"--node=1", "--members=1=a:1,2=b"}, "'2=b' is not"},
+      {{"--node=1", "--members=1=a:1,2=b:0"}, "'2=b:0' is not"},
+      {{"--node=1", "--members=1=a:1,2=0.0.0.0:1"}, "'2=0.0.0.0:1' is not"},
+      {{"--node=1", "--members=1=a:1,2=b:1,"}, "'' is not"},
+      {{"--node=1", "--members=1=a:1,1=b:1"}, "node 1 is listed twice"},
+      {{"--node=1", "--members=1=a:1,2=a:1"}, "a:1 is listed twice"},
+      {{"--node=1", "--members=1=127.0.0.1:7000"}, "one node uses --bootstrap"},
+      {{"--node=1", "--members=1=a:1,2=b:1"}, "--raft=a:1"},
+      {{"--node=1", "--members=1=127.0.0.1:6000,2=b:1"}, "Raft addresses are meant"},
+      {{"--node=1", "--members=1=127.0.0.1:7000,2=b:1", "--bootstrap"}, "choose"},
       {{"--node=1", "--join=h"}, "--join=h"},
       {{"--node=1", "--join=h:1,,h:2"}, "--join"},
       {{"--node=1", "--join=h:1,"}, "--join"},
@@ -230,6 +243,19 @@ TEST_CASE("a data directory with a comment in its name stays in use", "[http][op
 TEST_CASE("a security setting that is given but empty is warned about", "[http][options]") {
   CHECK(good({"--dev"}, {{"KVSERVER_TOKEN_FILE", ""}}).warnings.size() == 1);
   CHECK(good({"--dev", "--tls-cert=", "--tls-key=", "--check-config"}).warnings.size() == 2);
+}
+
+TEST_CASE("a node finds its own place in flags that all nodes share", "[http][options]") {
+  const auto with = [](const std::string& node, const std::string& flag) {
+    return good({node, flag, "--members=2 = b:7, 1=a:7", "--http=:6", "--raft=:7", "--insecure"});
+  };
+  const Options second = with("--node=2", "--join=a:6,b:6").options;
+  CHECK(second.advertise_raft == "b:7");
+  CHECK(second.join == std::vector<raft::Address>{{"a", 6}});
+  CHECK(with("--node=2", "--advertise-raft=moved:7").options.advertise_raft == "moved:7");
+  CHECK(with("--node=1", "--restore=backup").warnings.empty());
+  CHECK_THAT(with("--node=2", "--restore=backup").warnings.at(0), Catch::Contains("to node 1"));
+  CHECK_THAT(with("--node=3", "--advertise-raft=c:7").warnings.at(0), Catch::Contains("--join"));
 }
 
 TEST_CASE("a limit without its unit and a variable in a path are warned about", "[http][options]") {

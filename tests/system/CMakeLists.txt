@@ -20,6 +20,7 @@ raft_test_program(system_test
     former_cluster_test.cpp
     healing_test.cpp
     http_client.cpp
+    members_test.cpp
     membership_test.cpp
     moving_test.cpp
     offline_test.cpp
@@ -100,7 +101,7 @@ endforeach()
 # same server.
 if(NOT LIBRAFT_SANITIZE)
   list(PREPEND kinds beginning moving sync documents disk-full space start)
-  list(APPEND kinds ui healing clients offline replace snapshot-crash power-cut demo three-nodes)
+  list(APPEND kinds ui healing clients offline members replace snapshot-crash power-cut demo three-nodes)
 endif()
 set(quick_kinds crash healing membership power-cut retry session stop token watch)
 foreach(kind ${kinds})

@@ -98,6 +98,11 @@ void Cluster::start_new(int id, const std::string& how, const std::string& raft)
   FAIL("node " << id << " found no free port");
 }
 
+void Cluster::place(int id) {
+  nodes_[id].http = free_address();
+  nodes_[id].raft = free_address();
+}
+
 void Cluster::restart(int id) { launch(id, {}); }
 void Cluster::bring_back(int id) {
   restart(id);

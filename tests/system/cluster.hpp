@@ -67,6 +67,10 @@ class Cluster {
   void bring_back(int id);
   /// The same with one more flag.
   void start_again(int id, const std::string& flag);
+  /// Gives a node its addresses without starting it.
+  void place(int id);
+  /// Starts a node that has its addresses with further flags, and does not wait.
+  void launch(int id, const Words& more);
   /// kill -9.
   void kill(int id);
   /// SIGTERM, or SIGINT as Ctrl-C sends it, and waits for the end.
@@ -116,7 +120,6 @@ class Cluster {
   };
 
   void bootstrap_at_once();
-  void launch(int id, const Words& more);
   std::filesystem::path switches(int id) const;
   bool lost_its_port(int id, std::size_t log_before);
   int leader_according_to(int id);

@@ -7,7 +7,7 @@ raft-sim() { "$SIMULATOR" "$@"; }
 # Starts a node as a terminal of its own would, and goes on once it is ready. The kernel kills it
 # with this shell. Its process is `started`.
 kvserver() {
-  local settings url
+  local settings url data
   case " $*" in
     *" --check-config"* | *" --print-config"* | *" --version"* | " inspect"* | " recover"* | " bench"*)
       "$SERVER" "$@"
@@ -17,6 +17,9 @@ kvserver() {
   settings=$("$SERVER" "$@" --print-config)
   url=http://$(sed -n 's/^http = \([^ ]*\).*/\1/p' <<<"$settings")/readyz
   if grep -q '^tls-cert = [^ ]' <<<"$settings"; then url=${url/http:/https:}; fi
+  # A founder cannot be ready before the other members are started.
+  data=$(sed -n 's/^data = \([^ ]*\).*/\1/p' <<<"$settings")
+  if grep -q '^members = [^ ]' <<<"$settings" && [ ! -e "$data" ]; then url=${url/readyz/livez}; fi
   setpriv --pdeathsig KILL "$SERVER" "$@" >>servers.log 2>&1 &
   started=$!
   for _ in $(seq 300); do

@@ -139,4 +139,10 @@ TEST_CASE("the files for operators name what exists", "[system][documents]") {
   run(folder.path(), commands);
 }
 
+TEST_CASE("nodes with the arguments of the Kubernetes manifest form a cluster",
+          "[system][documents]") {
+  const TemporaryFolder folder;
+  run(folder.path(), on_this_machine(script("kubernetes.sh"), folder.path()));
+}
+
 }  // namespace system_test::documents_cases

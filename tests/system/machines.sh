@@ -8,6 +8,7 @@ awk '/^```sh/ {on = 1; next} /^```/ {if (on) exit} on' "$REPOSITORY/docs/clients
 # What the guide needs of the package, which tests/package/debs.sh checks.
 apt-get() { [ "$1" = update ] || { [ -f "${!#}" ] && mkdir -p etc/kvserver; }; }
 chown() { :; }
+sleep() { command sleep 0.1; }  # The guide sleeps only between two looks at a condition.
 runuser() { "${@:4}"; }  # runuser -u USER -- COMMAND
 ssh() { eval "${*:2}"; }                # ssh HOST COMMAND
 scp() { cp "${@:1:$#-1}" "${!##*:}"; }  # scp FILE... HOST:FOLDER

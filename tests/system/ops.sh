@@ -15,6 +15,8 @@ python3 -m json.tool "$ops/dashboard.json" json
 
 # Each node of the compose file, with the settings of its image.
 sed -n 's/^ENV //p' "$ops/Dockerfile" | tr ' ' '\n' >settings
+sed -n 's/^ *\(KVSERVER_[A-Z_]*\): /\1=/p' "$ops/compose.yaml" >>settings
+grep -q ^KVSERVER_MEMBERS= settings
 sed -n 's/^ *command: //p' "$ops/compose.yaml" >nodes
 [ "$(wc -l <nodes)" = 3 ]
 while read -r flags; do

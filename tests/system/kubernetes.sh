@@ -1,0 +1,62 @@
+# shellcheck shell=bash
+# Starts nodes with the arguments of kvserver/ops/kubernetes.yaml. documents_test.cpp runs it after
+# documents.sh, and puts loopback addresses and free ports in place of those here.
+manifest=$REPOSITORY/kvserver/ops/kubernetes.yaml
+
+# The manual's rules that are no arguments.
+user=$(sed -n 's/^USER \([1-9][0-9]*\):\1$/\1/p' "$REPOSITORY/kvserver/ops/Dockerfile")
+for rule in "runAsUser: $user" "fsGroup: $user" startupProbe: 'podManagementPolicy: Parallel' \
+  'publishNotReadyAddresses: true' 'clusterIP: None' 'ordinals: {start: 1}'; do
+  grep -qx " *$rule" "$manifest"
+done
+
+# The Secret, with the mode that the manifest gives it.
+mkdir secret
+key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
+openssl req -x509 "${key[@]}" -subj /CN=ca -keyout ca.key -out secret/ca.pem
+openssl req "${key[@]}" -subj /CN=node -keyout secret/node.key -out node.csr
+echo subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3,IP:10.0.0.4 >names
+openssl x509 -req -in node.csr -CA secret/ca.pem -CAkey ca.key -extfile names -out secret/node.pem
+token=$(openssl rand -hex 32)
+echo "admin $token" >secret/tokens
+chmod "$(sed -n 's/.*defaultMode: \([0-7]*\).*/\1/p' "$manifest")" secret/*
+
+# start_pod N: pod N is the host 10.0.0.N, and the Service leads to pod 2.
+declare -A pod
+start_pod() {
+  local arguments
+  mapfile -t arguments < <(sed -n 's/^ *- --/--/p' "$manifest" | sed -E "
+    s/[$][(]NODE[)]/$1/g; s/[$][(]NAMESPACE[)]/space/g
+    s/kvserver-([0-9])[.]kvserver-peers[.]space[.]svc/10.0.0.\1/g
+    s/kvserver[.]space[.]svc:/10.0.0.2:/; s/=0[.]0[.]0[.]0:/=10.0.0.$1:/
+    s/:6[0]00/:6000/g; s/:7[0]00/:7000/g; s#=/data/#=volume-$1/#; s#=/secret/#=secret/#")
+  mkdir -p "volume-$1/lost+found"
+  setpriv --pdeathsig KILL "$SERVER" "${arguments[@]}" >>servers.log 2>&1 &
+  pod[$1]=$!
+}
+ask() { curl -fs --cacert secret/ca.pem -H "Authorization: Bearer $token" "${@:3}" "https://10.0.0.$1:6000$2"; }
+await() { until ask "$1" /readyz -o ready; do kill -0 "${pod[$1]}"; sleep 0.05; done; }
+
+for n in 3 2 1; do start_pod $n; done
+for n in 1 2 3; do await $n; done
+ask 3 /v1/kv/name -d ann
+
+# Scaling up.
+start_pod 4
+await 4
+for n in 1 2 3 4; do
+  until ask 4 /v1/cluster | grep -F "\"http\":\"10.0.0.$n:6000\""; do sleep 0.05; done
+done
+
+# The first pod loses its volume. It is refused until its member is removed, and then joins.
+kill "${pod[1]}"
+wait "${pod[1]}"
+rm -r volume-1
+start_pod 1
+code=0
+wait "${pod[1]}" || code=$?
+[ $code = 78 ]
+ask 2 /v1/cluster/members/1 -X DELETE
+start_pod 1
+await 1
+prints ann ask 1 /v1/kv/name
