@@ -1,6 +1,7 @@
 #include "fault_file_system.hpp"
 
 #include <filesystem>
+#include <system_error>
 #include <utility>
 
 namespace raft {
@@ -38,7 +39,7 @@ class FaultFileSystem::JournalledFile final : public rocksdb::FSWritableFileOwne
     const std::lock_guard lock(files_.mutex_);
     rocksdb::Slice written = data;
     const IOStatus allowed = files_.allow_write();
-    if (!allowed.ok()) written = {data.data(), allowed.IsNoSpace() ? data.size() / 2 : 0};
+    if (!allowed.ok()) written = {data.data(), files_.full_ ? data.size() / 2 : 0};
     const IOStatus status = target()->Append(written, options, context);
     if (!status.ok()) return status;
     files_.write_down(
@@ -134,6 +135,7 @@ IOStatus FaultFileSystem::allow_write() {
     full_ = true;
     was_filled_ = true;
   }
+  if (full_ && shortage_ != 0) return IOStatus::IOError(std::generic_category().message(shortage_));
   if (full_) return IOStatus::NoSpace("full");
   if (writes_fail_) return IOStatus::IOError("write error");
   return IOStatus::OK();
@@ -202,7 +204,7 @@ IOStatus FaultFileSystem::DeleteFile(const std::string& path, const IOOptions& o
 
 IOStatus FaultFileSystem::GetFreeSpace(const std::string& path, const IOOptions& options,
                                        uint64_t* free, IODebugContext* context) {
-  if (!full_) return target()->GetFreeSpace(path, options, free, context);
+  if (!full_ || shortage_ != 0) return target()->GetFreeSpace(path, options, free, context);
   *free = 0;
   return IOStatus::OK();
 }

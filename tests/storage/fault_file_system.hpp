@@ -34,6 +34,8 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   /// While full, new files and appends find no space; half of an append is written, as real disks
   /// do.
   void set_full(bool full) { full_ = full; }
+  /// A full disk gives this error from now on, such as EDQUOT, and its free space looks ample.
+  void set_shortage(int error_number) { shortage_ = error_number; }
   /// Full once so many further files and appends were written.
   void fill_after(std::uint64_t writes);
   void set_writes_fail(bool fail) { writes_fail_ = fail; }
@@ -93,6 +95,7 @@ class FaultFileSystem final : public rocksdb::FileSystemWrapper {
   std::optional<std::uint64_t> syncs_left_;
 
   std::atomic<bool> full_{false};
+  std::atomic<int> shortage_{0};
   std::atomic<bool> writes_fail_{false};
   std::atomic<bool> syncs_fail_{false};
   std::atomic<bool> was_filled_{false};

@@ -1,5 +1,6 @@
 // The real store on a disk that fails once: at each of its syncs in turn, and at each of its
 // writes.
+#include <cerrno>
 #include <iostream>
 
 #include "rocks_workload.hpp"
@@ -130,6 +131,30 @@ TEST_CASE("whichever write finds no space, the store pauses and goes on",
   }
   CHECK(filled > 30);
   std::cout << "RocksDB on a full disk: " << filled << " places\n";
+}
+
+// Would catch a log that leaves the recovery to RocksDB, for which these errors are fatal.
+TEST_CASE("whichever write meets a quota or a lack of memory, the log pauses and continues",
+          "[storage][rocks][errors][shortage]") {
+  const TemporaryFolder folder;
+  std::size_t filled = 0;
+  for (bool was_filled = true; was_filled; ++filled) {
+    INFO("write " << filled);
+    RocksOnFaults database(folder / "log");
+    database.files().set_shortage(filled % 2 == 0 ? EDQUOT : ENOMEM);
+    database.files().fill_after(filled);
+    if (const auto opened = database.open(); !opened) {
+      INFO(opened.error().detail);
+      CHECK(opened.code() == Errc::storage_full);
+      database.files().set_full(false);
+      check_done(database.open());
+    }
+    const Progress progress = write_through_full_disk(database);
+    CHECK(workload().states.find(database.engine(), progress) == steps);
+    database.close();
+    was_filled = database.files().was_filled();
+  }
+  CHECK(filled > 30);
 }
 
 }  // namespace raft::rocks_failures_cases
