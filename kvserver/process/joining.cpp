@@ -25,7 +25,7 @@ constexpr const char* join_flag = "--join=HOST:PORT with the --http address of a
 
 std::string ways_to_begin(const Options& options) {
   const std::string found = options.members.empty()
-                                ? "add --members or --bootstrap"
+                                ? "add --bootstrap or --members"
                                 : "list node " + raft::to_string(options.node) + " in --members";
   return "To found a new cluster, " + found + "; to join one, add " + join_flag;
 }
