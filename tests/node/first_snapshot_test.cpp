@@ -17,12 +17,18 @@ namespace {
 constexpr std::uint64_t source = 7;
 constexpr std::uint64_t copy = 8;
 
-/// Three nodes, with a group on all of them and a backup of it.
+/// Three nodes, a group on them and a backup of it. Node 2 is a voter or a learner there.
 struct Shards : test::GroupNodes {
-  Shards() {
+  explicit Shards(const std::set<std::uint64_t>& voters = {1, 2, 3}) {
     for (const std::uint64_t id : {1U, 2U, 3U}) open(id);
-    for (const std::uint64_t id : {1U, 2U, 3U}) start(id, source, list({1, 2, 3}));
+    for (const std::uint64_t id : voters) start(id, source, list(voters));
     propose(1, source, "old");
+    if (!voters.contains(2)) {
+      start(2, source, {.wait_to_be_added = true});
+      raft::Member learner(raft::NodeId{2}, address(2));
+      learner.role = raft::Role::learner;
+      REQUIRE_FALSE(outcome([&](auto done) { group(1, source).async_add_member(learner, done); }));
+    }
     std::unique_ptr<raft::SnapshotReader> reader;
     group(1, source).async_backup(
         raft::ReadLevel::linearizable, std::chrono::seconds(10),
@@ -35,11 +41,11 @@ struct Shards : test::GroupNodes {
   }
 
   /// The members that the copy's only snapshot on a node names.
-  raft::Membership members_in_snapshot(std::uint64_t id) const {
+  raft::LoggedMembership members_in_snapshot(std::uint64_t id) const {
     const auto folder = raft::storage::PosixFiles::open(directory(id) + "/snapshots").value();
     const raft::storage::SnapshotFiles files(*folder, {copy});
     const auto last = files.newest([](raft::EntryId) { return true; }, {}).value().value();
-    return *files.open({{last, {}, {}}}).value().meta().membership.membership;
+    return files.open({{last, {}, {}}}).value().meta().membership;
   }
 
   /// Gives the first snapshot on node 1 the backup's members, as release 0.2.0 did.
@@ -53,7 +59,7 @@ struct Shards : test::GroupNodes {
       raft::SnapshotMeta base = raft::storage::LogStore(*engine, {copy}).recover().value().base;
       base.membership = former;
       const auto folder = raft::storage::PosixFiles::open(directory(1) + "/snapshots").value();
-      REQUIRE(raft::storage::SnapshotFiles(*folder, {copy}).rewrite(base));
+      REQUIRE(raft::storage::SnapshotFiles(*folder, {copy}).rewrite(base, std::make_shared<int>()));
       const raft::Bytes key = raft::storage::base_key({copy});
       raft::storage::KvBatch batch;
       batch.put(key, raft::storage::encode_record(key, base));
@@ -73,7 +79,8 @@ struct Shards : test::GroupNodes {
 // removal.
 TEST_CASE("a node that joins a copy of its group gets a snapshot in which it is no voter",
           "[node][backup]") {
-  Shards nodes;
+  using Ids = std::set<std::uint64_t>;
+  Shards nodes(GENERATE(Ids{1, 2, 3}, Ids{1}));
   nodes.start(1, copy, {.bootstrap = true, .backup = nodes.backup});
   nodes.propose(1, copy, "new");
   const bool is_founded_by_earlier_release = GENERATE(false, true);
@@ -81,7 +88,9 @@ TEST_CASE("a node that joins a copy of its group gets a snapshot in which it is 
 
   nodes.start(2, copy, {.join = {nodes.address(1)}});
   nodes.run_until([&] { return nodes.group(2, copy).status().counters.snapshots_installed > 0; });
-  CHECK(nodes.members_in_snapshot(2).voters() == std::vector{raft::NodeId{1}});
+  const raft::LoggedMembership named = nodes.members_in_snapshot(2);
+  CHECK(named.membership->voters() == std::vector{raft::NodeId{1}});
+  CHECK(named.index > nodes.group(2, source).status().last_index);  // It is not the source's.
   nodes.run_until_voters(2, copy, {1, 2});
   CHECK(nodes.read(2, copy) == 2);
   CHECK(nodes.failures(2).empty());
@@ -97,7 +106,7 @@ TEST_CASE("the first snapshot of several founders names them all, and no other n
   for (const std::uint64_t id : {1U, 2U, 4U}) {
     CHECK(nodes.read(id, copy) == 1);
     nodes.run_until_voters(id, copy, {1, 2, 4});
-    CHECK(nodes.members_in_snapshot(id).members ==
+    CHECK(nodes.members_in_snapshot(id).membership->members ==
           nodes.group(id, copy).status().membership.membership->members);
   }
 }

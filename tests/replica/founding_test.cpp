@@ -127,6 +127,18 @@ struct Three {
     return options;
   }
 
+  GroupOptions begin_on_backup() {
+    one.take_backup = [this](const std::string&, const std::vector<Member>& founders) {
+      Bytes state = "state";
+      return one.files.write(with_founders({{Term{3}, Index{9}}, {}, {}}, founders), "records",
+                             [&](std::size_t) { return std::exchange(state, {}); });
+    };
+    GroupOptions options = list({1, 2, 3});
+    options.founding.backup = "file";
+    for (Life* life : {&one, &two, &three}) REQUIRE(life->begin(options));
+    return options;
+  }
+
   sim::Disk disks[3];
   Life one{disks[0], 1};
   Life two{disks[1], 2};
@@ -392,14 +404,7 @@ TEST_CASE("the smallest id founds a cluster in which all of the list vote",
 TEST_CASE("the first snapshot names the founders that agreed last",
           "[replica][gathering][founding]") {
   Three nodes;
-  nodes.one.take_backup = [&](const std::string&, const std::vector<Member>& founders) {
-    Bytes state = "state";
-    return nodes.one.files.write(with_founders({{Term{3}, Index{9}}, {}, {}}, founders), "records",
-                                 [&](std::size_t) { return std::exchange(state, {}); });
-  };
-  GroupOptions options = Three::list({1, 2, 3});
-  options.founding.backup = "file";
-  for (Life* life : {&nodes.one, &nodes.two, &nodes.three}) REQUIRE(life->begin(options));
+  const GroupOptions options = nodes.begin_on_backup();
   nodes.one.tick();
   nodes.one.tick();
   CHECK_FALSE(nodes.one.beginning->take_founded());
@@ -418,6 +423,25 @@ TEST_CASE("the first snapshot names the founders that agreed last",
   auto contents = nodes.one.files.open(file).value();
   CHECK(contents.head_records() == "records");
   CHECK(contents.read(100).value() == "state");
+}
+
+TEST_CASE(
+    "a founder that stops gives up the copy of its first snapshot, and founds at its next start",
+    "[replica][gathering][founding]") {
+  Three nodes;
+  nodes.begin_on_backup();
+  nodes.one.tick();
+  nodes.one.beginning->tick(nullptr, {});
+  CHECK_THAT(nodes.one.beginning->waiting_for(), Catch::StartsWith("the disk"));
+  nodes.one.beginning->close();
+  nodes.one.worker.run_all();
+  CHECK(nodes.disks[0].files().list().value().size() == 1);
+  const SnapshotInfo file = nodes.one.files.recover([](EntryId) { return true; }).value().value();
+  CHECK_FALSE(file.meta.membership.membership->names(NodeId{3}, InstanceId{3, 1}));
+
+  nodes.begin_on_backup();
+  for (int i = 0; i < 6; ++i) nodes.one.tick();
+  CHECK(nodes.one.beginning->take_founded());
 }
 
 // Two clusters that both believe to be the one: {1, 3} and {2}, say.

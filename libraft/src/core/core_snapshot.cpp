@@ -15,15 +15,15 @@ constexpr std::uint32_t doublings_max = 5;
 constexpr int absence_max = 20;
 
 /// The index that a snapshot for a peer must reach. Earlier releases founded groups on snapshots
-/// that name another group's voters, which a receiver would take for its own. Such a base is known
-/// by the entry after it: only a founding changes the voters without a joint membership.
+/// that name another group's members, which a receiver would take for its own. Such a base is known
+/// by the entry after it: only a founding begins a term with a membership.
 Index oldest_snapshot_to_send(const Log& log, Index commit) {
-  const Index base = log.base().last.index;
-  if (commit <= base) return base;
-  const Membership& before = *log.base().membership.membership;
-  const Membership& after = *log.membership_at(base.next()).membership;
-  const bool is_foreign = !after.is_joint() && after.voters() != before.voters();
-  return is_foreign ? base.next() : base;
+  const SnapshotMeta& base = log.base();
+  const Index next = base.last.index.next();
+  if (commit < next || log.term_at(next) == base.last.term) return base.last.index;
+  const bool is_foreign =
+      log.membership_at(next).membership->members != base.membership.membership->members;
+  return is_foreign ? next : base.last.index;
 }
 
 }  // namespace

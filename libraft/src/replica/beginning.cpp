@@ -442,12 +442,13 @@ bool Beginning::name_founders() {
   if (founded_on_.last == Index{}) return false;
   const SnapshotMeta named = with_founders(founded_on_.base, gathering_->members());
   if (*named.membership.membership == *founded_on_.base.membership.membership) return false;
-  write<SnapshotMeta>([this, named] { return ports_.files->rewrite(named); },
-                      [this](Result<SnapshotMeta> written) {
-                        if (!written) return fail(written.error());
-                        founded_on_.base = *std::move(written);
-                        gathering_->ask_all_again();
-                      });
+  write<SnapshotMeta>(
+      [this, named, life = std::weak_ptr(life_)] { return ports_.files->rewrite(named, life); },
+      [this](Result<SnapshotMeta> written) {
+        if (!written) return fail(written.error());
+        founded_on_.base = *std::move(written);
+        gathering_->ask_all_again();
+      });
   return true;
 }
 
@@ -593,6 +594,7 @@ std::string Beginning::waiting_for() const {
   if (failure_ || !is_outside_) return {};
   if (gathering_ && !gathering_->is_complete()) return gathering_->missing();
   if (!held_by_.empty()) return "its turn: " + held_by_;
+  if (gathering_ && is_writing_) return "the disk, to which it writes how the group begins";
   if (gathering_ && gathering_->is_founder()) {
     return "members that know this node from before; if none calls within two seconds, it founds "
            "a cluster";

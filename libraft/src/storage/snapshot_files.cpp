@@ -139,11 +139,16 @@ Result<SnapshotMeta> SnapshotFiles::write(const SnapshotMeta& meta, BytesView he
   return meta;
 }
 
-Result<SnapshotMeta> SnapshotFiles::rewrite(const SnapshotMeta& meta) {
+Result<SnapshotMeta> SnapshotFiles::rewrite(const SnapshotMeta& meta,
+                                            const std::weak_ptr<const void>& owner) {
   const SnapshotInfo file{meta};
   Result<Contents> contents = open(file);
   if (!contents) return contents.error();
+  if (files_.free_bytes() < contents->remaining() + low_space_bytes) {
+    return no_space(files_, begun_name(group_, meta.last), contents->remaining());
+  }
   return write(meta, contents->head_records(), [&](std::size_t max) -> Result<Bytes> {
+    if (owner.expired()) return Errc::stopped;
     if (contents->remaining() > 0) return contents->read(max);
     // The copy gets a checksum of its own, which must not vouch for a corrupt file.
     if (const Result<void> sound = verify(file); !sound) return sound.error();

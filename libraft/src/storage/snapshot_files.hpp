@@ -55,8 +55,9 @@ class SnapshotFiles {
   Result<SnapshotMeta> write(const SnapshotMeta& meta, BytesView head_records,
                              const std::function<Result<Bytes>(std::size_t max)>& read);
 
-  /// Gives the finished file of `meta.last` another meta, by a copy that takes its place.
-  Result<SnapshotMeta> rewrite(const SnapshotMeta& meta);
+  /// Gives the finished file of `meta.last` another meta, by a copy that takes its place. Errors
+  /// also: storage_full if the copy would take the log's space; stopped once `owner` has expired.
+  Result<SnapshotMeta> rewrite(const SnapshotMeta& meta, const std::weak_ptr<const void>& owner);
 
   /// Receives another node's file byte for byte, or resumes that at Writer::bytes_written(), which
   /// is the whole file if it is already complete. Partly received other files are removed.
