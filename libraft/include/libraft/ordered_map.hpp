@@ -32,7 +32,8 @@ class OrderedMap {
     BytesView before{};  ///< For scan(): if this key is there, it is visited before the range.
   };
 
-  /// Returns false to end the visit. The views are valid during the call.
+  /// Returns false to end the visit. The views are valid during the call. A visitor must not wait
+  /// for another thread that reads the map: that thread may be waiting behind a replacement.
   using Visitor = std::function<bool(BytesView key, BytesView value)>;
 
   /// For a machine that counts its keys in a record of the map: how many records this one accounts
