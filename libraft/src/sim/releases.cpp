@@ -13,8 +13,8 @@ ClusterVersion newer_release(const Subject& subject) {
 
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile) {
   const std::uint32_t machine = subject.machine_version - 1;
-  // The releases differ in at least one part, and library version 1 has only machine version 1.
-  if (machine == 0) return {std::min(profile.earlier_library, newest_library_version - 1), 1};
+  if (machine == 0) return {};
+  // Library version 1 has only machine version 1.
   return {std::max(profile.earlier_library, machine == 1 ? 1U : 2U), machine};
 }
 
