@@ -50,6 +50,30 @@ raft::Result<void> load_authority(context& tls, const std::string& file) {
                   [&](auto& error) { return tls.load_verify_file(file, error); });
 }
 
+// With a client in memory that accepts any certificate. A key may load and have no signature
+// scheme.
+bool can_shake_hands(context& server) {
+  context client(context::tls_client);
+  using Tls = std::unique_ptr<SSL, decltype(&::SSL_free)>;
+  const Tls connecting(::SSL_new(client.native_handle()), &::SSL_free);
+  const Tls accepting(::SSL_new(server.native_handle()), &::SSL_free);
+  BIO* one = nullptr;
+  BIO* other = nullptr;
+  if (!connecting || !accepting ||
+      ::BIO_new_bio_pair(&one, pem_bytes_max, &other, pem_bytes_max) != 1) {
+    throw std::bad_alloc();
+  }
+  ::SSL_set_bio(connecting.get(), one, one);
+  ::SSL_set_bio(accepting.get(), other, other);
+  bool is_done = false;
+  for (int flights = 0; flights < 4 && !is_done; ++flights) {
+    ::SSL_connect(connecting.get());
+    is_done = ::SSL_accept(accepting.get()) == 1;
+  }
+  ::ERR_clear_error();
+  return is_done;
+}
+
 std::uint64_t expiry_of(const X509* certificate) {
   std::tm time{};
   if (::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &time) != 1) return 0;
@@ -87,6 +111,11 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
   if (!loaded) return loaded.error();
   // Clients get the certificates of the first file only.
   ::SSL_CTX_set_mode(tls->native_handle(), SSL_MODE_NO_AUTO_CHAIN);
+  if (!can_shake_hands(*tls)) {
+    return raft::Error{raft::Errc::invalid_argument,
+                       "no handshake works with the certificate '" + certificate +
+                           "': use a key of a common type, such as P-256 or RSA 2048"};
+  }
   return tls;
 }
 

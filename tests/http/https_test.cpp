@@ -131,6 +131,14 @@ TEST_CASE("a new certificate is shown to new clients only", "[http][tls][S03]") 
         std::string::npos);
 }
 
+TEST_CASE("a certificate with which no handshake works is refused", "[http][tls]") {
+  const test::Authority authority;
+  const raft::TlsFiles files = authority.issue("node", std::chrono::hours(1), "secp256k1");
+  const auto read = kv::read_server_tls(files.certificate, files.key);
+  REQUIRE_FALSE(read);
+  CHECK_THAT(read.error().detail, Catch::Contains("no handshake works"));
+}
+
 // Would show a token to any server with a certificate that the system trusts, for any
 // name.
 TEST_CASE("a client without an authority of its own wants the server's name in the certificate",

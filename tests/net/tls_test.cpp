@@ -234,6 +234,9 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
   const auto expired = read(ours.issue("late", -1s)).check();
   REQUIRE_FALSE(expired);
   CHECK(expired.error().detail.find("certificate has expired") != std::string::npos);
+  const auto unsignable = read(ours.issue("odd", 1h, "secp256k1")).check();
+  REQUIRE_FALSE(unsignable);
+  CHECK(unsignable.error().detail.find("no handshake works") != std::string::npos);
 }
 
 }  // namespace tls_cases

@@ -23,9 +23,9 @@ long next_number() {
 }
 
 // Signed by itself without an issuer.
-Certificate make(const std::string& name, long valid_for, const Certificate* issuer,
-                 bool may_sign) {
-  const Certificate made{{EVP_EC_gen("P-256"), &EVP_PKEY_free}, {X509_new(), &X509_free}};
+Certificate make(const std::string& name, long valid_for, const Certificate* issuer, bool may_sign,
+                 const char* curve = "P-256") {
+  const Certificate made{{EVP_EC_gen(curve), &EVP_PKEY_free}, {X509_new(), &X509_free}};
   const Certificate& signer = issuer == nullptr ? made : *issuer;
   X509* const certificate = made.x509.get();
   X509_set_version(certificate, 2);  // X.509v3.
@@ -82,8 +82,9 @@ Authority::~Authority() {
   std::filesystem::remove_all(folder_, ignored);
 }
 
-raft::TlsFiles Authority::issue(const std::string& name, std::chrono::seconds validity) const {
-  const Certificate made = make(name, static_cast<long>(validity.count()), &self_, false);
+raft::TlsFiles Authority::issue(const std::string& name, std::chrono::seconds validity,
+                                const char* curve) const {
+  const Certificate made = make(name, static_cast<long>(validity.count()), &self_, false, curve);
   raft::TlsFiles files{folder_ / (name + ".pem"), folder_ / (name + ".key"), file()};
   write_certificate(files.certificate, made);
   write_key(files.key, made.key.get());

@@ -30,7 +30,8 @@ class Authority {
   /// A new key with a certificate that is valid until `validity` from now; negative: it has
   /// expired. Files of the same name are replaced.
   raft::TlsFiles issue(const std::string& name,
-                       std::chrono::seconds validity = std::chrono::hours(24)) const;
+                       std::chrono::seconds validity = std::chrono::hours(24),
+                       const char* curve = "P-256") const;
 
   /// The file of a new key, of another type than those of issue().
   std::string key_of_another_type() const;

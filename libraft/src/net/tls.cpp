@@ -122,6 +122,17 @@ Result<void> TlsCredentials::check() const {
                        describe_verdict(X509_STORE_CTX_get_error(verification.get()))};
     }
   }
+  // A handshake also needs a signature scheme for the key, and a chain of the security level.
+  TlsSession dialler(*context, TlsSession::Side::dialler);
+  TlsSession listener(*context, TlsSession::Side::listener);
+  for (Bytes plain; dialler.has_output();) {
+    Result<void> shaken = listener.decrypt(dialler.encrypt({}), plain);
+    if (shaken && listener.has_output()) shaken = dialler.decrypt(listener.encrypt({}), plain);
+    if (!shaken) {
+      return Error{Errc::invalid_argument,
+                   "no handshake works with this node's certificate: " + shaken.error().detail};
+    }
+  }
   return {};
 }
 
