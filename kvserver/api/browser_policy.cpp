@@ -37,7 +37,7 @@ bool is_foreign(const RequestHeaders& headers, std::string_view authority, bool 
   // TLS. The page cannot read the reply, but a write would have happened.
   if (!writes_by_get) return false;
   if (headers.referer) return !iequals(authority_of(*headers.referer), authority);
-  return headers.user_agent && headers.user_agent->starts_with("Mozilla/");
+  return is_browser(headers);
 }
 
 bool is_ours(std::string_view authority, const std::vector<std::string>& names) {

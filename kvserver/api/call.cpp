@@ -279,7 +279,7 @@ void Call::check_no_body() const {
 }
 
 void Call::check_scope(BytesView key) const {
-  if (!permit.covers(key)) throw Problem{ProblemCode::forbidden, permit.refusal()};
+  if (!permit.covers(key)) throw permit.refusal();
 }
 
 void Call::check_unconditional() const {

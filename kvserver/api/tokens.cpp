@@ -65,28 +65,40 @@ raft::Result<std::vector<Words>> read_secret(const std::string& file) {
 
 struct Line {
   Right right;
-  std::string token;  // With its quotes, if it has any.
+  std::string token;  // With its quotes, if it has any. Empty: the right needs no token.
   std::string prefix;
   std::size_t number = 0;
 };
 
 constexpr std::string_view option = "prefix=";
+constexpr std::string_view no_break_space = "\xc2\xa0";
+
+bool looks_random(std::string_view text) {
+  const auto has = [text](char first, char last) {
+    return std::ranges::any_of(text, [=](char c) { return c >= first && c <= last; });
+  };
+  return has('0', '9') || (has('a', 'z') && has('A', 'Z'));
+}
 
 // Whether the second word is what a template leaves when it has no value for the token: the next
 // field, empty quotes, the placeholder, or a comment after a gap. A client could guess each.
 bool lacks_token(const Words& words) {
   const std::string token = input::word(input::unquote(words[1]));
-  const bool has_digit = token.find_first_of("0123456789") != token.npos;
-  return token.empty() || token.starts_with(option) || token.starts_with("{{") ||
-         (token.starts_with("${") && token.ends_with('}')) ||
-         (begins_comment(words[1]) && (token.size() == 1 || (words.has_gap && !has_digit)));
+  const bool is_comment =
+      begins_comment(words[1]) &&
+      (token.size() == 1 || (words.has_gap && !looks_random(words[1].substr(2))));
+  return token.empty() || token.starts_with(option) || is_comment ||
+         ((token.starts_with("${") || token.starts_with("{{")) && token.ends_with('}'));
 }
 
 std::optional<Line> parse_line(const Words& words) {
-  const auto* const right =
-      std::find(right_names.begin() + 1, right_names.end(), input::word(words[0]));
-  if (right == right_names.end() || words.size() < 2 || words.size() > 3) return std::nullopt;
-  Line line{static_cast<Right>(right - right_names.begin()), words[1], {}};
+  if (words.size() < 2 || words.size() > 3) return std::nullopt;
+  const bool is_anonymous = input::word(words[0]) == "anonymous";
+  const auto* const right = std::find(right_names.begin() + 1, right_names.end(),
+                                      input::word(words[is_anonymous ? 1 : 0]));
+  if (right == right_names.end()) return std::nullopt;
+  Line line{static_cast<Right>(right - right_names.begin()), is_anonymous ? "" : words[1], {}};
+  if (is_anonymous && line.right != Right::read) return std::nullopt;
   if (words.size() == 2) return line;
   if (!words[2].starts_with(option) || line.right == Right::admin) return std::nullopt;
   line.prefix =
@@ -102,10 +114,10 @@ raft::Result<std::vector<Line>> parse(const std::string& file, const std::vector
     if (lines[at].empty()) continue;
     auto line = parse_line(lines[at]);
     if (!line) {
-      return unusable(file,
-                      "line " + std::to_string(at + 1) +
-                          " is not RIGHT TOKEN, where RIGHT is read, write or admin; read and "
-                          "write may be followed by prefix=PREFIX");
+      return unusable(
+          file, "line " + std::to_string(at + 1) +
+                    " is not RIGHT TOKEN, where RIGHT is read, write or admin, nor anonymous read; "
+                    "all but admin may be followed by prefix=PREFIX");
     }
     line->number = at + 1;
     if (lacks_token(lines[at])) {
@@ -141,7 +153,7 @@ raft::Result<std::string> read_token(const std::string& file, Right needed) {
   const auto tokens = parse(file, *lines);
   if (!tokens) return tokens.error();
   const auto found = std::find_if(tokens->rbegin(), tokens->rend(), [needed](const Line& line) {
-    return line.right >= needed && line.prefix.empty();
+    return line.right >= needed && line.prefix.empty() && !line.token.empty();
   });
   if (found != tokens->rend()) return std::string(found->token);
   return unusable(file, "no token in it has the right " + std::string(to_string(needed)));
@@ -153,12 +165,13 @@ bool Permit::covers(std::string_view key) const {
                      [key](const std::string& prefix) { return key.starts_with(prefix); });
 }
 
-std::string Permit::refusal() const {
-  std::string text = "this token may do that only with keys that begin with ";
+Problem Permit::refusal() const {
+  std::string text = is_anonymous ? "a client without a token" : "this token";
+  text += " may do that only with keys that begin with ";
   for (const std::string& prefix : prefixes) {
     text += (&prefix == &prefixes.front() ? "" : " or ") + printable(prefix);
   }
-  return text;
+  return {is_anonymous ? ProblemCode::unauthorized : ProblemCode::forbidden, text};
 }
 
 raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file) {
@@ -172,10 +185,19 @@ raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file
     tokens->grants_.push_back({digest_of(token), right, prefix});
     const std::string_view bare = input::unquote(token);
     if (bare != token) tokens->grants_.push_back({digest_of(bare), right, prefix});
+    const std::string place = " in line " + std::to_string(number) + " of " + file;
     if (begins_comment(token) || bare.starts_with('$')) {
       tokens->warnings_.push_back(
-          "the token in line " + std::to_string(number) + " of " + file +
-          " begins as a comment or a variable does, but it is a valid token");
+          "the token" + place + " begins as a comment or a variable does, but it is a valid token");
+    }
+    if (token.find(no_break_space) != token.npos) {
+      tokens->warnings_.push_back("the token" + place +
+                                  " contains a no-break space, which separates no words");
+    }
+    if (prefix.find_first_of("*,") != prefix.npos) {
+      tokens->warnings_.push_back(
+          "the prefix" + place +
+          " is taken literally: it has no wildcards, and each prefix needs a line");
     }
   }
   return std::shared_ptr<const Tokens>(tokens);
@@ -186,20 +208,26 @@ Permit Tokens::demand(Right needed, std::string_view authorization) const {
   if (needed == Right::none) return {};
   const std::string token = token_in(authorization);
   const auto digest = digest_of(token);
+  const auto anonymous = digest_of("");
+  bool is_known = authorization.empty();
   Right right = Right::none;
   Permit permit;
+  permit.is_anonymous = authorization.empty();
+  bool covers_all = false;
   for (const Grant& grant : grants_) {
-    if (::CRYPTO_memcmp(grant.digest.data(), digest.data(), digest.size()) != 0 || token.empty())
-      continue;
+    const bool is_own =
+        ::CRYPTO_memcmp(grant.digest.data(), digest.data(), digest.size()) == 0 && !token.empty();
+    if (!is_own && grant.digest != anonymous) continue;
+    is_known = is_known || is_own;
     right = std::max(right, grant.right);
     if (grant.right < needed) continue;
-    if (grant.prefix.empty()) return {};
+    covers_all = covers_all || grant.prefix.empty();
     permit.prefixes.push_back(grant.prefix);
   }
-  if (right >= needed) return permit;
+  if (is_known && right >= needed) return covers_all ? Permit{} : permit;
   const std::string text =
       "a token with the right " + std::string(to_string(needed)) + " is needed";
-  if (right == Right::none) {
+  if (!is_known || permit.is_anonymous) {
     throw Problem{ProblemCode::unauthorized,
                   text + ": send Authorization: Bearer TOKEN with one that this node knows"};
   }

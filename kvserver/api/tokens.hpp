@@ -10,6 +10,7 @@
 
 #include <libraft/error.hpp>
 #include "kvserver/api/routes.hpp"
+#include "kvserver/http/problem.hpp"
 
 namespace kv {
 
@@ -21,21 +22,23 @@ raft::Result<std::string> read_token(const std::string& file, Right needed);
 /// The keys that a request may use.
 struct Permit {
   std::vector<std::string> prefixes;  ///< Empty: all keys.
+  bool is_anonymous = false;          ///< A token might permit more.
 
   /// For a prefix: whether all keys that begin with it are covered.
   bool covers(std::string_view key) const;
-  std::string refusal() const;
+  Problem refusal() const;
 };
 
 class Tokens {
  public:
-  /// Reads lines `RIGHT TOKEN` or `RIGHT TOKEN prefix=PREFIX`, and comments. Errors as above.
+  /// Reads lines `RIGHT TOKEN` or `anonymous read`, each perhaps with `prefix=PREFIX`, and
+  /// comments. Errors as above.
   static raft::Result<std::shared_ptr<const Tokens>> read(const std::string& file);
 
   /// Throws a Problem unless the token in a request's Authorization field has the right.
   Permit demand(Right needed, std::string_view authorization) const;
 
-  /// Names the lines whose token may be a mistake.
+  /// Names the lines whose token or prefix may be a mistake.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:

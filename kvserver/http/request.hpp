@@ -36,6 +36,10 @@ struct RequestHeaders {
   std::optional<std::string_view> ttl{};  ///< X-KV-TTL.
 };
 
+inline bool is_browser(const RequestHeaders& headers) {
+  return headers.user_agent && headers.user_agent->starts_with("Mozilla/");
+}
+
 /// The views are valid until the reply.
 struct Request {
   Method method = Method::get;

@@ -130,6 +130,10 @@ class Session final : public HttpSession,
           }
           const Dialog::Receipt receipt = dialog_->receipt();
           if (problem) response = to_response(*problem, receipt.style);
+          // A browser would ask for a password itself, and send it with other sites' requests.
+          if (response.status == 401 && !is_browser(reader_.request().headers)) {
+            response.add("WWW-Authenticate", "Basic realm=\"kvserver\"");
+          }
           // A large reply for which there is no room is thrown away, and made again once there is.
           if (const std::size_t bytes = response.body.size(); is_too_much(bytes)) {
             response = {};

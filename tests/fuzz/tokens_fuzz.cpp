@@ -1,5 +1,6 @@
 // A token file, and after a zero byte an Authorization header. The token that a node takes from the
-// file is one that the file admits, and a header without credentials never gets a right.
+// file is one that the file admits, and a header without credentials gets only what the file grants
+// to all.
 #include <algorithm>
 #include <cstdint>
 #include <string>
@@ -7,6 +8,7 @@
 #include "fuzz/text_file.hpp"
 #include "kvserver/api/tokens.hpp"
 #include "kvserver/http/problem.hpp"
+#include "kvserver/input/values.hpp"
 #include "util/assert.hpp"
 
 namespace kv::fuzz {
@@ -42,7 +44,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     RAFT_ASSERT(!token || admits(**tokens, right, "Bearer " + *token));
     RAFT_ASSERT(admits(**tokens, right, header) == admits(**saved, right, header));
     for (const char* empty : {"", "Bearer ", "Basic Og=="}) {
-      RAFT_ASSERT(!admits(**tokens, right, empty));
+      const bool may_be_anonymous = right == Right::read && *empty == '\0' &&
+                                    kv::input::word(text).find("anonymous") != std::string::npos;
+      RAFT_ASSERT(may_be_anonymous || !admits(**tokens, right, empty));
     }
   }
   return 0;

@@ -97,8 +97,9 @@ TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
   const std::string line =
       GENERATE("write  prefix=ci/", "write prefix=ci/", "read PREFIX=ci/", "write \"prefix=ci/\"",
                "write prefix=a/ prefix=b/", "admin \"\"", "admin ''", "write \"\" prefix=ci/",
-               "admin  #operations", "admin\t\t;operations", "admin #", "admin ${ADMIN_TOKEN}",
-               "admin \"${ADMIN_TOKEN}\"", "admin {{token}}", "write  prefix=ci/ # builds");
+               "admin  #operations", "admin\t\t;operations", "admin #", "admin  #TODO",
+               "admin  #Ops@example.com", "admin ${ADMIN_TOKEN}", "admin \"${ADMIN_TOKEN}\"",
+               "admin {{token}}", "write  prefix=ci/ # builds");
   INFO(line);
   const TokenFile file("admin secret\n" + line + "\n");
   const auto read = kv::Tokens::read(file.path);
@@ -109,12 +110,58 @@ TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
 
 TEST_CASE("a token that begins as a comment or a variable is valid, with a warning",
           "[http][tokens]") {
-  const std::string token = GENERATE(" #odd", "   #x7Kq", " ;odd", " $TOKEN");
+  const std::string token = GENERATE(" #odd", "   #x7Kq", "   #kQzPwXv", " ;odd", " $TOKEN");
   const TokenFile file("admin secret\nread" + token + "\n");
   const auto tokens = kv::Tokens::read(file.path).value();
   CHECK_NOTHROW(tokens->demand(kv::Right::read, "Bearer" + token.substr(token.rfind(' '))));
   REQUIRE(tokens->warnings().size() == 1);
   CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 2"));
+}
+
+TEST_CASE("a prefix or a token that is probably mistyped gets a warning", "[http][tokens]") {
+  const std::string rest = GENERATE(" prefix=ci/*", " prefix=ci/,web/", "\xc2\xa0prefix=ci/");
+  const TokenFile file("admin secret\nwrite t" + rest + "\n");
+  const auto tokens = kv::Tokens::read(file.path).value();
+  REQUIRE(tokens->warnings().size() == 1);
+  CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 2"));
+}
+
+TEST_CASE("clients read without a token only what the file allows to all", "[http][tokens]") {
+  const TokenFile file("anonymous read prefix=pub/\nwrite w prefix=own/\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const auto status = [&](const std::string& target, const std::string& fields = "") {
+    return f.client().ask(get(target, fields)).status;
+  };
+  CHECK(status("/v1/kv/pub/a") == 404);
+  CHECK(status("/v1/kv?prefix=pub/") == 200);
+  for (const char* target :
+       {"/v1/kv/own/a", "/v1/kv", "/v1/watch", "/set?key=pub/a&value=1", "/v1/snapshot"}) {
+    INFO(target);
+    CHECK(status(target) == 401);
+  }
+  CHECK(status("/v1/kv/pub/a", bearer("wrong")) == 401);
+  CHECK(status("/v1/kv/pub/a", "Authorization: Basic Og==\r\n") == 401);
+  CHECK(status("/v1/kv/pub/a", bearer("w")) == 404);
+  CHECK(status("/set?key=pub/a&value=1", bearer("w")) == 403);
+  CHECK(f.backend.commands.empty());
+  CHECK_FALSE(kv::read_token(TokenFile("anonymous read\n").path, kv::Right::read));
+  for (const char* line : {"anonymous write\n", "anonymous admin\n", "anonymous\n"}) {
+    CHECK_FALSE(kv::Tokens::read(TokenFile(line).path));
+  }
+}
+
+// A browser would ask for a password in front of the dashboard's own dialog, and keep it.
+TEST_CASE("programs are offered Basic authentication, and browsers are not", "[http][tokens]") {
+  const TokenFile file("anonymous read prefix=pub/\nread secret\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const std::string target = GENERATE("/v1/kv/k", "/v1/snapshot");
+  CHECK_THAT(f.client().ask(get(target)).head,
+             Catch::Contains("\r\nWWW-Authenticate: Basic realm="));
+  const RawReply refused = f.client().ask(get(target, "User-Agent: Mozilla/5.0\r\n"));
+  CHECK(refused.status == 401);
+  CHECK_THAT(refused.head, !Catch::Contains("Basic"));
 }
 
 TEST_CASE("a file of tokens is read as people save and mount it", "[http][tokens]") {
