@@ -37,14 +37,14 @@ std::string text_of(std::string_view event, json::object data, EventFormat forma
   return json::serialize(data).substr(1) + "\n";
 }
 
-std::string text_of(const Change& change, Index index, EventFormat format) {
+std::string text_of(const Change& change, Index index, EventFormat format, bool with_value = true) {
   static constexpr std::array<std::string_view, 4> names{"put", "delete", "expire", "evict"};
   json::object data;
   data["index"] = index.value;
   add_bytes(data, "key", change.key);
   if (change.event == Event::put) {
     const ItemView item = read_item(change.item);
-    add_bytes(data, "value", item.value);
+    if (with_value) add_bytes(data, "value", item.value);
     data["create_index"] = item.create_index.value;
     data["version"] = item.version;
   }
@@ -69,7 +69,7 @@ void append_progress(std::string& out, Index index, EventFormat format) {
 }
 
 void EventWriter::append(std::string& out, const ChangeHistory::EntryPtr& entry,
-                         const KeyFilter& filter, EventFormat format) {
+                         const KeyFilter& filter, EventFormat format, bool with_values) {
   const Change* last = nullptr;
   for (const Change& change : entry->changes) {
     if (filter.matches(change.key)) last = &change;
@@ -81,7 +81,11 @@ void EventWriter::append(std::string& out, const ChangeHistory::EntryPtr& entry,
     } else if (format == EventFormat::ndjson) {
       out.append("{");
     }
-    append(out, entry, change, format);
+    if (with_values) {
+      append(out, entry, change, format);
+    } else {
+      out.append(text_of(change, entry->index, format, false));
+    }
   }
 }
 

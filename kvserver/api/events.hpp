@@ -32,7 +32,7 @@ class EventWriter {
   /// "expire" or "evict". Bytes that are no UTF-8 come in base64, as key_base64 and value_base64.
   /// Only the last one has an id: a watcher that goes on behind an id misses nothing of its entry.
   void append(std::string& out, const ChangeHistory::EntryPtr& entry, const KeyFilter& filter,
-              EventFormat format);
+              EventFormat format, bool with_values = true);
 
  private:
   struct Event {

@@ -67,6 +67,13 @@ Answer show(Service& service, const Call& call, const Listing& listing) {
     until = Access::Clock::now() + turn;
   }
   if (listing.shown != Shown::count) body.push_back(']');
+  if (call.text("delimiter") != nullptr) {
+    json::array folders;
+    for (const Bytes& folder : listing.folders) {
+      add_bytes(folders.emplace_back(json::object()).get_object(), "prefix", folder);
+    }
+    body.append(",\"prefixes\":").append(json::serialize(folders));
+  }
   if (listing.next) {
     // In hexadecimal digits it stays the same, whatever it goes through.
     body.append(",\"next\":\"");
@@ -107,6 +114,11 @@ Answer list_keys(Service& service, Call& call) {
     shown = Shown::count;
     limit = counted_max;
   }
+  const std::string* given = call.text("delimiter");
+  const BytesView delimiter = given != nullptr ? BytesView(*given) : BytesView();
+  if (!delimiter.empty() && shown == Shown::count) {
+    throw bad_request("count=true goes without delimiter: it counts all keys with the prefix");
+  }
   Bytes after;
   if (const std::string* cursor = call.text("after")) {
     try {
@@ -116,7 +128,8 @@ Answer list_keys(Service& service, Call& call) {
     }
     range.after = after;
   }
-  const Listing listing = co_await service.cache().list(call.reading(), range, shown, limit);
+  const Listing listing =
+      co_await service.cache().list(call.reading(), range, shown, limit, delimiter);
   co_return co_await show(service, call, listing);
 }
 

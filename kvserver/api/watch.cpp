@@ -19,14 +19,15 @@ class WatchStream final : public BodyStream {
         events_(service.events()),
         filter_(std::move(filter)),
         next_(from),
-        format_(format) {}
+        format_(format),
+        with_values_(!call.flag("keys")) {}
 
   void start(std::function<void()> wake) override {
     registration_ = watchers_.add(std::move(wake));
   }
 
   More read(std::string& out, std::size_t bytes) override {
-    if (watchers_.is_closed() || !is_allowed()) return More::never;
+    if (watchers_.is_closed() || service_.cache().is_cut_off() || !is_allowed()) return More::never;
     const auto page = watchers_.history().read(next_, filter_, bytes);
     if (!page) {
       append_overflow(out, watchers_.history(), format_);
@@ -37,7 +38,7 @@ class WatchStream final : public BodyStream {
     if (!std::exchange(has_begun_, true)) beat(out);
     const std::size_t end = out.size() + bytes;
     for (const auto& entry : page->entries) {
-      events_.append(out, entry, filter_, format_);
+      events_.append(out, entry, filter_, format_, with_values_);
       next_ = entry->index.next();
       if (out.size() >= end && entry != page->entries.back()) return More::now;
     }
@@ -59,7 +60,7 @@ class WatchStream final : public BodyStream {
     }
   }
 
-  const Service& service_;
+  Service& service_;
   const std::string authorization_;
   std::shared_ptr<const Tokens> tokens_;  // Those that have allowed it last.
   Watchers& watchers_;
@@ -67,6 +68,7 @@ class WatchStream final : public BodyStream {
   const KeyFilter filter_;
   Index next_;
   const EventFormat format_;
+  const bool with_values_;
   bool has_begun_ = false;
   std::shared_ptr<const Watchers::Wake> registration_;
 };

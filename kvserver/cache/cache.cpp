@@ -6,12 +6,19 @@
 #include <utility>
 
 namespace kv {
+namespace {
+
+// Each takes turns on the thread that serves Raft, and holds its items and their text.
+constexpr std::size_t listings_max = 4;
+
+}  // namespace
 
 Cache::Cache(Backend& backend, const CacheLimits& limits)
     : backend_(backend),
       store_(backend.store()),
       limits_(limits),
-      watchers_(backend.executor(), store_.changes()) {}
+      watchers_(backend.executor(), store_.changes()),
+      listings_(backend.executor(), listings_max) {}
 
 Cache::~Cache() {
   backend_.readers().stop();
@@ -31,13 +38,18 @@ Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
   throw Refusal({raft::Errc::unknown_outcome}, {.deadline_passed = true});
 }
 
+std::uint64_t Cache::own_limit() const {
+  const State state = store_.state();
+  return limits_.limit_for(state, std::max(state.version, backend_.status().version.machine));
+}
+
 Facts Cache::facts() const {
   Facts facts;
   facts.status = backend_.status();
   facts.transport = backend_.transport_status();
   facts.identity = backend_.identity();
   facts.state = store_.state();
-  facts.data_bytes_max = limits_.data_bytes_max;
+  facts.data_bytes_max = own_limit();
   facts.hits = hits_;
   facts.misses = misses_;
   facts.watchers = watchers_.size();
@@ -63,6 +75,26 @@ Cache::Awaitable<Facts> Cache::confirmed_facts() {
     known.is_current = false;
   }
   co_return known;
+}
+
+bool Cache::hears_of_changes() const {
+  const Position position = backend_.position();
+  return position.leader && !position.is_healing;
+}
+
+bool Cache::is_cut_off() const {
+  return Access::Clock::now() - last_in_touch_ >= limits_.cut_off_after && !hears_of_changes();
+}
+
+void Cache::check_contact() {
+  if (hears_of_changes()) last_in_touch_ = Access::Clock::now();
+  if (is_cut_off()) watchers_.notify();
+}
+
+void Cache::refuse_if_cut_off() const {
+  if (!is_cut_off()) return;
+  const auto why = backend_.position().is_healing ? raft::Errc::healing : raft::Errc::no_leader;
+  throw Refusal({why}, {.is_write = false});
 }
 
 void Cache::drain() { watchers_.close(); }

@@ -19,6 +19,7 @@
 #include "kvserver/cache/backend.hpp"
 #include "kvserver/cache/facts.hpp"
 #include "kvserver/cache/read_marks.hpp"
+#include "kvserver/cache/turnstile.hpp"
 #include "kvserver/cache/watchers.hpp"
 
 namespace kv {
@@ -29,6 +30,8 @@ struct CacheLimits {
   raft::Duration default_ttl{0};     ///< For writes that name none; 0: they stay for ever.
   /// If `data_bytes_max` is a default: the larger default of version 1. Else 0.
   std::uint64_t former_bytes_max = 0;
+  /// Watches and long polls end when the node has been without a leader, or healing, for so long.
+  raft::Duration cut_off_after = std::chrono::seconds(5);
 
   /// What this node puts in force as the leader. A default never evicts what version 1 has
   /// admitted.
@@ -74,6 +77,8 @@ struct Listing {
   std::size_t expiring = 0;                ///< and the number of keys with a time to live.
   std::optional<Bytes> next;               ///< There are more keys after this one.
   LogTime first_deadline{};                ///< Of a page; 0: no key expires.
+  std::vector<Bytes> folders;  ///< Of a page with a delimiter: each stands for all keys in it.
+  Turnstile::Pass pass;        ///< Of a page: only a few exist at a time.
 };
 
 /// All data as the bytes of a file. Reading them may block.
@@ -102,9 +107,10 @@ class Cache {
   Awaitable<> poll(Lookup& lookup, const Poll& poll);
   /// The keys by name, in their order.
   Awaitable<Listing> get(Access& access, std::vector<Bytes> keys);
-  /// A page of at most `limit` keys or about a mebibyte.
+  /// A page of at most `limit` keys and folders, or about a mebibyte. A folder is the beginning of
+  /// a key up to the first `delimiter` after the prefix; without a delimiter there are none.
   Awaitable<Listing> list(Access& access, const Range& range, Listing::Shown shown,
-                          std::size_t limit);
+                          std::size_t limit, BytesView delimiter = {});
   /// Admits a watcher of the changes from an entry on, or from now on, and returns that entry. The
   /// watcher then registers with watchers() and reads their history.
   Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
@@ -134,9 +140,17 @@ class Cache {
   Awaitable<raft::LoggedMembership> members(Access& access);
   /// Waits for a change of the cluster until the deadline.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
+  /// The limit on data that this node puts in force as the leader.
+  std::uint64_t own_limit() const;
   Facts facts() const;
   /// The same with Facts::is_current, which takes a round trip to the leader.
   Awaitable<Facts> confirmed_facts();
+
+  /// Whether this node has not been able to learn of changes for a while, so that its watchers
+  /// should ask another one.
+  bool is_cut_off() const;
+  /// To be called several times a second. Wakes the watchers of a node that is cut off.
+  void check_contact();
 
   /// The node is going to stop: watches and long polls end, the rest goes on as long as it can.
   void drain();
@@ -185,6 +199,8 @@ class Cache {
   void admit_watcher(const Access& access, Index from) const;
   bool is_foreign(const Access& access, Index index) const;
   void refuse_if_draining() const;
+  bool hears_of_changes() const;
+  void refuse_if_cut_off() const;
   void refuse_if_overdue(LogTime expires) const;
 
   Awaitable<Replies> propose(Access& access, Bytes command, Shape shape,
@@ -199,7 +215,9 @@ class Cache {
   Store& store_;
   const CacheLimits limits_;
   const Access::Clock::time_point started_ = Access::Clock::now();
+  Access::Clock::time_point last_in_touch_ = started_;
   Watchers watchers_;
+  Turnstile listings_;
   // A store on disk is read, and its reads are counted, on other threads.
   std::atomic<std::uint64_t> hits_{0};
   std::atomic<std::uint64_t> misses_{0};

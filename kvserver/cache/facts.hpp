@@ -16,7 +16,7 @@ struct Facts {
   raft::TransportStatus transport;
   raft::NodeIdentity identity;
   State state;
-  std::uint64_t data_bytes_max = 0;  ///< This node's own `--max-data`.
+  std::uint64_t data_bytes_max = 0;  ///< See Cache::own_limit().
   std::uint64_t hits = 0;            ///< Of keys that were read here,
   std::uint64_t misses = 0;          ///< and of keys that were not there.
   std::uint64_t watchers = 0;

@@ -49,6 +49,7 @@ void Housekeeper::start() {
   asio::co_spawn(backend_.executor(), tick(), asio::detached);
   asio::co_spawn(backend_.executor(), propose_marks(), asio::detached);
   asio::co_spawn(backend_.executor(), reclaim_space(), asio::detached);
+  asio::co_spawn(backend_.executor(), watch_contact(), asio::detached);
 }
 
 asio::awaitable<void> Housekeeper::rest(raft::Duration pause) {
@@ -127,6 +128,14 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
     dead_space_.note_peak(backend_.store().take_peak_bytes());
     const std::uint64_t bytes = backend_.store().state().bytes;
     if (dead_space_.look(bytes, needs_space(bytes))) co_await backend_.rewrite_files();
+  }
+}
+
+asio::awaitable<void> Housekeeper::watch_contact() {
+  for (;;) {
+    co_await rest(look_interval);
+    if (has_stopped_) co_return;
+    cache_.check_contact();
   }
 }
 

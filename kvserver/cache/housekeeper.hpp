@@ -1,6 +1,6 @@
 // What a node does for the cache without a client: it proposes which keys were read here and, as
-// the leader, the entries that let keys expire and put its limit in force; and it frees the disk
-// space of deleted keys.
+// the leader, the entries that let keys expire and put its limit in force; it frees the disk
+// space of deleted keys; and it notices when the node is cut off.
 #pragma once
 
 #include <algorithm>
@@ -42,6 +42,7 @@ class Housekeeper {
   boost::asio::awaitable<void> tick();
   boost::asio::awaitable<void> propose_marks();
   boost::asio::awaitable<void> reclaim_space();
+  boost::asio::awaitable<void> watch_contact();
   bool needs_space(std::uint64_t live_bytes) const;
   boost::asio::awaitable<void> rest(raft::Duration pause);
 

@@ -18,34 +18,76 @@ constexpr long backups_max = 4;
 // The leader's entries let a key expire within this time, if the log can be written.
 constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
 
+// A page ends when it has passed over so many keys in folders, and the next one skips the rest.
+constexpr std::size_t folded_max = 10'000;
+
+// Empty: the key is in none.
+BytesView folder_of(BytesView key, BytesView prefix, BytesView delimiter) {
+  if (delimiter.empty() || !key.starts_with(prefix)) return {};
+  const std::size_t at = key.find(delimiter, prefix.size());
+  return at == key.npos ? BytesView() : key.substr(0, at + delimiter.size());
+}
+
+// A range that continues after a folder, if it continues after a key in it. `after` holds the
+// bound.
+Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
+  after = folder_of(range.after.value_or(""), range.prefix, delimiter);
+  if (after.empty()) return range;
+  if (!range.descending) after.resize(key_bytes_max, '\xff');
+  range.after = after;
+  return range;
+}
+
 raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
-                        Listing& listing) {
+                        BytesView delimiter, Listing& listing) {
   Bytes last;
+  Bytes bound;
   std::size_t bytes = 0;
-  auto resume_after = store.scan(range, [&](BytesView key, const ItemView& item) {
-    if (listing.count == limit || bytes >= page_bytes) {
-      listing.next = std::move(last);
-      return false;
-    }
-    ++listing.count;
-    last = key;
-    const bool expires = item.expires != LogTime{};
-    const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
-    listing.bytes += cost;
-    if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
-      listing.first_deadline = item.expires;
-    }
-    if (listing.shown == Listing::Shown::count) return true;
-    listing.keys.emplace_back(key);
-    listing.sizes.push_back({cost, item.expires});
-    bytes += key.size();
-    if (listing.shown == Listing::Shown::keys) return true;
-    listing.items.emplace_back(copy(item));
-    bytes += item.value.size();
-    return true;
-  });
+  std::size_t folded = 0;
+  const auto is_listed = [&](BytesView folder) {
+    return !listing.folders.empty() && listing.folders.back() == folder;
+  };
+  auto resume_after =
+      store.scan(beyond_folder(range, delimiter, bound), [&](BytesView key, const ItemView& item) {
+        const BytesView folder = folder_of(key, range.prefix, delimiter);
+        if (is_listed(folder) && ++folded < folded_max) return true;
+        if (listing.count + listing.folders.size() == limit || bytes >= page_bytes ||
+            folded == folded_max) {
+          listing.next = std::move(last);
+          return false;
+        }
+        last = key;
+        if (!folder.empty()) {
+          bytes += listing.folders.emplace_back(folder).size();
+          return true;
+        }
+        ++listing.count;
+        const bool expires = item.expires != LogTime{};
+        const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
+        listing.bytes += cost;
+        if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
+          listing.first_deadline = item.expires;
+        }
+        if (listing.shown == Listing::Shown::count) return true;
+        listing.keys.emplace_back(key);
+        listing.sizes.push_back({cost, item.expires});
+        bytes += key.size();
+        if (listing.shown == Listing::Shown::keys) return true;
+        listing.items.emplace_back(copy(item));
+        bytes += item.value.size();
+        return true;
+      });
   if (!resume_after) return resume_after.error();
-  if (*resume_after) listing.next = **std::move(resume_after);
+  if (!*resume_after) return {};
+  listing.next = **std::move(resume_after);
+  // The scan has ended among expired keys, and the next page will skip their folder.
+  const BytesView folder = folder_of(*listing.next, range.prefix, delimiter);
+  if (folder.empty() || is_listed(folder)) return {};
+  if (listing.count + listing.folders.size() < limit) {
+    listing.folders.emplace_back(folder);
+  } else {
+    listing.next = std::move(last);
+  }
   return {};
 }
 
@@ -95,6 +137,7 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
     admit_watcher(access, from);
     co_await wait_for_key(lookup.key, from, poll);
     refuse_if_draining();
+    refuse_if_cut_off();
     access.restart();
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   }
@@ -112,7 +155,7 @@ Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll&
     timer.cancel();
   };
   if (!poll.on_leaving(leave)) co_return;
-  while (!is_over && !draining()) {
+  while (!is_over && !draining() && !is_cut_off()) {
     const auto page = watchers_.history().read(from, filter, 1);
     if (!page || !page->entries.empty()) break;
     from = page->next;
@@ -164,12 +207,17 @@ void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
 }
 
 Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listing::Shown shown,
-                                      std::size_t limit) {
+                                      std::size_t limit, BytesView delimiter) {
+  if (access.level != raft::ReadLevel::stale) {
+    co_await backend_.read(access.level, access.time_left(), {});
+  }
   Listing listing;
   listing.shown = shown;
+  listing.pass = co_await listings_.enter(access.time_left());
+  if (!listing.pass) throw Refusal(Refusal::Cause::crowded, "too many lists are being read");
   const Look look = [&](const Store& store) {
     access.as_of = store.applied();
-    return fill(store, range, limit, listing);
+    return fill(store, range, limit, delimiter, listing);
   };
   co_await scan(access, look);
   refuse_if_overdue(listing.first_deadline);
@@ -180,10 +228,7 @@ Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listin
 // and other clients get as much time before the next one.
 Cache::Awaitable<> Cache::scan(Access& access, const Look& look) {
   if (store_.machine().may_block()) {
-    co_return co_await backend_.read(access.level, access.time_left(), look);
-  }
-  if (access.level != raft::ReadLevel::stale) {
-    co_await backend_.read(access.level, access.time_left(), {});
+    co_return co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   }
   while (Access::Clock::now() < next_scan_) {
     co_await asio::post(backend_.executor(), asio::deferred);
@@ -207,6 +252,7 @@ Cache::Awaitable<Index> Cache::begin_watch(Access& access, std::optional<Index> 
 
 void Cache::admit_watcher(const Access& access, Index from) const {
   refuse_if_draining();
+  refuse_if_cut_off();
   if (watchers_.size() >= limits_.watchers_max) {
     throw Refusal(Refusal::Cause::crowded, "too many watches and long polls are open");
   }

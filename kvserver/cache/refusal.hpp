@@ -26,7 +26,7 @@ struct Refusal : std::exception {
     too_large,   ///< With `operation` the values read exceed values_read_max.
     malformed,   ///< The store could not apply the command.
     full,        ///< The data is above its limit, and no key may be evicted.
-    crowded,     ///< Too many watchers or backups are open.
+    crowded,     ///< Too many watchers, lists or backups are open.
     forgotten,   ///< The history no longer has the changes that were asked for.
     draining,    ///< This node is shutting down.
     reused,      ///< Another request was carried out under this session number.

@@ -246,10 +246,8 @@ Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command, c
     return {};
   };
   co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-  // Below the limit, a node that lags must not refuse what an acknowledged deletion made room for.
-  if (!fits && state.full == 0) {
-    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
-  }
+  // A node that lags must not refuse what an acknowledged deletion has made room for.
+  if (!fits) co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
   room_ = room;
   if (fits) co_return;
   if (state.full == 0)
@@ -310,10 +308,14 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, BytesView pre
 }
 
 std::string why_full(const State& state) {
-  return std::to_string(state.bytes) +
-         " bytes of data leave no room below --max-data=" + raft::format_size(state.limit) +
-         ", and " + std::to_string(state.keys - state.expiring) + " of " +
-         std::to_string(state.keys) +
+  const std::string full =
+      std::to_string(state.bytes) +
+      " bytes of data leave no room below --max-data=" + raft::format_size(state.limit) + ", and ";
+  if (state.keys == state.expiring) {
+    return full +
+           "keys in their last minute are not evicted; wait until they expire, or raise the limit";
+  }
+  return full + std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
          " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
          "--default-ttl";
 }

@@ -42,12 +42,11 @@ SpaceWatch::News SpaceWatch::look(bool is_full) {
 Caretaker::Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log)
     : cache_(cache),
       backend_(cache.backend()),
-      own_limit_(cache.limits().data_bytes_max),
       http_(http),
       log_(log),
       timer_(backend_.executor()),
-      limit_seen_(own_limit_),
-      limit_told_(own_limit_) {}
+      limit_seen_(cache.limits().data_bytes_max),
+      limit_told_(limit_seen_) {}
 
 void Caretaker::start() { wait(); }
 void Caretaker::stop() { timer_.cancel(); }
@@ -125,8 +124,9 @@ void Caretaker::tell_limit(const State& state) {
     return limit == 0 ? "none" : raft::format_size(limit);
   };
   const std::string line = "the limit on data is now " + text(state.limit);
-  if (state.limit == own_limit_) return log_.info(line + ", as on this node");
-  log_.warning(line + ", the leader's --max-data, but this node's is " + text(own_limit_) +
+  const std::uint64_t own_limit = cache_.own_limit();
+  if (state.limit == own_limit) return log_.info(line + ", as on this node");
+  log_.warning(line + ", the leader's --max-data, but this node's is " + text(own_limit) +
                "; give all nodes the same, or the limit changes with the leader");
 }
 

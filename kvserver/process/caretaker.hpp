@@ -51,7 +51,6 @@ class Caretaker {
 
   const Cache& cache_;
   Backend& backend_;
-  const std::uint64_t own_limit_;
   const HttpCounters& http_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;

@@ -11,6 +11,7 @@ raft_test(http_test QUICK
     http_server_test.cpp
     https_test.cpp
     input_test.cpp
+    lists_test.cpp
     metrics_test.cpp
     options_test.cpp
     problem_test.cpp

@@ -61,6 +61,33 @@ TEST_CASE("an evictable key that cannot fit beside too few evictable keys is ref
   }
 }
 
+TEST_CASE("a full node that lags does not refuse what a deletion has made room for",
+          "[http][cache][evict]") {
+  Limited f;
+  f.store("pinned", 1'100'000);
+  f.backend.apply({});
+  REQUIRE(f.backend.store().state().full != 0);
+  const std::string_view target = GENERATE("/v1/kv/new", "/v1/kv/new?ttl=1h");
+  CHECK(f.serve(Method::put, target, "v").status == 507);
+  f.backend.at_barrier = [&] { f.backend.apply({{Kind::erase, "pinned"}}); };
+  CHECK(f.serve(Method::put, target, "v").status == 201);
+}
+
+TEST_CASE("a cache that is full of keys in their last minute says so", "[http][cache][evict]") {
+  Limited f;
+  f.store("soon", 990'000, 30s);
+  const Response refused = f.serve(Method::put, "/v1/kv/new?ttl=1h", std::string(20'000, 'v'));
+  CHECK_THAT(refused.body, Catch::Contains("last minute") && !Catch::Contains("--default-ttl"));
+}
+
+// Catches the alert that limits differ, on every node that is upgraded with the default limit.
+TEST_CASE("a node reports as its limit the one that it would put in force", "[http][cache]") {
+  Fixture f({}, {.data_bytes_max = 300, .former_bytes_max = 500});
+  CHECK(f.cache.facts().data_bytes_max == 500);
+  f.backend.state.version = {2, 2};
+  CHECK(f.cache.facts().data_bytes_max == 300);
+}
+
 TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
   Limited f;
   f.store("pinned", 900'000);

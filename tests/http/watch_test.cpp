@@ -65,6 +65,39 @@ std::string code_of(const RawReply& reply) {
 
 }  // namespace
 
+TEST_CASE("a watch of keys sends no values", "[http][watch]") {
+  Watched f;
+  RawClient client = f.client();
+  REQUIRE(client.ask(get("/v1/watch?keys=true&format=" + std::string(GENERATE("sse", "ndjson"))))
+              .status == 200);
+  f.put("small", "value");
+  f.put("large", std::string(10'000, 'v'));
+  f.erase("small");
+  CHECK_THAT(read_until(f, client, "delete"),
+             Catch::Contains(R"("key":"large","create_index":42,"version":1)") &&
+                 !Catch::Contains("value"));
+}
+
+// Catches a mirror that takes a partition for a time without changes.
+TEST_CASE("watches and long polls end on a node that is cut off or heals", "[http][watch]") {
+  Watched f({}, {.cut_off_after = {}});
+  RawClient watcher = f.client();
+  REQUIRE(watcher.ask(get("/v1/watch")).status == 200);
+  RawClient poller = f.client();
+  poller.send(get("/v1/kv/k?index=40&wait=10m"));
+  REQUIRE(f.await_watchers(2));
+
+  const kv::Position before = f.backend.where;
+  f.backend.where.is_healing = GENERATE(false, true);
+  if (!f.backend.where.is_healing) f.backend.where.leader = {};
+  f.cache.check_contact();
+  CHECK(poller.receive().status == 503);
+  read_until(f, watcher, "\r\n0\r\n\r\n");
+  CHECK(f.client().ask(get("/v1/watch?from=41")).status == 503);
+  f.backend.where = before;
+  CHECK(f.client().ask(get("/v1/watch?from=41")).status == 200);
+}
+
 TEST_CASE("changes come as server-sent events", "[http][watch]") {
   Watched f;
   RawClient client = f.client();

@@ -110,6 +110,21 @@ TEST_CASE("a watcher goes on at another member and misses nothing", "[bug-46][sy
   CHECK(event.index == newest);
 }
 
+TEST_CASE("a watch ends on a node that has lost its peers", "[system][watch]") {
+  Cluster cluster("memory");
+  cluster.found(2);
+  const int lonely = GENERATE(1, 2);
+  const std::uint64_t index = write(cluster, lonely, 0);
+  Watch watch(cluster, lonely, index);
+  REQUIRE(watch.next().index == index);
+  cluster.pause(3 - lonely);
+  wait_for("the node has no leader", [&] {
+    return cluster.client(lonely).get("/v1/cluster/leader?timeout=10ms").status != 200;
+  });
+  CHECK(watch.ends());
+  CHECK(cluster.client(lonely).get("/v1/watch?from=" + std::to_string(index)).status == 503);
+}
+
 TEST_CASE("a long poll at a follower hears of a write at the leader", "[system][watch]") {
   Cluster cluster(any_store());
   cluster.found();

@@ -1,0 +1,78 @@
+// Lists by folder, and many lists at once.
+#include <catch2/catch.hpp>
+#include <string>
+#include <vector>
+
+#include "http/service_fixture.hpp"
+
+namespace http_test::lists_cases {
+namespace {
+
+/// All pages, as "keys [folders] | keys [folders]".
+std::string pages(Fixture& f, const std::string& query) {
+  std::string text;
+  for (std::string after;; text += "| ") {
+    const std::string target = "/v1/kv?" + query + after;
+    const Response response = f.serve(Method::get, target);
+    REQUIRE(response.status == 200);
+    const auto page = boost::json::parse(response.body).as_object();
+    for (const auto& item : page.at("items").as_array()) {
+      text.append(item.at("key").as_string().c_str()).append(" ");
+    }
+    for (const auto& folder : page.at("prefixes").as_array()) {
+      text.append("[").append(folder.at("prefix").as_string().c_str()).append("] ");
+    }
+    if (!page.contains("next")) return text;
+    after = std::string("&after=") + page.at("next").as_string().c_str();
+  }
+}
+
+}  // namespace
+
+TEST_CASE("keys with the delimiter are listed once, as their folder", "[http][list]") {
+  Fixture f;
+  for (const char* key : {"a", "a/", "a/1", "a/b/2", "a/\xff", "b", "c/1", "c/2", "d::1"})
+    f.backend.put(key, "v");
+  CHECK(pages(f, "delimiter=/") == "a b d::1 [a/] [c/] ");
+  CHECK(pages(f, "delimiter=/&limit=1") == "a | [a/] | b | [c/] | d::1 ");
+  CHECK(pages(f, "delimiter=/&limit=1&reverse=true") == "d::1 | [c/] | b | [a/] | a ");
+  CHECK(pages(f, "delimiter=/&prefix=a/b") == "[a/b/] ");
+  CHECK(pages(f, "delimiter=/&prefix=c/&keys=true&limit=1") == "c/1 | c/2 ");
+  CHECK(pages(f, "delimiter=::&prefix=d") == "[d::] ");
+  CHECK(pages(f, "delimiter=&prefix=c") == "c/1 c/2 ");
+  CHECK(f.serve(Method::get, "/v1/kv?delimiter=/&count=true").status == 400);
+}
+
+TEST_CASE("a page does not pass over all keys of a large folder", "[http][list]") {
+  Fixture f;
+  for (int key = 0; key < 10'100; ++key) f.backend.put("a/" + std::to_string(key), "");
+  f.backend.put("b", "");
+  CHECK(pages(f, "delimiter=/") == "[a/] | b ");
+  CHECK(pages(f, "delimiter=/&reverse=true") == "b [a/] | ");
+}
+
+// Catches lists that keep the node from its peers, since each gets its turn before a heartbeat.
+TEST_CASE("only a few pages exist at a time, and other lists wait for their turn", "[http][list]") {
+  Fixture f;
+  std::vector<Listing> held;
+  const auto hold = [&]() -> boost::asio::awaitable<void> {
+    Access access;
+    const Range all;
+    held.push_back(co_await f.cache.list(access, all, Listing::Shown::keys, 1));
+  };
+  for (int i = 0; i < 4; ++i) boost::asio::co_spawn(f.context, hold, boost::asio::detached);
+  REQUIRE(run_until(f.context, [&] { return held.size() == 4; }));
+
+  const auto list = [&] { return f.begin({Method::get, "/v1/kv?timeout=10m", {}, {}}); };
+  const auto first = list();
+  CHECK(code(f.serve(Method::get, "/v1/kv?timeout=1ms")) == "overloaded");
+  const auto second = list();
+  CHECK(f.serve(Method::get, "/v1/kv/key").status == 404);
+  CHECK_FALSE(first->response);
+  held.pop_back();
+  CHECK(f.finish(first)->response.value_or(Response{}).body.starts_with("{\"index\""));
+  CHECK(f.finish(second)->response.value_or(Response{}).body.starts_with("{\"index\""));
+  CHECK(f.serve(Method::get, "/v1/kv").status == 200);
+}
+
+}  // namespace http_test::lists_cases
