@@ -8,6 +8,7 @@
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
+#include "kvserver/input/values.hpp"
 
 namespace kv {
 namespace {
@@ -20,7 +21,7 @@ constexpr auto retry_interval = std::chrono::milliseconds(100);
 std::optional<std::string> address(const json::object& object, std::string_view name) {
   const json::value* const value = object.if_contains({name.data(), name.size()});
   if (value == nullptr || !value->is_string()) return std::nullopt;
-  const auto parsed = raft::parse_address({value->get_string().data(), value->get_string().size()});
+  const auto parsed = raft::parse_address(input::trim(scalar_text(*value)));
   if (!parsed) return std::nullopt;
   return to_string(*parsed);
 }
@@ -31,7 +32,8 @@ raft::Member parse_member(const json::value& value) {
   const auto id = whole_number(object, "id");
   const auto raft_address = address(object, "raft");
   const auto http_address = address(object, "http");
-  const json::value* const role = object.if_contains("role");
+  const json::value* const given_role = member_of(object, "role");
+  const std::string role = given_role != nullptr ? input::word(scalar_text(*given_role)) : "voter";
   if (id.value_or(0) == 0 || !raft_address || !http_address) {
     throw bad_request(std::string(id.value_or(0) == 0 ? "id is a number from 1"
                                   : !raft_address     ? "raft is HOST:PORT"
@@ -39,12 +41,12 @@ raft::Member parse_member(const json::value& value) {
                       "; id, raft and http are needed, for example "
                       R"({"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"})");
   }
-  if (role != nullptr && *role != "learner" && *role != "voter") {
+  if (role != "learner" && role != "voter") {
     throw bad_request(R"(role is "voter" or "learner")");
   }
   raft::Member member({*id}, *raft_address, *http_address);
   member.role = raft::Role::learner;
-  member.promote = role == nullptr || *role == "voter";
+  member.promote = role == "voter";
   return member;
 }
 

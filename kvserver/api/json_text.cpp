@@ -102,20 +102,32 @@ std::size_t end_of_string(std::string_view body, std::size_t at) {
   return body.size();
 }
 
-// Outside of strings. More than a request can have would only cost time: the names of an object may
-// be chosen so that each is compared with all others.
-std::size_t count_commas(std::string_view body) {
+// Outside of strings.
+std::size_t count_sign(std::string_view body, char sign) {
   std::size_t count = 0;
   for (std::size_t at = 0; at < body.size(); ++at) {
-    if (body[at] == ',') ++count;
+    if (body[at] == sign) ++count;
     if (body[at] == '"') at = end_of_string(body, at);
   }
   return count;
 }
 
+// Of all objects in it.
+std::size_t count_fields(const json::value& value) {
+  std::size_t count = 0;
+  if (const json::array* const array = value.if_array()) {
+    for (const json::value& element : *array) count += count_fields(element);
+  } else if (const json::object* const object = value.if_object()) {
+    for (const auto& field : *object) count += 1 + count_fields(field.value());
+  }
+  return count;
+}
+
 json::value parse_body(std::string_view body) {
+  // More values than a request can have would only cost time: the names of an object may be chosen
+  // so that each is compared with all others.
   constexpr std::size_t commas_max = 8 * operations_max;
-  if (count_commas(body) > commas_max) {
+  if (count_sign(body, ',') > commas_max) {
     throw bad_request("the body has too many values; a batch has at most " +
                       std::to_string(operations_max) + " operations");
   }
@@ -128,10 +140,16 @@ json::value parse_body(std::string_view body) {
   if (error == json::error::too_deep)
     throw bad_request("the body is nested deeper than any request");
   if (error) {
+    const bool is_other_encoding = !is_utf8(text) || text.find('\0') != text.npos;
     throw bad_request("the body is no JSON: " + error.message() + " at byte " +
-                      std::to_string(body.size() - text.size() + read));
+                      std::to_string(body.size() - text.size() + read) +
+                      (is_other_encoding ? "; save it as UTF-8" : ""));
   }
-  return parser.release();
+  json::value value = parser.release();
+  // The parser keeps the last of two fields with one name.
+  if (count_fields(value) != count_sign(text, ':'))
+    throw bad_request("an object has a field twice");
+  return value;
 }
 
 const json::object& object_with(const json::value& value,

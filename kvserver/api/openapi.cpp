@@ -27,7 +27,9 @@ constexpr char components[] = R"json({
   "List": {"type": "object", "required": ["index", "count"], "properties": {
     "index": {"type": "integer"}, "count": {"type": "integer"}, "next": {"type": "string"},
     "bytes": {"type": "integer"}, "keys_with_ttl": {"type": "integer"},
-    "items": {"type": "array", "items": {"$ref": "#/components/schemas/Item"}}}},
+    "items": {"type": "array", "items": {"$ref": "#/components/schemas/Item"}},
+    "prefixes": {"type": "array", "items": {"type": "object", "properties": {
+      "prefix": {"type": "string"}, "prefix_base64": {"type": "string"}}}}}},
   "Deleted": {"type": "object", "required": ["deleted"], "properties": {
     "deleted": {"type": "integer"}}},
   "Batch": {"type": "array", "minItems": 1, "maxItems": 128, "items": {
@@ -186,6 +188,17 @@ json::object operation_of(const Route& route, const std::string& method) {
   return operation;
 }
 
+// Generators of clients take an integer without a format for one of 32 bits.
+void widen_integers(json::value& value) {
+  if (json::array* const array = value.if_array()) {
+    for (json::value& element : *array) widen_integers(element);
+  } else if (json::object* const object = value.if_object()) {
+    for (auto& field : *object) widen_integers(field.value());
+    const json::value* const type = object->if_contains("type");
+    if (type != nullptr && *type == "integer") (*object)["format"] = "int64";
+  }
+}
+
 }  // namespace
 
 std::string openapi() {
@@ -203,6 +216,7 @@ std::string openapi() {
   document["info"] = {{"title", "kvserver"}, {"version", KVSERVER_VERSION}};
   document["paths"] = std::move(paths);
   document["components"] = json::parse(components);
+  for (auto& part : document) widen_integers(part.value());
   return json::serialize(document) + "\n";
 }
 

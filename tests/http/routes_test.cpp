@@ -518,6 +518,41 @@ TEST_CASE("members come as JSON", "[http][routes]") {
   CHECK(f.serve(Method::post, "/v1/cluster/leader", R"({"too":2})").status == 400);
 }
 
+TEST_CASE("a member's fields are read as those of a batch are", "[http][routes]") {
+  const auto [role, votes] = GENERATE(table<std::string, bool>(
+      {{R"("Voter")", true}, {R"(" voter ")", true}, {"null", true}, {R"("LEARNER")", false}}));
+  Routes f;
+  f.serve(Method::post, "/v1/cluster/members",
+          R"({"id":4,"raft":" 127.0.0.1:7003","http":"127.0.0.1:6003 ","role":)" + role + "}");
+  REQUIRE(f.backend.added.size() == 1);
+  CHECK(f.backend.added.front().promote == votes);
+  CHECK(f.backend.added.front().address == "127.0.0.1:7003");
+}
+
+TEST_CASE("a body with a field twice, or in another encoding, is refused with the reason",
+          "[http][routes]") {
+  Routes f;
+  const auto answer = [&](std::string_view body) {
+    return f.serve(Method::post, "/v1/batch", body).body;
+  };
+  CHECK_THAT(answer(R"([{"op":"put","key":"a","value":"1","key":"b"}])"), Catch::Contains("twice"));
+  CHECK_THAT(answer("[{\"op\":\"get\",\"key\":\"\xe4\"}]"), Catch::Contains("UTF-8"));
+  CHECK_THAT(answer({"[\0{\0}\0]\0", 8}), Catch::Contains("UTF-8"));
+  CHECK(f.backend.commands.empty());
+  CHECK_THAT(answer(R"([{"op":"put","key":"a:\":","value":"{\"b\":1}"}])"),
+             Catch::Contains("created"));
+}
+
+TEST_CASE("all integers of the OpenAPI document have 64 bits", "[http][routes][table]") {
+  const std::string document = Routes().serve(Method::get, "/openapi.json").body;
+  const std::string integer = R"("type":"integer")";
+  REQUIRE(document.find(integer) != document.npos);
+  for (std::size_t at = 0; (at = document.find(integer, at)) != document.npos;) {
+    at += integer.size();
+    CHECK(document.substr(at, 17) == R"(,"format":"int64")");
+  }
+}
+
 TEST_CASE("browsers get the dashboard, and may ask no other origin but whether it lives",
           "[http][routes][ui]") {
   Fixture f;
