@@ -105,6 +105,41 @@ TEST_CASE("saving a key in the dashboard leaves the life that others gave it", "
   CHECK(std::stoi(client.get("/v1/kv/session").headers.at("x-kv-ttl")) > 100);
 }
 
+TEST_CASE("saving a permanent key in the dashboard gives it no default life", "[system][ui]") {
+  Cluster cluster("memory", {"--default-ttl=1h"});
+  cluster.found(1);
+  HttpClient client = cluster.client(1);
+  client.put("/v1/kv/name?ttl=0", "ann");
+  Browser browser;
+  browser.open(page_of(cluster, 1) + "#&name");
+  browser.wait_text("#value", "ann");
+  browser.type("#value", "bob");
+  browser.click("#save");
+  wait_for("the key is saved", [&] { return client.get("/v1/kv/name").body == "bob"; });
+  CHECK_FALSE(client.get("/v1/kv/name").headers.contains("x-kv-ttl"));
+}
+
+TEST_CASE("the dashboard follows the keys of a token for a prefix, and asks for no other",
+          "[system][ui]") {
+  const TemporaryFolder folder;
+  const std::filesystem::path tokens = folder.path() / "tokens";
+  std::ofstream(tokens) << "admin all\nread some prefix=a/\n";
+  using std::filesystem::perms;
+  std::filesystem::permissions(tokens, perms::owner_read | perms::owner_write);
+  Cluster cluster("memory", {"--token-file=" + tokens.native()});
+  cluster.found(1);
+  Browser browser;
+  browser.open(page_of(cluster, 1) + "#a/");
+  browser.wait_text("dialog[open]", "the right read is needed");
+  browser.type("[name=token]", "some");
+  browser.click("dialog[open] button");
+  for (const std::string name : {"first", "second", "third"}) {
+    cluster.client(1).put("/v1/kv/a/" + name, "");
+    browser.wait_text("#keys", name);
+  }
+  CHECK(browser.text("dialog[open]").empty());
+}
+
 TEST_CASE("the dashboard asks for a token, and for another where its rights end", "[system][ui]") {
   const TemporaryFolder folder;
   const std::filesystem::path tokens = folder.path() / "tokens";
