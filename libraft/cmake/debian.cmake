@@ -41,7 +41,8 @@ if(TARGET kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)
   set(CPACK_DEBIAN_KVSERVER_DESCRIPTION
       "A replicated cache with an HTTP interface, and the systemd unit kvserver@N for node N.")
-  set(CPACK_DEBIAN_KVSERVER_PACKAGE_DEPENDS adduser)
+  # The unit reloads a node with /bin/kill, which belongs to procps.
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_DEPENDS "adduser, procps")
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SHLIBDEPS ON)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_CONTROL_EXTRA
       ${ops}/debian/postinst ${ops}/debian/prerm ${ops}/debian/postrm)

@@ -28,7 +28,7 @@ grep -E '^Depends: libboost1\.[0-9]+-dev, librocksdb-dev \(>= [0-9]+\.[0-9]+\).*
 
 cd ../kvserver
 [ "$(usr/bin/kvserver --version | cut -d' ' -f2 | head -n 1)" = "$version" ]
-for need in adduser libboost-program-options librocksdb libssl; do
+for need in adduser procps libboost-program-options librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control
 done
 unit=usr/lib/systemd/system/kvserver@.service
