@@ -67,6 +67,13 @@ bool has_modes(const std::string& folder) {
   return !is_known || (facts.st_mode & S_IWOTH) == 0;
 }
 
+// Whether the folder is a mount point, or a link to another mount. rename(2) compares the mounts
+// before it looks for the file, which tells bind mounts apart too.
+bool is_on_another_mount(const std::string& folder, const std::string& parent) {
+  const std::string absent = "/.no-such-file";
+  return std::rename((folder + absent).c_str(), (parent + absent).c_str()) != 0 && errno == EXDEV;
+}
+
 }  // namespace
 
 FolderContent content_of(const std::string& path) {
@@ -118,6 +125,22 @@ Failure refuse_foreign_folder(const std::string& path) {
                                      ", who could not use the files that this command writes; "
                                      "run it after: runuser -u " +
                                      owner + " --"};
+}
+
+Failure check_move(const std::string& path) {
+  if (content_of(path) != FolderContent::data) return {};
+  for (const char* name : our_names) {
+    const std::string folder = path + "/" + name;
+    if (!is_on_another_mount(folder, path)) continue;
+    return {exit_code::cannot_create,
+            "cannot move " + folder +
+                ", which is on a mount of its own; unmount or unlink it, then repeat the "
+                "command with --join=HOST:PORT, the --http address of any member"};
+  }
+  std::string probe = path + "/.move-XXXXXX";
+  if (::mkdtemp(probe.data()) == nullptr) return cannot("create a folder in", path, errno);
+  ::rmdir(probe.c_str());
+  return {};
 }
 
 Failure move_node_files(const std::string& path, const std::string& to) {

@@ -29,6 +29,9 @@ Failure prepare_data_folder(const std::string& path);
 /// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
 Failure refuse_foreign_folder(const std::string& path);
 
+/// Whether move_node_files() can move all files of the node in `path`. Changes nothing.
+Failure check_move(const std::string& path);
+
 /// Moves what a node keeps in `path` into the new folder `to` on the same file system.
 Failure move_node_files(const std::string& path, const std::string& to);
 

@@ -247,9 +247,11 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
                                   "address of one, in place of any --bootstrap"};
   }
   std::optional<raft::Role> role = logged_role;
-  if (Failure failure = remove_from_cluster(options, contacts, own, role)) {
-    failure.text = node + " is not replaced, and its files stay in place: " + failure.text;
-    return failure;
+  Failure refusal = check_move(options.data);
+  if (!refusal) refusal = remove_from_cluster(options, contacts, own, role);
+  if (refusal) {
+    refusal.text = node + " is not replaced, and its files stay in place: " + refusal.text;
+    return refusal;
   }
   // The cluster also shows a voter as a learner until it has caught up.
   options.joins_as_learner = role == raft::Role::learner && logged_role != raft::Role::voter;

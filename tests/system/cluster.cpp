@@ -44,8 +44,10 @@ std::chrono::seconds patience() {
   return std::chrono::seconds(seconds == nullptr ? 10 : std::atoi(seconds));
 }
 
-TemporaryFolder::TemporaryFolder() {
-  std::string pattern = (fs::temp_directory_path() / "kvserver-test-XXXXXX").native();
+TemporaryFolder::TemporaryFolder() : TemporaryFolder(fs::temp_directory_path()) {}
+
+TemporaryFolder::TemporaryFolder(const fs::path& parent) {
+  std::string pattern = (parent / "kvserver-test-XXXXXX").native();
   if (mkdtemp(pattern.data()) == nullptr) throw std::runtime_error("cannot make " + pattern);
   path_ = pattern;
 }

@@ -33,6 +33,7 @@ void wait_for(const std::string& what, Condition condition,
 /// Removed with all that is in it.
 class TemporaryFolder {
  public:
+  explicit TemporaryFolder(const std::filesystem::path& parent);
   TemporaryFolder();
   ~TemporaryFolder();
   TemporaryFolder(const TemporaryFolder&) = delete;

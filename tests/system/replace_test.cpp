@@ -3,6 +3,7 @@
 #include <csignal>
 #include <fstream>
 
+#include "support/skip.hpp"
 #include "system/binaries.hpp"
 #include "system/cluster.hpp"
 #include "system/document.hpp"
@@ -185,6 +186,32 @@ TEST_CASE("a signal stops a replacement", "[system][replace]") {
   cluster.bring_back(2);
   CHECK(cluster.role_of(3, 2) == "voter");
   CHECK(interrupt_replace(cluster, 3, dead_end, "not yet a member", SIGINT) == Ended{1, 0});
+}
+
+// Catches a member that is removed although its files cannot move, and a log that leaves its disk.
+TEST_CASE("replace keeps a member whose log is on another mount", "[system][replace]") {
+  Cluster cluster("memory");
+  cluster.found();
+  cluster.kill(3);
+  const TemporaryFolder disk("/dev/shm");
+  std::error_code error;
+  fs::create_hard_link(cluster.data(3) / "identity", disk.path() / "link", error);
+  if (error != std::errc::cross_device_link) {
+    return test_support::report_skip("temporary files are on the mount of /dev/shm");
+  }
+  const fs::path log = cluster.data(3) / "log";
+  fs::remove_all(log);
+  fs::create_directory_symlink(disk.path(), log);
+  std::ofstream(log / "CURRENT") << "damage";
+  const Words join{"--join-timeout=30s", "--join=" + cluster.http(1)};
+  const Run refused = replace(cluster, 3, cluster.data(3), join);
+  REQUIRE(refused.ended == Ended{73, 0});
+  CHECK_THAT(refused.log, Catch::Contains("unmount or unlink it"));
+  CHECK(cluster.role_of(3, 1) == "voter");
+  CHECK(kept_folders(cluster, 3).empty());
+
+  fs::remove(log);
+  CHECK(replace(cluster, 3, cluster.data(3), join).ended == Ended{0, 0});
 }
 
 // As a voter it would count toward the majority, and stopping it would stop all writes.
