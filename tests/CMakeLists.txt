@@ -5,7 +5,7 @@ set(LIBRAFT_TEST_ALSO "" CACHE STRING "Other build trees, whose tests ctest runs
 set(LIBRAFT_TEST_SERVERS "" CACHE STRING
     "Other build trees, with whose servers the process tests run too")
 set(LIBRAFT_TEST_SAME_TRACES "" CACHE STRING
-    "Other build trees, whose simulator must do the same as ours: the first for 100 seeds, others for 20")
+    "Other build trees, whose simulator must do the same as ours for 100 seeds")
 
 # The tests of a sanitizer's build say so in their names, so that one run can show all.
 if(LIBRAFT_SANITIZE MATCHES address)
@@ -16,16 +16,18 @@ endif()
 
 # How the tests themselves are compiled: quickly. What they test is optimised and checked for
 # undefined behaviour; to do the same with every assertion of a test takes longer than to run it.
-set(test_options -O0 -U_FORTIFY_SOURCE)
+set(test_options -O0 -U_FORTIFY_SOURCE -DCATCH_CONFIG_FAST_COMPILE)
+# To be linked after libraft_flags, since the later option counts.
+add_library(test_flags INTERFACE)
+target_compile_options(test_flags INTERFACE ${test_options} -fno-stack-protector)
 if(LIBRAFT_SANITIZE MATCHES undefined)
-  list(APPEND test_options -fno-sanitize=undefined)
+  target_compile_options(test_flags INTERFACE -fno-sanitize=undefined)
 endif()
 
 # Catch's main is compiled once, and so is its header, which takes longer to read than most tests.
 add_library(catch_main STATIC support/catch_main.cpp support/catch_header.cpp)
 target_include_directories(catch_main PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(catch_main PRIVATE libraft_flags)
-target_compile_options(catch_main PRIVATE ${test_options})
+target_link_libraries(catch_main PRIVATE libraft_flags test_flags)
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)  # It has its main in a library, and no catch.hpp.
   target_link_libraries(catch_main PUBLIC Catch2::Catch2WithMain)
   target_include_directories(catch_main PUBLIC support/catch3)
@@ -53,8 +55,7 @@ function(raft_test_program name)
   add_executable(${name} ${TEST_SOURCES})
   set_target_properties(${name} PROPERTIES
     UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20 POSITION_INDEPENDENT_CODE OFF)
-  target_link_libraries(${name} PRIVATE ${TEST_USES} catch_main libraft_flags)
-  target_compile_options(${name} PRIVATE ${test_options})
+  target_link_libraries(${name} PRIVATE ${TEST_USES} catch_main libraft_flags test_flags)
   target_precompile_headers(${name} REUSE_FROM catch_main)
   add_dependencies(raft_tests ${name})
 endfunction()

@@ -13,12 +13,13 @@ if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "Debug, Release, RelWithDebInfo" FORCE)
   endif()
   # The sloppiness lets ccache serve what was compiled with a precompiled header; without the
-  # directory in the hash, build trees of the same flags share their objects.
+  # directory in the hash, build trees of the same flags share their objects. In depend mode it does
+  # not run the preprocessor a second time.
   find_program(LIBRAFT_CCACHE ccache)
   if(LIBRAFT_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     set(CMAKE_CXX_COMPILER_LAUNCHER
         ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_NOHASHDIR=1
-        ${LIBRAFT_CCACHE})
+        CCACHE_DEPEND=1 ${LIBRAFT_CCACHE})
   endif()
 endif()
 
@@ -52,6 +53,8 @@ if(LIBRAFT_SANITIZE)
   target_link_options(libraft_flags INTERFACE -fsanitize=${LIBRAFT_SANITIZE})
   if(LIBRAFT_SANITIZE MATCHES undefined)
     target_compile_options(libraft_flags INTERFACE -fno-sanitize-recover=undefined)
+    # clang 14 cannot assemble coroutines with this check, which g++ does not have.
+    target_compile_options(libraft_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
   endif()
 else()
   target_compile_definitions(libraft_flags INTERFACE $<$<CONFIG:Release>:_FORTIFY_SOURCE=2>)

@@ -127,7 +127,7 @@ void write_cluster(const Place& place) {
   Process& three = all[2];
   raft::Founding founding;
   for (const std::uint64_t id : {1U, 2U, 3U}) {
-    founding.initial_members.emplace_back(raft::NodeId{id}, place.address(id));
+    founding.initial_members.push_back({raft::NodeId{id}, place.address(id)});
   }
   for (const raft::GroupId id : {versioned, half_erased, dropped}) {
     for (Process& process : all) process.start(id, founding, 1).value();

@@ -45,7 +45,7 @@ TEST_CASE("no word of a stranger moves a cluster that has a leader", "[trust]") 
   Cluster cluster(setup);
   lead(cluster, n1);
   const Term now = cluster.core(n1).term();
-  for (const std::uint64_t ahead : {0, 1, 1000}) {
+  for (const std::uint64_t ahead : {0U, 1U, 1000U}) {
     for (const NodeId to : {n1, n2, n3}) {
       const Term in{now.value + ahead};
       for (const MessageBody& claim : claims(in, cluster.instance(to))) {

@@ -1,5 +1,5 @@
-# Each target is one function. ctest replays its corpus; in a tree whose LIBRAFT_SANITIZE contains
-# fuzzer-no-link the same function is a libFuzzer program.
+# Each target is one function. ctest replays its corpus in a tree with a sanitizer; in one whose
+# LIBRAFT_SANITIZE contains fuzzer-no-link the same function is a libFuzzer program.
 if(NOT LIBRAFT_SANITIZE MATCHES fuzzer)
   add_library(fuzz_replay STATIC EXCLUDE_FROM_ALL replay.cpp)
   target_link_libraries(fuzz_replay PRIVATE libraft_flags)
@@ -15,8 +15,10 @@ function(fuzz_target source)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
   else()
     target_link_libraries(fuzz_${name} PRIVATE fuzz_replay)
+    target_compile_options(fuzz_${name} PRIVATE -O0)
+  endif()
+  if(LIBRAFT_SANITIZE AND NOT LIBRAFT_SANITIZE MATCHES fuzzer)
     raft_register(fuzz.${name} COMMAND fuzz_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-    add_dependencies(raft_tests fuzz_${name})
   endif()
 endfunction()
 

@@ -147,7 +147,7 @@ TEST_CASE("a head is bounded in its line, its bytes and its fields", "[http][req
 }
 
 TEST_CASE("a request that comes byte by byte reads as in one piece", "[http][request]") {
-  const std::size_t step = GENERATE(1, 2, 3, 7, 1000);
+  const std::size_t step = GENERATE(1U, 2U, 3U, 7U, 1000U);
   const Read fixed = read(with_fields("Content-Length: 3\r\n") + "abcGET /", step);
   CHECK(fixed.status == 200);
   CHECK(fixed.body == "abc");
@@ -183,7 +183,7 @@ TEST_CASE("malformed chunks are refused", "[http][request][H06]") {
 TEST_CASE("no byte in a chunked body does harm, however it is cut", "[http][request][H16]") {
   CHECK(read(with_fields("Transfer-Encoding: chunked\r\n") + "0\r\n\r\n", 1).status == 200);
   const std::string good = "1\r\na\r\n0\r\nT: 1\r\n\r\n";
-  const std::size_t step = GENERATE(1, 4, 100);
+  const std::size_t step = GENERATE(1U, 4U, 100U);
   for (std::size_t at = 0; at < good.size(); ++at) {
     for (const char byte : std::string("\r\n 0;:x\x80\0", 9)) {
       std::string bytes = good;

@@ -63,7 +63,7 @@ TEST_CASE("changes are read in order from any index on", "[kv][watch]") {
   CHECK(read_all(history, {11}, all, plenty)->empty());
   history.publish();
   CHECK(history.next() == Index{18});
-  const std::size_t bytes = GENERATE(1, 200, plenty);  // One by one, or all at once.
+  const std::size_t bytes = GENERATE(1U, 200U, plenty);  // One by one, or all at once.
   using Indexes = std::vector<std::uint64_t>;
   CHECK(read_all(history, {11}, all, bytes) == Indexes{11, 13, 14, 17});
   CHECK(read_all(history, {12}, all, bytes) == Indexes{13, 14, 17});

@@ -192,7 +192,7 @@ TEST_CASE("a hello in the name of a living peer is no more than a closed connect
   node.transport.set_peers({{one, peer.address()}});
   REQUIRE(run_until(context, [&] { return node.recorder.saw("connected 1"); }));
   Recorder liar(one);
-  for (const std::uint64_t boot : {1, 1, 2, 1000}) {
+  for (const std::uint64_t boot : {1U, 1U, 2U, 1000U}) {
     liar.own.boot = {boot};
     ConnectionMachine machine(ConnectionMachine::Side::dialler, liar.hello(Purpose::control, two),
                               {});

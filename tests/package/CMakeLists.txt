@@ -16,12 +16,7 @@ set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} "@CMAKE_CXX_COMPILER_LAUNCHER@")
 
 add_dependencies(raft_tests libraft_core libraft_raft libraft_sim)
 foreach(way install abi find_package pkg_config readme subdirectory)
-  # The last one compiles what the clang tree has compiled, and finds that in ccache.
-  set(needs "")
-  if(way STREQUAL subdirectory)
-    set(needs OTHER_TREES)
-  endif()
-  raft_register(package.${way} ${needs}
+  raft_register(package.${way}
     COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/run.cmake
     PROPERTIES TIMEOUT 1200)

@@ -167,8 +167,7 @@ elseif(WAY STREQUAL readme)
   run(${CMAKE_COMMAND} --fresh -S ${SOURCE} -B ${work}/only -DLIBRAFT_ONLY=ON
       -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_DISABLE_FIND_PACKAGE_Catch2=ON)
 elseif(WAY STREQUAL subdirectory)
-  # With the other compiler, and with the flags of the tree that it compiles for its warnings, so
-  # that ccache need not do it twice.
+  # With the other compiler, which is the quicker one.
   run(${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/package/subdirectory -B ${work}
       -DCMAKE_CXX_COMPILER=${CLANG} -DLIBRAFT_WERROR=ON
       -DFETCHCONTENT_SOURCE_DIR_LIBRAFT=${SOURCE})

@@ -70,12 +70,10 @@ if(NOT LIBRAFT_SANITIZE)
   set(script -P ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.cmake)
   raft_register(sim_first_seeds QUICK COMMAND ${traces} ${script})
   raft_register(sim_campaign COMMAND raft-sim --seeds 101..600 --jobs 2)
-  set(last 100)
   foreach(tree ${LIBRAFT_TEST_SAME_TRACES})
     cmake_path(GET tree FILENAME name)
     raft_register(sim_same_traces_in_${name} OTHER_TREES
-      COMMAND ${traces} -DLAST=${last} -DOTHER=${tree}/libraft/raft-sim/raft-sim ${script}
+      COMMAND ${traces} -DOTHER=${tree}/libraft/raft-sim/raft-sim ${script}
       PROPERTIES RESOURCE_LOCK traces)
-    set(last 20)
   endforeach()
 endif()

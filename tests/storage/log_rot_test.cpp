@@ -106,7 +106,7 @@ TEST_CASE("a truncated record is found", "[storage][log][rot]") {
 TEST_CASE("an examination goes on behind what has rotted", "[storage][log][rot][offline]") {
   World world;
   storage::KvBatch batch;
-  for (const std::uint64_t index : {5, 7}) {
+  for (const std::uint64_t index : {5U, 7U}) {
     Bytes rotten = world.stored(entry_key(group, {index}));
     rotten.back() = static_cast<char>(rotten.back() ^ 1);
     batch.put(entry_key(group, {index}), rotten);

@@ -11,6 +11,7 @@ raft_test_program(tidy_test SOURCES
   tables_test.cpp
   text_test.cpp)
 raft_register(tidy_test QUICK COMMAND tidy_test "~[format]")
+raft_register(tidy_steps QUICK COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/steps_test.sh)
 raft_register(tidy_format COMMAND tidy_test "[format]")
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")
