@@ -97,7 +97,7 @@ TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
   const std::string line =
       GENERATE("write  prefix=ci/", "write prefix=ci/", "read PREFIX=ci/", "write \"prefix=ci/\"",
                "write prefix=a/ prefix=b/", "admin \"\"", "admin ''", "write \"\" prefix=ci/",
-               "admin  #operations", "admin\t\t;operations", "admin #", "admin  #TODO",
+               "admin  #operations", "admin\t\t;operations", "admin #", "admin  #OPS",
                "admin  #Ops@example.com", "admin ${ADMIN_TOKEN}", "admin \"${ADMIN_TOKEN}\"",
                "admin {{token}}", "write  prefix=ci/ # builds");
   INFO(line);
