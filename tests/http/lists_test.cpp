@@ -12,7 +12,7 @@ namespace {
 std::string pages(Fixture& f, const std::string& query) {
   std::string text;
   for (std::string after;; text += "| ") {
-    const std::string target = "/v1/kv?" + query + after;
+    const std::string target = std::string("/v1/kv?").append(query).append(after);
     const Response response = f.serve(Method::get, target);
     REQUIRE(response.status == 200);
     const auto page = boost::json::parse(response.body).as_object();
