@@ -119,12 +119,20 @@ std::size_t GroupNodes::read(std::uint64_t id, std::uint64_t group) {
 void GroupNodes::remove(std::uint64_t through, std::uint64_t group, std::uint64_t id) {
   raft::MembershipChange change;
   change.remove = {{id}};
-  std::optional<error_code> told;
-  this->group(through, group).async_change_membership(change, [&](error_code error) {
-    told = error;
-  });
-  run_until([&] { return told.has_value(); });
-  CHECK_FALSE(*told);
+  const auto ask = [&] {
+    return outcome(
+        [&](auto done) { this->group(through, group).async_change_membership(change, done); });
+  };
+  error_code error = ask();
+  // A leader that is deposed or removed meanwhile leaves the outcome open. The next one may still
+  // be finishing the change.
+  if (error == raft::Errc::unknown_outcome) {
+    run_until([&] {
+      error = ask();
+      return error != raft::Errc::unknown_outcome && error != raft::Errc::conflict;
+    });
+  }
+  CHECK_FALSE(error);
 }
 
 void GroupNodes::run_until_voters(std::uint64_t seen_by, std::uint64_t group,
