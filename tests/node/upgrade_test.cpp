@@ -108,6 +108,10 @@ class Releases {
       start_group(id, options).value();
     }
     REQUIRE_THAT(propose(1, "add"), Contains("1 at "));
+    // A node restarts at another port, and can tell the others only if it has the members.
+    for (const auto& founder : founders) {
+      run_until([&] { return status(founder.first).applied > raft::Index{2}; });
+    }
   }
 
   /// The reply, or the name of the error.
