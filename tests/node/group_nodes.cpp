@@ -119,19 +119,15 @@ std::size_t GroupNodes::read(std::uint64_t id, std::uint64_t group) {
 void GroupNodes::remove(std::uint64_t through, std::uint64_t group, std::uint64_t id) {
   raft::MembershipChange change;
   change.remove = {{id}};
-  const auto ask = [&] {
-    return outcome(
+  // A leader refuses until the remaining voters have answered it and caught up, and one that is
+  // deposed or removed meanwhile leaves the outcome open.
+  error_code error;
+  run_until([&] {
+    error = outcome(
         [&](auto done) { this->group(through, group).async_change_membership(change, done); });
-  };
-  error_code error = ask();
-  // A leader that is deposed or removed meanwhile leaves the outcome open. The next one may still
-  // be finishing the change.
-  if (error == raft::Errc::unknown_outcome) {
-    run_until([&] {
-      error = ask();
-      return error != raft::Errc::unknown_outcome && error != raft::Errc::conflict;
-    });
-  }
+    return error != raft::Errc::unknown_outcome && error != raft::Errc::conflict &&
+           error != raft::Errc::invalid_argument;
+  });
   CHECK_FALSE(error);
 }
 

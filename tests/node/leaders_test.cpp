@@ -22,6 +22,12 @@ struct Groups : test::GroupNodes {
       for (std::uint64_t number = 1; number <= count; ++number) start(id, number, list(all));
     }
     for (std::uint64_t number = 1; number <= count; ++number) propose(1, number, "first");
+    // A majority commits without the third founder.
+    for (const std::uint64_t id : all) {
+      for (std::uint64_t number = 1; number <= count; ++number) {
+        run_until([&] { return group(id, number).status().applied > raft::Index{2}; });
+      }
+    }
   }
   std::uint64_t leader(std::uint64_t seen_by, std::uint64_t number) {
     return group(seen_by, number).status().leader.value;
