@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 #include <fstream>
 
+#include <libraft/offline.hpp>
 #include "node/group_nodes.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_records.hpp"
@@ -90,7 +91,7 @@ TEST_CASE("a node that joins a copy of its group gets a snapshot in which it is 
   nodes.run_until([&] { return nodes.group(2, copy).status().counters.snapshots_installed > 0; });
   const raft::LoggedMembership named = nodes.members_in_snapshot(2);
   CHECK(named.membership->voters() == std::vector{raft::NodeId{1}});
-  CHECK(named.index > nodes.group(2, source).status().last_index);  // It is not the source's.
+  CHECK(named.index.value >= raft::skipped_indexes_min);  // The source has no such index.
   nodes.run_until_voters(2, copy, {1, 2});
   CHECK(nodes.read(2, copy) == 2);
   CHECK(nodes.failures(2).empty());
