@@ -17,16 +17,21 @@ raft_test(replica_parts_test QUICK SOURCES
   leadership_test.cpp
   limits_test.cpp
   log_sizes_test.cpp
+  log_reading_test.cpp
+  machine_state_test.cpp
   machine_test.cpp
+  order_test.cpp
   open_test.cpp
   past_bugs_test.cpp
   promises_test.cpp
   requests_test.cpp
   serial_queue_test.cpp
   sessions_test.cpp
+  slow_nodes_test.cpp
   snapshot_flow_test.cpp
   snapshot_transfer_test.cpp
   status_test.cpp
   trust_test.cpp
   without_leader_test.cpp
+  witness_test.cpp
   USES replica_by_hand)

@@ -202,7 +202,9 @@ TEST_CASE("a flush is refused after a capture for a backup has thrown", "[replic
   store.on_call = [](std::string_view called) {
     if (called == "capture") throw std::runtime_error("a hiccup");
   };
-  group.replica({1}).back_up();
+  group.replica({1}).read(
+      ReadLevel::stale, replica::never, [&](Index) { group.replica({1}).back_up(); },
+      [](const Result<void>&) {});
   const auto told = HandGroup::nobody();
   group.replica({1}).take_snapshot(HandGroup::tell(told));
   group.run_for(seconds(1));

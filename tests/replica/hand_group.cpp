@@ -90,6 +90,16 @@ void HandGroup::restart(NodeId id, const GroupOptions& options,
   }
 }
 
+void HandGroup::reconnect() {
+  for (const NodeId id : std::exchange(isolated_, {})) {
+    for (const NodeId peer : ids()) {
+      if (peer == id) continue;
+      replica(id).peer_connected(peer);
+      replica(peer).peer_connected(id);
+    }
+  }
+}
+
 bool HandGroup::move(HandNode& node) {
   bool moved = node.replica->core().has_ready() && !node.replica->failure();
   node.replica->pump();
@@ -130,6 +140,7 @@ void HandGroup::deliver(const Message& message) {
 }
 
 void HandGroup::deliver(const ServiceMessage& message) {
+  if (loses && loses(message)) return;
   if (!is_cut(message.from, message.to)) replica(message.to).receive(message, {});
 }
 

@@ -60,6 +60,10 @@ class HandGroup {
   /// Whatever this node sends or is sent is lost.
   void isolate(NodeId id) { isolated_.insert(id); }
   void heal() { isolated_.clear(); }
+  /// The same, and the nodes that were isolated get new connections.
+  void reconnect();
+  /// Service messages for which it returns true are lost.
+  std::function<bool(const ServiceMessage&)> loses;
   /// Its jobs wait for `worker.run_one()`.
   void hold_jobs(NodeId id) { held_.insert(id); }
   void release_jobs() { held_.clear(); }

@@ -108,7 +108,12 @@ struct HandStorage final : replica::Storage {
     if (is_stalled) return;
     storage::KvBatch batch;
     store.stage(work, batch);
-    done({engine.write(batch, true), {}});
+    const Written written{engine.write(batch, true), {}};
+    if (is_slow || !unconfirmed.empty()) return unconfirmed.push_back(std::move(done));
+    done(written);
+  }
+  void confirm_all() {
+    for (Done& done : std::exchange(unconfirmed, {})) done({});
   }
   void compact(const SnapshotMeta& base, Done done) override {
     storage::KvBatch batch;
@@ -129,6 +134,8 @@ struct HandStorage final : replica::Storage {
   storage::LogStore store;
   bool full = false;
   bool is_stalled = false;
+  bool is_slow = false;  ///< Writes are confirmed by confirm_all().
+  std::vector<Done> unconfirmed;
   std::optional<Error> unreadable;  ///< What reads say instead.
   bool has_lost_entries = false;    ///< Reads find nothing.
 };

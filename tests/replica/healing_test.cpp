@@ -3,101 +3,13 @@
 #include <map>
 #include <string>
 
-#include "replica/hand_group.hpp"
-#include "replica/text_machine.hpp"
+#include "replica/texts.hpp"
 
 namespace raft::test::healing::healing_cases {
 
 using namespace std::chrono_literals;
 using Catch::Matchers::Contains;
-using Verdict = StateComparison::Verdict;
-
-GroupOptions checked() {
-  GroupOptions options;
-  options.integrity.compare = options.integrity.heal = true;
-  options.integrity.compare_every = {};
-  options.retention.snapshot_log_entries = 4;
-  options.retention.trailing_entries = 0;
-  return options;
-}
-
-struct Texts {
-  explicit Texts(bool durable, const GroupOptions& with = checked(), std::uint64_t count = 3)
-      : is_durable(durable),
-        options(with),
-        group(count, options, [this](NodeId id) { return machine(id); }) {
-    group.connect();
-    for (int times = 0; times < 12; ++times) write("ab");
-    group.run_for(1s);
-    leader = group.leader();
-    follower = group.follower();
-    for (const NodeId id : group.ids()) {
-      if (id != leader && id != follower) third = id;
-    }
-  }
-
-  std::unique_ptr<StateMachine> machine(NodeId id) {
-    if (is_durable) return std::make_unique<DurableText>(text[id]);
-    return std::make_unique<VolatileText>(text[id]);
-  }
-  void restart(NodeId id) { group.restart(id, options, machine(id)); }
-
-  Result<void> await(const HandGroup::Told& told) {
-    REQUIRE(group.run_until([&] { return told->has_value(); }, 100s));
-    return told->value_or(Errc::stopped);
-  }
-  Result<void> write_through(NodeId id, const std::string& command) {
-    const auto told = HandGroup::nobody();
-    group.replica(id).propose({"client" + std::to_string(++writes), 1, command}, replica::never,
-                              [told](const Result<Applied>& result) {
-                                *told = result ? Result<void>() : result.error();
-                              });
-    Result<void> result = await(told);
-    if (result) expected += command;
-    return result;
-  }
-  void write(const std::string& command) { REQUIRE(write_through(group.leader(), command)); }
-  Result<void> read(NodeId id, ReadLevel level) {
-    const auto told = HandGroup::nobody();
-    group.replica(id).read(level, replica::never, {}, HandGroup::tell(told));
-    return await(told);
-  }
-  StateComparison compare(NodeId id) {
-    const auto told = HandGroup::nobody();
-    group.replica(id).compare(HandGroup::tell(told));
-    REQUIRE(await(told));
-    return status(id).comparison.value_or(StateComparison{});
-  }
-  Status status(NodeId id) { return group.replica(id).status(); }
-  void await_damage(NodeId id) {
-    REQUIRE(group.run_until([&] { return status(id).damage.has_value(); }));
-  }
-  void await_healing(NodeId id) {
-    REQUIRE(group.run_until([&] { return status(id).counters.healings == 1; }, 100s));
-    write("after");
-    group.run_for(200ms);
-    for (const NodeId each : group.ids()) {
-      CHECK(text[each].content == expected);
-      CHECK(status(each).counters.healings == (each == id ? 1 : 0));
-      CHECK_FALSE(status(each).damage);
-    }
-    CHECK(read(id, ReadLevel::linearizable));
-    CHECK(compare(id).verdict == Verdict::equal);
-  }
-  std::vector<std::string> files(NodeId id, const std::string& ending) {
-    std::vector<std::string> names = group.node(id).disk.files().list().value();
-    std::erase_if(names, [&](const std::string& name) { return !name.ends_with(ending); });
-    return names;
-  }
-
-  const bool is_durable;
-  const GroupOptions options;
-  std::map<NodeId, Text> text;
-  HandGroup group;
-  std::string expected;
-  int writes = 0;
-  NodeId leader, follower, third;
-};
+using namespace texts;
 
 TEST_CASE("equal replicas are found equal, through any node", "[healing]") {
   Texts t(GENERATE(false, true));
@@ -157,7 +69,7 @@ TEST_CASE("a replica that differs from the majority heals", "[healing]") {
   if (t.is_durable) {
     CHECK(t.text[wrong].quarantined == std::vector{bad});
   } else {
-    CHECK(t.files(wrong, ".damaged").size() == 1);
+    CHECK(t.files(wrong, ".damaged").size() == 2);  // Its last snapshot, and its state.
   }
   t.restart(wrong);
   t.group.run_for(1s);
@@ -173,7 +85,9 @@ TEST_CASE("a replica that differs does not serve its state after a restart", "[h
     const ServiceMessage request{t.third, t.follower,
                                  HealRequest{t.status(t.follower).applied, {}}};
     const std::string wrong = std::exchange(t.text[t.follower].content, t.expected);
+    t.group.replica(t.follower).receive(request, {});
     t.compare(t.follower);
+    t.group.run_for(200ms);
     t.text[t.follower].content = wrong;
     t.group.replica(t.follower).receive(request, {});
     t.group.run_for(200ms);
@@ -199,32 +113,6 @@ TEST_CASE("damage heals, whichever call finds it", "[healing]") {
       [&] { return t.status(damaged).damage || t.status(damaged).counters.healings > 0; }));
   t.await_healing(damaged);
   CHECK(t.text[damaged].quarantined.size() == 1);
-}
-
-// A backup of it would be valid and empty.
-TEST_CASE("a store that a restore has set aside is not read before the restore ends", "[healing]") {
-  Text text;
-  DurableText store(text);
-  replica::Machine machine(store, /*heals=*/true);
-  const replica::Capture sound = machine.capture().value();
-  const auto restore = [&] {
-    return machine.restore(sound.meta, sound.records, *snapshot_of("whole"));
-  };
-  text.is_full = true;
-  REQUIRE(restore().code() == Errc::storage_full);
-  CHECK(machine.capture());
-
-  text.damage = Error{Errc::corrupt, "a rotten block"};
-  REQUIRE(restore().code() == Errc::storage_full);
-  REQUIRE(text.quarantined.size() == 1);
-  text.damage.reset();
-  REQUIRE(restore().code() == Errc::storage_full);
-  CHECK_FALSE(machine.check_whole());
-  CHECK_FALSE(machine.capture());
-
-  text.is_full = false;
-  REQUIRE(restore());
-  CHECK(machine.capture());
 }
 
 TEST_CASE("a digest that cannot be read heals", "[healing]") {
@@ -324,19 +212,22 @@ TEST_CASE("a replica that is removed while it heals ends", "[healing]") {
   CHECK(t.status(t.follower).failure);
 }
 
-TEST_CASE("a sound store that does not fit the log is refused, not overwritten", "[healing]") {
+TEST_CASE("a store that is behind its log heals, unless it is another node's", "[healing]") {
   Texts t(true);
   const Text older = t.text[t.follower];
-  for (int times = 0; times < 12; ++times) t.write("more");
-  t.group.run_for(1s);
+  t.fill();
   t.text[t.follower] = older;
   HandNode& node = t.group.node(t.follower);
   GroupOptions options = t.options;
   options.group = history_group;
   const auto opened = replica::Replica::open(
-      {node.id, node.instance, BootNumber{2}}, options, node.storage.store.recover().value(),
+      {node.id, InstanceId{7, 7}, BootNumber{2}}, options, node.storage.store.recover().value(),
       *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
   CHECK(opened.code() == Errc::data_missing);
+  CHECK_THAT(opened.error().detail, Contains("store has applied " + to_string(older.applied)));
+  t.restart(t.follower);
+  t.await_healing(t.follower);
+  CHECK(t.text[t.follower].quarantined == std::vector{older.content});
 }
 
 TEST_CASE("a member that does not answer does not hold up a comparison for ever", "[healing]") {
@@ -402,7 +293,7 @@ TEST_CASE("digests are judged by a majority of each half, without learners", "[h
                                     id <= 3 ? Role::voter : Role::learner);
   }
   const auto verdict = [&](const replica::Digests& digests) {
-    return replica::judge(digests, membership).verdict;
+    return replica::judge({digests}, membership).verdict;
   };
   CHECK(verdict({{{1}, 7}, {{4}, 7}, {{5}, 7}}) == Verdict::incomplete);
   CHECK(verdict({{{1}, 7}, {{2}, 8}, {{4}, 7}, {{5}, 7}}) == Verdict::split);

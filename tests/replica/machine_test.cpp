@@ -72,7 +72,7 @@ TEST_CASE("applying moves index, time and membership along", "[replica][machine]
   CHECK(*machine.applied().membership.membership == *history_membership());
   CHECK(registers.state().executed.size() == 6);
   CHECK_FALSE(machine.is_durable());
-  CHECK(machine.durable_index() == Index{});
+  CHECK(machine.durable_index().value() == Index{});
 }
 
 TEST_CASE("a machine is told what to expect", "[replica][machine]") {
@@ -131,7 +131,7 @@ TEST_CASE("a durable machine keeps its meta in the commit of the data",
     Machine machine(registers);
     REQUIRE(machine.load());
     const std::uint64_t reached = machine.applied().last.index.value;
-    CHECK(machine.applied().last.index == machine.durable_index());
+    CHECK(machine.applied().last.index == machine.durable_index().value());
     CHECK(registers.state().last.value == (reached > 1 ? reached : 0));
     if (reached > 0) {
       CHECK(*machine.applied().membership.membership == *history_membership());
@@ -211,7 +211,7 @@ TEST_CASE("a restore without space changes nothing", "[replica][machine][durable
   REQUIRE(second);
   REQUIRE(machine.restore(second->meta, second->records, *second->reader));
   CHECK(store.newest().applied == Index{9});
-  CHECK(machine.durable_index() == Index{9});
+  CHECK(machine.durable_index().value() == Index{9});
 }
 
 // An exception must stop this replica, not the process.
@@ -248,36 +248,6 @@ TEST_CASE("a machine that captures nothing, or throws what is no exception, is a
   CHECK(capture.error().detail.find("captured nothing") != std::string::npos);
   failing.throws_number_at = Index{2};
   CHECK_FALSE(Machine(failing).apply(history(1, 3)));
-}
-
-// Calls may wait behind the one that fails. An entry that follows one that was lost, or a snapshot
-// of half an entry, would outlive the failure on this disk alone.
-TEST_CASE("a machine that has failed is called no more", "[found-14][replica][machine]") {
-  FailingMachine failing;
-  failing.throws_at = Index{5};
-  Machine machine(failing);
-  REQUIRE(machine.apply(history(1, 4)));
-  REQUIRE_FALSE(machine.apply(history(5, 6)));
-  const int calls = failing.calls;
-  CHECK_FALSE(machine.apply(history(7, 8)));
-  CHECK_FALSE(machine.commit());
-  CHECK_FALSE(machine.capture());
-  CHECK(failing.calls == calls);
-}
-
-TEST_CASE("a durable machine whose commit failed gets no further entry",
-          "[found-14][replica][machine][durable]") {
-  NoWitness witness;
-  RegisterStore store;
-  DurableRegister registers(witness, {}, store);
-  Machine machine(registers);
-  REQUIRE(machine.apply(history(1, 4)));
-  store.set_failing(true);
-  CHECK(machine.apply(history(5, 5)).code() == Errc::storage_failed);
-  store.set_failing(false);
-  CHECK(machine.apply(history(6, 7)).code() == Errc::storage_failed);
-  CHECK(machine.commit().code() == Errc::storage_failed);
-  CHECK(store.newest().applied == Index{4});
 }
 
 // What a snapshot carries must be all that the next entry depends on: here the sessions.

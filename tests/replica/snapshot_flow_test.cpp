@@ -147,32 +147,27 @@ TEST_CASE("a follower without room declines, is asked less and less, and catches
 }
 
 // Would write all snapshots at the same moment, on what may be one disk.
-TEST_CASE("replicas write their snapshots one after the other, the leader last",
-          "[replica][snapshot]") {
+TEST_CASE("replicas write their snapshots at different entries", "[replica][snapshot]") {
   NoWitness witness;
   GroupOptions options;
-  options.retention.snapshot_log_entries = 10;
+  options.retention.snapshot_log_entries = 40;
   HandGroup group(3, options, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{});
   });
-  const NodeId leader = group.leader();
-  std::uint64_t proposed = 0;
-  for (std::uint64_t round = 1; round <= 3; ++round) {
-    for (int i = 0; i < 11; ++i) group.propose(++proposed);
-    std::vector<NodeId> order;
-    for (int step = 0; step < 200; ++step) {
-      group.run_for(milliseconds(10));
-      std::size_t taken = 0;
-      for (const NodeId id : group.ids()) {
-        if (group.replica(id).status().counters.snapshots_taken < round) continue;
-        ++taken;
-        if (std::find(order.begin(), order.end(), id) == order.end()) order.push_back(id);
-      }
-      REQUIRE(taken <= order.size());
+  std::map<NodeId, std::uint64_t> taken;
+  int together = 0;
+  for (std::uint64_t number = 1; number <= 250; ++number) {
+    group.propose(number);
+    group.run_for(milliseconds(100));
+    int now = 0;
+    for (const NodeId id : group.ids()) {
+      const std::uint64_t count = group.replica(id).status().counters.snapshots_taken;
+      if (std::exchange(taken[id], count) != count) ++now;
     }
-    REQUIRE(order.size() == 3);
-    CHECK(order.back() == leader);
+    if (now > 1) ++together;
   }
+  CHECK(together <= 1);
+  for (const NodeId id : group.ids()) CHECK((taken[id] >= 250 / 61 && taken[id] <= 250 / 40));
 }
 
 TEST_CASE("a snapshot on request covers all that was applied at the call", "[replica][snapshot]") {

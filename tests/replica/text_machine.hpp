@@ -15,8 +15,9 @@ namespace raft::test {
 /// The state of one node. It outlives the machines, so that a test can look at it and change it.
 struct Text {
   std::string content;
-  bool is_rotten = false;  ///< Captures and commits find that.
-  bool is_full = false;    ///< A durable machine's restore finds that.
+  bool is_rotten = false;   ///< Captures and commits find that.
+  bool is_full = false;     ///< A restore finds that.
+  bool keeps_files = true;  ///< Else quarantine_state() does nothing, as by default.
   std::optional<Error> damage;
   Index applied;
   std::map<Bytes, Bytes> meta;
@@ -48,7 +49,10 @@ class VolatileText final : public StateMachine {
 
   Bytes apply(const AppliedEntry& entry) override { return text_.apply(entry); }
   std::unique_ptr<SnapshotReader> capture() override { return text_.capture(); }
-  Result<void> restore(SnapshotReader& snapshot) override { return text_.restore(snapshot); }
+  Result<void> restore(SnapshotReader& snapshot) override {
+    if (text_.is_full) return Error{Errc::storage_full, "no space"};
+    return text_.restore(snapshot);
+  }
   bool may_block() const override { return false; }
 
  private:
@@ -87,6 +91,7 @@ class DurableText final : public DurableStateMachine {
     return commit(applied, meta);
   }
   Result<void> quarantine_state() override {
+    if (!text_.keeps_files) return {};
     text_.quarantined.push_back(std::exchange(text_.content, {}));
     text_.applied = {};
     text_.meta.clear();

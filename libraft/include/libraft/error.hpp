@@ -36,10 +36,11 @@ enum class Errc : std::uint8_t {
   machine_failed,    ///< The state machine threw or broke its contract. Its replica stops.
   version_too_old,   ///< Not applied. The request needs a newer version than the cluster runs.
   healing,           ///< Not applied. This replica's state is being replaced; ask another node.
+  compacted,         ///< The log no longer has these entries. Read the state instead.
 };
 
 /// The size of tables by Errc; [0] is for success.
-inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::healing) + 1;
+inline constexpr std::size_t errc_count = static_cast<std::size_t>(Errc::compacted) + 1;
 
 /// The name of the value, as in the source: "not_leader".
 const char* to_string(Errc);

@@ -72,6 +72,10 @@ class Group {
   /// 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome: cancelled,
   /// or ProposeOptions::deadline passed, or the leader died. timed_out: not applied, for it reached
   /// the leader too late.
+  ///
+  /// Commands that one thread proposes on one node take effect in the order of the calls, whatever
+  /// happens to the leader. One may fail, but it is never applied after a later one, unless the
+  /// caller proposes it again. This holds once all members run release 0.3 or later.
   template <class Token>
   auto async_propose(Bytes command, ProposeOptions options, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code, Applied)>(
@@ -174,9 +178,10 @@ class Group {
         token, std::move(member));
   }
 
-  /// Completes with (error_code) when `target` leads (0: the most up-to-date voter). Errors:
-  /// timed_out after two election timeouts: then the present leader continues; invalid_argument
-  /// (`target` is no voter).
+  /// Completes with (error_code) when `target` leads (0: the voter that is fittest). Errors, after
+  /// which the present leader continues: timed_out (after two election timeouts, or at once if
+  /// `target` is silent), conflict (it has no usable state, or is much slower than the leader),
+  /// invalid_argument (it is no voter).
   template <class Token>
   auto async_transfer_leadership(NodeId target, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
@@ -223,6 +228,53 @@ class Group {
         [this](auto handler) { start_compare(std::move(handler)); }, token);
   }
 
+  /// Settles a comparison with the verdict `split`: all replicas are compared again, and those that
+  /// differ from `trusted` heal or fail. Completes with (error_code) once this node has that
+  /// result. Errors: as async_compare; conflict (this node knows of no split, or `trusted` gave no
+  /// digest), invalid_argument (`trusted` is no member), version_too_old (below version 3 of the
+  /// library).
+  template <class Token>
+  auto async_trust_state(NodeId trusted, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
+        [this](auto handler, NodeId node) { start_trust(node, std::move(handler)); }, token,
+        trusted);
+  }
+
+  /// Completes with (error_code) once this node's machine has applied `index`, for example the
+  /// Applied::id of a command that was proposed on another node. Needs no leader, and has no
+  /// deadline. Errors: as async_await_leadership().
+  template <class Token>
+  auto async_await_applied(Index index, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
+        [this](auto handler, Index upto) { start_await_applied(upto, std::move(handler)); }, token,
+        index);
+  }
+
+  /// Waits until this node has applied `from`, and completes with (error_code, LogPage): the
+  /// applied commands from there on, of about `bytes_max` in all, or one that is larger. libraft's
+  /// own entries and commands that a session kept from being executed are left out, so a page may
+  /// be empty. Has no deadline. Errors: as async_await_leadership(); healing; version_too_old
+  /// (below version 3 of the library); compacted, and LogPage::next is the first index that can be
+  /// read. Retention says how much the log keeps. Entries also count as compacted if they are older
+  /// than version 3, or than the last 4,096 commands that were left out.
+  template <class Token>
+  auto async_read_log(Index from, std::size_t bytes_max, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code, LogPage)>(
+        [this](auto handler, Index first, std::size_t bytes) {
+          start_read_log(first, bytes, std::move(handler));
+        },
+        token, from, bytes_max);
+  }
+
+  /// Replaces GroupOptions::priority of this node until the group stops, and completes with
+  /// (error_code). Leadership follows a little later.
+  template <class Token>
+  auto async_set_priority(std::uint32_t priority, Token&& token) {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
+        [this](auto handler, std::uint32_t to) { start_set_priority(to, std::move(handler)); },
+        token, priority);
+  }
+
   /// Completes with (error_code, Term) once this node leads and has applied all entries of earlier
   /// terms; at once if that is so already. Work for the leader alone begins here, and proposes with
   /// ProposeOptions::term. Has no deadline. Errors: timed_out (cancelled), stopped, and the group's
@@ -244,7 +296,8 @@ class Group {
   }
 
   /// Completes with (error_code, LoggedMembership) once this node has applied a membership whose
-  /// index is above `after`. Of several quick changes it may give only the last. Has no deadline.
+  /// index is above `after`. Of several quick changes it may give only the last, and it gives none
+  /// from before this replica became a member. Has no deadline.
   /// Errors: as async_await_leadership().
   template <class Token>
   auto async_await_membership(Index after, Token&& token) {
@@ -253,7 +306,8 @@ class Group {
         token, after);
   }
 
-  /// A copy of the present state on the node's executor; elsewhere it is up to 100 ms old.
+  /// A copy of the present state on the node's executor. Elsewhere it is up to 100 ms old, or 5 s
+  /// while the group sleeps.
   Status status() const;
   GroupId id() const;
 
@@ -279,6 +333,10 @@ class Group {
   LIBRAFT_ASIO_ABI void start_await_leadership(Handler<Term> handler);
   LIBRAFT_ASIO_ABI void start_await_leadership_end(Term term, Handler<> handler);
   LIBRAFT_ASIO_ABI void start_await_membership(Index after, Handler<LoggedMembership> handler);
+  LIBRAFT_ASIO_ABI void start_trust(NodeId trusted, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_await_applied(Index index, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_read_log(Index from, std::size_t bytes_max, Handler<LogPage> handler);
+  LIBRAFT_ASIO_ABI void start_set_priority(std::uint32_t priority, Handler<> handler);
   std::unique_ptr<SnapshotReader> back_up();
 
   Impl& impl_;
@@ -355,6 +413,17 @@ class Node {
   /// busy (it is being erased), corrupt (its vote cannot be read), newer_format, storage_full,
   /// storage_failed, stopped.
   Result<void> erase_group(GroupId id);
+
+  /// For a group that has lost its majority for good: founds the group `fresh`, of this node alone,
+  /// on all that this node's replica of `lost` has, the end of its log included, which may never
+  /// have been committed. Choose the survivor with the highest Status::term and last_index. Indexes
+  /// and terms go on far above any that `lost` can have given out, and its other replicas can never
+  /// enter the new group. `lost` must be stopped, and `machine` be a new one on its store, if it
+  /// has one. Afterwards `lost` cannot start here any more: erase it, start `fresh` on the same
+  /// store or an empty one, and add members. Blocks. After a crash or an error, call it again.
+  /// Errors: as erase_group(); conflict (`fresh` has or had data here), data_missing, and those of
+  /// the machine.
+  Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
 
   /// The groups that were started and have not stopped, failed ones too; ascending.
   std::vector<GroupId> groups() const;

@@ -34,7 +34,7 @@ struct Timing {
   Duration heartbeat = std::chrono::milliseconds(50);
   /// T: a follower waits for a random time in [T, 2T) before it campaigns.
   Duration election_timeout = std::chrono::milliseconds(500);
-  /// A follower that receives a snapshot asks again for chunks that have not come within this time.
+  /// A follower that receives a snapshot asks again when no byte has come within this time.
   Duration snapshot_retry = std::chrono::seconds(1);
   /// A follower ends a transfer without progress for this long; the leader after twice that. At
   /// most a day.
@@ -66,7 +66,7 @@ struct Limits {
 /// When the log is shortened.
 struct Retention {
   /// A snapshot is due when the log since the last one exceeds this, or that snapshot's size if
-  /// that is larger.
+  /// that is larger. Each node waits for up to half as much again, so that they take turns.
   std::size_t snapshot_log_bytes = std::size_t{64} << 20;
   std::uint64_t snapshot_log_entries = 500'000;
   /// Entries kept below a snapshot, so that a follower a little behind needs no snapshot.
@@ -81,7 +81,9 @@ struct Retention {
 struct Integrity {
   /// All replicas hash their state at the same index and compare the digests: see
   /// StateMachine::capture_for_digest(). One that differs from the majority fails with `corrupt`,
-  /// or heals. If no majority agrees, all go on and report it in Status::comparison.
+  /// or heals, and stays out of service after a restart. A state that came from another member's
+  /// snapshot counts towards that majority only once a comparison has confirmed it. If no majority
+  /// agrees, all go on and report it in Status::comparison.
   bool compare = false;
   /// By the log's clock. 0: only on Group::async_compare().
   Duration compare_every = std::chrono::hours(1);
@@ -154,13 +156,14 @@ struct GroupOptions {
   std::optional<ClusterVersion> hold_version{};
   Integrity integrity{};
   /// A leader transfers leadership to a voter with a higher priority once that is healthy and
-  /// caught up. A node with priority 0 campaigns only if no other one is elected.
+  /// caught up. A node with priority 0 campaigns only if no other one is elected; it is no witness,
+  /// and needs the whole state like any other. See also Group::async_set_priority().
   std::uint32_t priority = 1;
   /// Among voters of equal priority each group prefers one, chosen by the group's id, so that the
   /// leaders of many groups spread over the nodes. The same on all nodes.
   bool spread_leaders = false;
-  /// Asks each member every second whether it answers, so that followers too notice one that hangs:
-  /// see MemberVersion::is_silent.
+  /// Asks each member every second how it is, so that followers too notice one that hangs or cannot
+  /// serve: see MemberVersion::is_silent and MemberVersion::health.
   bool probe_members = false;
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <utility>
+#include <vector>
 
 #include <libraft/types.hpp>
 
@@ -24,6 +25,19 @@ struct Applied {
   EntryId id{};   ///< Where in the log.
 };
 
+/// A command that was applied, as the log has it.
+struct LoggedCommand {
+  EntryId id{};
+  LogTime time{};
+  Bytes command{};
+};
+
+/// A stretch of the log: see Group::async_read_log().
+struct LogPage {
+  std::vector<LoggedCommand> commands{};  ///< By ascending index.
+  Index next{};                           ///< Where to go on reading.
+};
+
 /// The client and number of a request: it is executed once, however often it is proposed, and each
 /// attempt gets the same reply. A client may have up to 64 requests under way, but number 1 must be
 /// answered before it sends number 2.
@@ -32,6 +46,9 @@ struct Applied {
 /// clock, or until more than 65,536 other clients have been heard from since. Afterwards its
 /// requests are `session_expired`, except for number 1: that one begins a new session, and so is
 /// executed again. Stop retrying it, or take a new name, in less than an hour.
+///
+/// From version 3 of the library on, clients that have only sent number 1 are counted apart from
+/// the others, so that a flood of them ends no other session.
 ///
 /// The replies of all clients may take 256 MiB. Beyond that the largest are dropped, and a
 /// repetition of such a request ends with `unknown_outcome` without being executed. A cluster of

@@ -34,6 +34,21 @@ class Histogram {
   std::uint64_t sum_ = 0;
 };
 
+/// Whether a member keeps up, as it told last.
+struct MemberHealth {
+  Index applied{};
+  /// How long its last write of the log took, or the present one takes. 0: it writes nothing.
+  Duration sync_time{0};
+  /// The same for committed entries, from their turn until the state machine has applied them.
+  Duration apply_delay{0};
+  bool is_short = false;      ///< It has a Status::shortage.
+  bool is_restoring = false;  ///< From a snapshot; it serves nothing meanwhile.
+  bool is_healing = false;    ///< It has no usable state, and waits for a snapshot.
+  /// Its disk or its state machine takes a fifth of the election timeout or more, and four times as
+  /// long as that of a majority.
+  bool is_slow = false;
+};
+
 /// A peer as the leader sees it.
 struct PeerStatus {
   NodeId id{};
@@ -43,6 +58,7 @@ struct PeerStatus {
   bool receiving_snapshot = false;
   std::uint64_t snapshot_bytes_sent = 0;
   std::uint64_t snapshot_bytes_total = 0;
+  std::optional<MemberHealth> health{};  ///< Absent: it is silent, or runs a release before 0.3.
 };
 
 /// The versions of a member, as it told this node. Both are absent while it is not connected.
@@ -51,14 +67,18 @@ struct MemberVersion {
   std::optional<ClusterVersion> newest{};    ///< What its program can run.
   std::optional<ClusterVersion> accepted{};  ///< The same, limited by its hold_version.
   bool is_silent = false;  ///< With probe_members: it has not answered three requests in a row.
+  /// Of this node itself; of all members on the leader, and elsewhere with probe_members.
+  std::optional<MemberHealth> health{};
 };
 
 /// The result of comparing the replicas' states at one index, as one node sees it.
 struct StateComparison {
   enum class Verdict : std::uint8_t {
-    equal,       ///< A majority of the voters has one digest, and no member has another.
-    outvoted,    ///< A majority has one digest, and the members in `differing` have another.
-    split,       ///< Digests differ, and none has a majority: no replica is overwritten.
+    equal,     ///< A majority of the voters has one digest, and no member has another.
+    outvoted,  ///< A majority has one digest, and the members in `differing` have another.
+    /// Digests differ, and it cannot be told which is right: no replica is overwritten. Later
+    /// comparisons keep this verdict until one settles it: see Group::async_trust_state().
+    split,
     incomplete,  ///< Digests do not differ, but fewer than a majority gave one.
   };
 
@@ -69,6 +89,9 @@ struct StateComparison {
   std::vector<NodeId> absent{};  ///< Members that gave none: down, far behind, or damaged.
   std::uint64_t bytes = 0;       ///< That this node has hashed.
   Duration age{0};               ///< Since it ended.
+  /// Members whose state came from another member's snapshot, and that no comparison has confirmed
+  /// since. Their digests outvote nobody.
+  std::vector<NodeId> copies{};
 };
 
 /// "equal", "outvoted", "split", "incomplete".
@@ -133,7 +156,7 @@ struct Status {
   std::string version_waits_for{};
   /// For how long, by the log's clock, the client that is remembered longest has been silent.
   Duration oldest_session{0};
-  std::optional<StateComparison> comparison{};  ///< The last one that ended in this process.
+  std::optional<StateComparison> comparison{};  ///< The last one; after a restart only a `split`.
   /// While the replica heals: what is wrong with its state, and what it waits for.
   std::optional<Error> damage{};
   /// The group is idle, and its timers and the times since contacts stand still.

@@ -59,7 +59,7 @@ void Core::tick(Instant now) {
   if (!is_leader()) return election_timeout();
   check_quorum();
   if (!is_leader()) return;
-  hand_over_if_disk_is_bad();
+  hand_over_if_troubled();
   check_transfer();
   recall_spares();
   heartbeat_if_due();
@@ -173,6 +173,7 @@ void Core::persisted(std::uint64_t number, Instant now) {
   RAFT_ASSERT(number <= staged_.back().number, "confirmed before it was handed out");
   while (!staged_.empty() && staged_.front().number <= number) {
     const Staged& batch = staged_.front();
+    syncs_.ended(std::min(batch.taken, now_), now_);
     durable_hard_ = batch.hard_state;
     if (batch.base) ready_.restore = batch.base;
     log_.confirm(batch.number, batch.last);
@@ -183,7 +184,8 @@ void Core::persisted(std::uint64_t number, Instant now) {
   advance_commit();
 }
 
-void Core::applied(Index upto) {
+void Core::applied(Index upto, Instant now) {
+  now_ = std::max(now_, now);
   dirty_ = true;
   RAFT_ASSERT(upto <= hard_.commit);
   if (restoring_) {
@@ -191,8 +193,9 @@ void Core::applied(Index upto) {
     restoring_.reset();
   }
   applied_ = std::max(applied_, upto);
-  while (!unapplied_.empty() && unapplied_.front().first <= upto) {
-    unapplied_bytes_ -= unapplied_.front().second;
+  if (!unapplied_.empty()) applies_.ended(std::min(unapplied_.front().since, now_), now_);
+  while (!unapplied_.empty() && unapplied_.front().index <= upto) {
+    unapplied_bytes_ -= unapplied_.front().bytes;
     unapplied_.pop_front();
   }
 }
@@ -210,12 +213,7 @@ void Core::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant
     if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot takes their place.
     RAFT_ASSERT(!entries.empty(), "L3: a committed entry is nowhere: " + to_string(fetch.first));
     fetching_to_apply_ = false;
-    for (EntryPtr& entry : entries) {
-      handed_out_ = entry->index;
-      unapplied_.emplace_back(entry->index, size_of(*entry));
-      unapplied_bytes_ += size_of(*entry);
-      ready_.apply.push_back(std::move(entry));
-    }
+    for (EntryPtr& entry : entries) hand_out(std::move(entry));
     return;
   }
   // The entries are of no use after a new term, a new session or a rejection.
@@ -245,6 +243,7 @@ void Core::peer_connected(NodeId id, Instant now) {
   if (Leader* leader = leading()) {
     const auto peer = leader->peers.find(id);
     if (peer == leader->peers.end()) return;
+    peer->second.is_lost = false;
     peer->second.restart(fresh_session());  // This turn sends it a probe.
     recall_spares();
   }
@@ -261,7 +260,10 @@ void Core::peer_lost(NodeId id, Instant now) {
   }
   if (Leader* leader = leading()) {
     const auto peer = leader->peers.find(id);
-    if (peer != leader->peers.end()) peer->second.restart(fresh_session());
+    if (peer != leader->peers.end()) {
+      peer->second.is_lost = true;
+      peer->second.restart(fresh_session());
+    }
     recall_spares();
   }
 }
@@ -270,6 +272,7 @@ void Core::stood_still(Duration duration) {
   election_deadline_ += duration;
   last_leader_contact_ += duration;
   for (Staged& batch : staged_) batch.taken += duration;
+  for (Unapplied& entry : unapplied_) entry.since += duration;
   if (Leader* leader = leading()) {
     for (auto& [id, peer] : leader->peers) {
       peer.last_heard += duration;
@@ -394,13 +397,15 @@ void Core::hand_out_entries() {
       fetching_to_apply_ = true;
       return;
     }
-    for (EntryPtr& entry : log_.slice(first, end, room)) {
-      handed_out_ = entry->index;
-      unapplied_.emplace_back(entry->index, size_of(*entry));
-      unapplied_bytes_ += size_of(*entry);
-      ready_.apply.push_back(std::move(entry));
-    }
+    for (EntryPtr& entry : log_.slice(first, end, room)) hand_out(std::move(entry));
   }
+}
+
+void Core::hand_out(EntryPtr entry) {
+  handed_out_ = entry->index;
+  unapplied_.push_back({entry->index, size_of(*entry), now_});
+  unapplied_bytes_ += size_of(*entry);
+  ready_.apply.push_back(std::move(entry));
 }
 
 void Core::note(NoteKind kind, NodeId peer, Index index) {

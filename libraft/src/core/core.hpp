@@ -20,6 +20,7 @@
 #include "core/random.hpp"
 #include "core/read_queue.hpp"
 #include "core/ready.hpp"
+#include "core/succession.hpp"
 
 namespace raft::core {
 
@@ -113,10 +114,12 @@ class Core {
   /// On a leader that is not handing over: appends an empty entry, which records the log's time.
   void record_time(Instant now);
   /// The same for a Compare entry.
-  void begin_comparison(Instant now);
+  void begin_comparison(Instant now, NodeId trusted = {});
   /// When the core chooses a successor, it takes these voters last.
   void avoid_as_successors(std::vector<NodeId> voters) { avoided_ = std::move(voters); }
-  /// Leader only. 0: the most up-to-date voter. This node: a pending transfer ends.
+  /// Replaces Options::campaign_delay.
+  void set_campaign_delay(Duration delay) { options_.campaign_delay = delay; }
+  /// Leader only. 0: the voter that would serve best. This node: a pending transfer ends.
   Result<NodeId> transfer_leadership(NodeId target, Instant now);
 
   /// Whether the disk has no space for more, or soon will not. Told with every tick.
@@ -124,7 +127,7 @@ class Core {
   /// All batches up to `number` are on disk.
   void persisted(std::uint64_t number, Instant now);
   /// The machine has everything up to here, also after a restore.
-  void applied(Index upto);
+  void applied(Index upto, Instant now = {});
   /// The machine's state is unusable. Nothing is handed out, and another node is to lead, until a
   /// snapshot is installed or replace_machine() is called.
   void lose_machine();
@@ -146,6 +149,9 @@ class Core {
   /// The control connection came up or broke.
   void peer_connected(NodeId peer, Instant now);
   void peer_lost(NodeId peer, Instant now);
+  /// Bytes of the peer arrived at `at`, and all that it sent before its clock showed `clock` has
+  /// been received. What it sent later is held up by the link, which is no silence of the peer.
+  void peer_is_sending(NodeId peer, Duration clock, Instant at, Instant now);
   /// This process stood still for so long, suspended or stopped. What others sent meanwhile is
   /// still to be read, so that none of this time counts as their silence.
   void stood_still(Duration duration);
@@ -190,6 +196,8 @@ class Core {
   bool knows(NodeId id) const;
   /// A committed membership names this very directory, or once did.
   bool was_named() const { return named_by_.has_value(); }
+  /// The index of that membership; after a restart, of the last one that was known as committed.
+  std::optional<Index> named_by() const { return named_by_; }
   Instant election_deadline() const { return election_deadline_; }
   Instant last_leader_contact() const { return last_leader_contact_; }
   /// Entries above this index must stay: peers that need a snapshot catch up with them behind it.
@@ -201,6 +209,8 @@ class Core {
   bool has_lost_leader() const { return leader_lost_; }
   /// On a leader: a majority has disk space, so new proposals can commit. Always true elsewhere.
   bool has_space() const;
+  /// How well this replica keeps up.
+  Health health() const;
   /// How many reads were granted by the lease, without a read round.
   std::uint64_t lease_reads() const { return lease_reads_; }
 
@@ -219,6 +229,7 @@ class Core {
   void stage_batch(bool with_entries);
   void check_batch(const PersistWork& work) const;
   void hand_out_entries();
+  void hand_out(EntryPtr entry);
 
   // core_election.cpp: follower, candidates, votes
   void become_follower(Term term, NodeId leader);
@@ -249,7 +260,7 @@ class Core {
   void check_quorum();
 
   // core_replication.cpp: appends, heartbeats, commit
-  Progress* answered(NodeId from, const PeerMark& mark, Index match = {});
+  Progress* answered(const Message& message, const PeerMark& mark, Index match = {});
   bool accept_leader(const Message& message, const LeaderMark& mark);
   PeerMark echo(const LeaderMark& mark) const;
   LeaderMark mark_for(Progress& peer, Index holds);
@@ -277,6 +288,9 @@ class Core {
   void begin_read_round();
   void confirm_read_round();
   void fail_reads();
+
+  // core_slow_links.cpp
+  void announce(NodeId id, Progress& peer, const std::vector<EntryPtr>& entries);
 
   // core_thrift.cpp
   bool may_be_spare(const Progress& peer) const;
@@ -320,13 +334,13 @@ class Core {
 
   // core_transfer.cpp
   void on(const Message& message, const TimeoutNow& request);
-  bool is_disk_good(const Progress& peer) const;
-  NodeId best_successor(bool needs_good_disk) const;
+  std::optional<Instant> writing_since() const;
+  std::optional<Instant> applying_since() const;
+  Outlook outlook() const;
   void send_timeout_now_if_ready();
   void abort_transfer();
   void check_transfer();
-  bool hangs_alone();
-  void hand_over_if_disk_is_bad();
+  void hand_over_if_troubled();
 
   Leader* leading() { return std::get_if<Leader>(&role_); }
 
@@ -339,7 +353,21 @@ class Core {
     Instant taken;
   };
 
-  const Options options_;
+  /// An entry that the machine was given.
+  struct Unapplied {
+    Index index;
+    std::size_t bytes;
+    Instant since;
+  };
+
+  /// The last message of the leader.
+  struct LeaderHeard {
+    PeerSession session;
+    Duration clock{0};   ///< The leader's; 0: not known.
+    Instant answered{};  ///< Or the bytes that have come since.
+  };
+
+  Options options_;
   Random random_;
   Instant now_;
 
@@ -356,7 +384,8 @@ class Core {
   Duration timeout_min_;       ///< Election timeouts are drawn from [timeout_min_, 2 timeout_min_).
   Instant election_deadline_;  ///< Not used while leading.
   Instant last_leader_contact_;  ///< For stickiness; far back at the start.
-  Instant promised_until_;       ///< A lease was promised until then.
+  LeaderHeard leader_heard_;
+  Instant promised_until_;  ///< A lease was promised until then.
   std::uint64_t next_session_ = 1;
   std::optional<Index> named_by_;    ///< The first committed membership known to name this node.
   std::optional<Index> removed_by_;  ///< The committed membership that does not name it any more.
@@ -367,9 +396,9 @@ class Core {
   std::uint64_t next_ticket_ = 1;  ///< For reads.
   std::uint64_t lease_reads_ = 0;  ///< Of this life.
 
-  Index applied_;                                        ///< What the machine has.
-  Index handed_out_;                                     ///< What it was given.
-  std::deque<std::pair<Index, std::size_t>> unapplied_;  ///< Handed out, with sizes.
+  Index applied_;     ///< What the machine has.
+  Index handed_out_;  ///< What it was given.
+  std::deque<Unapplied> unapplied_;
   std::size_t unapplied_bytes_ = 0;
   bool fetching_to_apply_ = false;
   std::optional<Index> restoring_;      ///< The machine is to be restored up to here first.
@@ -377,6 +406,9 @@ class Core {
 
   std::optional<SnapshotWanted> receiving_;
   std::vector<NodeId> avoided_;
+  Pace syncs_;
+  Pace applies_;
+  Succession succession_;
 
   bool dirty_ = false;
   Ready ready_;

@@ -90,9 +90,12 @@ void Core::election_timeout() {
     return ask_whether_removed();
   }
   // A machine that is being restored answers no request, perhaps for minutes. So another node has
-  // to lead, unless this log is needed for that.
-  if (restoring_ && !has_refused_stale_log_ && !(lacks_machine() && is_only_voter()))
-    return forget_leader();
+  // to lead, unless this log is needed for that, or no other node does: only under a leader can a
+  // learner confirm its state, and lend it.
+  const bool is_last_resort =
+      lacks_machine() &&
+      (is_only_voter() || now_ - last_leader_contact_ >= 10 * options_.timing.election_timeout);
+  if (restoring_ && !has_refused_stale_log_ && !is_last_resort) return forget_leader();
   const bool defers = options_.campaign_delay > Duration{0} && !has_refused_stale_log_ &&
                       !is_only_voter() && !has_just_founded();
   if (defers && now_ < last_leader_contact_ + options_.campaign_delay) return forget_leader();

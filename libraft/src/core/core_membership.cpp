@@ -141,7 +141,7 @@ void Core::membership_committed(const LoggedMembership& current) {
     // successor is asked to campaign at once instead of after an election timeout.
     note(NoteKind::stepped_down_removed, {}, current.index);
     for (auto& [id, peer] : leading()->peers) send_heartbeat(id, peer);
-    if (const NodeId successor = best_successor(false)) claim(successor, TimeoutNow{});
+    if (const NodeId successor = best_successor(outlook())) claim(successor, TimeoutNow{});
   }
   if (is_leader() || removed()) become_follower(hard_.term, is_leader() ? NodeId{} : leader_);
 }

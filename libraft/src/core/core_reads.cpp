@@ -38,7 +38,7 @@ bool Core::lease_serves() const {
 // heartbeat, unless it is a spare.
 void Core::begin_read_round() {
   Leader& leader = *leading();
-  if (!leader.reads.has_waiting() || leader.reads.under_way() || !serves_reads()) return;
+  if (!leader.reads.has_waiting() || !leader.reads.may_begin(now_) || !serves_reads()) return;
   leader.reads.begin(hard_.commit, now_);
   note(NoteKind::read_round_started, {}, hard_.commit);
   for (auto& [id, peer] : leader.peers) {
@@ -52,24 +52,26 @@ void Core::begin_read_round() {
   confirm_read_round();
 }
 
+// An answer to a round confirms the earlier ones too.
 void Core::confirm_read_round() {
   Leader* leader = leading();
-  if (leader == nullptr || !leader->reads.under_way()) return;
-  const ReadRound number = leader->reads.under_way()->number;
-  const auto confirmed = [&](NodeId id) {
-    if (id == options_.id) return true;
-    const auto peer = leader->peers.find(id);
-    return peer != leader->peers.end() && peer->second.acked_round >= number;
-  };
-  if (!has_quorum(*membership().membership, confirmed)) return;
-  const ReadQueue::Round round = leader->reads.confirm();
-  choose_read_spares(number);
-  note(NoteKind::read_round_confirmed, {}, round.index);
-  if (options_.lease_reads) {
-    leader->lease.extend(round.begun, options_.timing.election_timeout);
-    note(NoteKind::lease_extended);
+  while (leader != nullptr && leader->reads.under_way()) {
+    const ReadRound number = leader->reads.under_way()->number;
+    const auto confirmed = [&](NodeId id) {
+      if (id == options_.id) return true;
+      const auto peer = leader->peers.find(id);
+      return peer != leader->peers.end() && peer->second.acked_round >= number;
+    };
+    if (!has_quorum(*membership().membership, confirmed)) return;
+    const ReadQueue::Round round = leader->reads.confirm(now_);
+    choose_read_spares(number);
+    note(NoteKind::read_round_confirmed, {}, round.index);
+    if (options_.lease_reads) {
+      leader->lease.extend(round.begun, options_.timing.election_timeout);
+      note(NoteKind::lease_extended);
+    }
+    if (round.ticket) ready_.reads.push_back({*round.ticket, round.index});
   }
-  if (round.ticket) ready_.reads.push_back({*round.ticket, round.index});
 }
 
 /// Pending reads fail when the leadership ends; their callers ask the next leader.

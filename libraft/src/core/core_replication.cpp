@@ -26,6 +26,7 @@ bool Core::accept_leader(const Message& message, const LeaderMark& mark) {
     become_follower(hard_.term, message.from);
   }
   last_leader_contact_ = now_;
+  leader_heard_ = {mark.session, message.clock, now_};
   reset_election_timer();
   if (mark.lease_asked > Duration{0}) {
     const Duration promise = std::min(mark.lease_asked, lease_asked_max);
@@ -36,7 +37,7 @@ bool Core::accept_leader(const Message& message, const LeaderMark& mark) {
 }
 
 PeerMark Core::echo(const LeaderMark& mark) const {
-  return {mark.session, mark.round, hard_.commit, full_since_.has_value()};
+  return {mark.session, mark.round, hard_.commit, full_since_.has_value(), health()};
 }
 
 void Core::on(const Message& message, const AppendRequest& request) {
@@ -95,7 +96,8 @@ void Core::on(const Message& message, const Heartbeat& heartbeat) {
 // --- the leader's side ---
 
 /// The peer, if the answer belongs to the present session with it.
-Progress* Core::answered(NodeId from, const PeerMark& mark, Index match) {
+Progress* Core::answered(const Message& message, const PeerMark& mark, Index match) {
+  const NodeId from = message.from;
   Leader* leader = leading();
   if (leader == nullptr) return nullptr;
   if (!is_possible(mark, match)) {
@@ -110,7 +112,10 @@ Progress* Core::answered(NodeId from, const PeerMark& mark, Index match) {
     return nullptr;
   }
   peer.last_heard = now_;
+  peer.heard_clock = message.clock;
+  peer.is_lost = false;
   peer.is_full = mark.is_full;
+  peer.health = mark.health;
   peer.commit_known = std::max(peer.commit_known, mark.commit);
   if (mark.round > peer.acked_round) {
     peer.acked_round = mark.round;
@@ -120,7 +125,7 @@ Progress* Core::answered(NodeId from, const PeerMark& mark, Index match) {
 }
 
 void Core::on(const Message& message, const AppendAccepted& reply) {
-  Progress* peer = answered(message.from, reply.mark, reply.match);
+  Progress* peer = answered(message, reply.mark, reply.match);
   if (peer == nullptr) return;
   matched(message.from, *peer, reply.match);
 }
@@ -158,7 +163,7 @@ void Core::matched(NodeId id, Progress& peer, Index match) {
 }
 
 void Core::on(const Message& message, const AppendRejected& reply) {
-  Progress* peer = answered(message.from, reply.mark);
+  Progress* peer = answered(message, reply.mark);
   if (peer == nullptr) return;
   // See denies().
   if (!reply.rejected.value)
@@ -180,7 +185,7 @@ void Core::on(const Message& message, const AppendRejected& reply) {
 }
 
 void Core::on(const Message& message, const HeartbeatReply& reply) {
-  Progress* peer = answered(message.from, reply.mark);
+  Progress* peer = answered(message, reply.mark);
   if (peer == nullptr) return;
   if (peer->heartbeat_sent) {
     const Duration sample = now_ - *peer->heartbeat_sent;
@@ -248,6 +253,7 @@ void Core::send_appends_to(NodeId id, Progress& peer) {
 }
 
 void Core::send_append(NodeId id, Progress& peer, std::vector<EntryPtr> entries) {
+  if (peer.heard_clock == Duration{0}) announce(id, peer, entries);
   AppendRequest request;
   request.prev = {*log_.term_at(peer.next.prev()), peer.next.prev()};
   const Index end = entries.empty() ? request.prev.index : entries.back()->index;

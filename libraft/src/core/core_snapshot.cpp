@@ -95,7 +95,7 @@ void Core::snapshot_failed(NodeId to, Instant now) {
 }
 
 void Core::on(const Message& message, const SnapshotDeclined& declined) {
-  const Progress* peer = answered(message.from, declined.mark);
+  const Progress* peer = answered(message, declined.mark);
   if (peer == nullptr || !peer->offered) return;
   if (peer->offered->meta.last.index == declined.last) snapshot_failed(message.from, now_);
 }
@@ -164,9 +164,9 @@ void Core::snapshot_received(const SnapshotWanted& wanted, bool complete, Instan
                           receiving_->snapshot.meta.last == meta.last;
   if (is_current) receiving_.reset();
   const bool still_led = wanted.term == hard_.term && wanted.from == leader_;
-  const PeerMark mark{wanted.session, ReadRound{}, hard_.commit};
+  const LeaderMark offer{wanted.session, ReadRound{}, Index{}};
   if (!complete) {
-    if (still_led) claim(wanted.from, SnapshotDeclined{mark, meta.last.index});
+    if (still_led) claim(wanted.from, SnapshotDeclined{echo(offer), meta.last.index});
     return;
   }
   // An offered snapshot was committed, also if another node leads by now.
@@ -177,7 +177,8 @@ void Core::snapshot_received(const SnapshotWanted& wanted, bool complete, Instan
       install(meta);
     }
   }
-  if (still_led) claim(wanted.from, AppendAccepted{mark, std::min(meta.last.index, hard_.commit)});
+  if (!still_led) return;
+  claim(wanted.from, AppendAccepted{echo(offer), std::min(meta.last.index, hard_.commit)});
 }
 
 // Replaces the whole log, which conflicts with the snapshot or ends before it. If the entries

@@ -59,6 +59,7 @@ Progress::Progress(PeerSession with, Index from, Inflight limits, Instant now)
 void Progress::restart(PeerSession with) {
   session = with;
   heartbeat_sent.reset();
+  heard_clock = {};
   acked_round = ReadRound{};
   commit_sent = Index{};
   shown = Index{};

@@ -113,6 +113,10 @@ struct Progress {
   bool is_append_spare = false;  ///< The last commit did not need it; see core_thrift.cpp.
   bool is_read_spare = false;    ///< The last read round did not need it.
   Instant has_clients_until{};   ///< It has forwarded a request lately.
+
+  Health health;            ///< As it told last.
+  bool is_lost = false;     ///< Its connection broke, and there is no new one.
+  Duration heard_clock{0};  ///< Its own, at its last answer in this session; 0: not known.
 };
 
 }  // namespace raft::core

@@ -11,7 +11,8 @@
 namespace raft::core {
 
 /// A round begins after its reads were asked, so each answer to it proves that this node led at
-/// that time. One round is under way at a time; later reads join the next.
+/// that time. Later reads join the next. Where a majority is near, one round is under way at a
+/// time; where it is far, several are, so that a read takes one round trip and not two.
 class ReadQueue {
  public:
   struct Round {
@@ -25,20 +26,24 @@ class ReadQueue {
   std::uint64_t join(std::uint64_t fresh);
 
   bool has_waiting() const { return waiting_.has_value(); }
-  const std::optional<Round>& under_way() const { return under_way_; }
+  /// The oldest round that is not confirmed.
+  std::optional<Round> under_way() const;
   /// The newest round begun; 0 before the first.
   ReadRound newest() const { return newest_; }
 
+  bool may_begin(Instant now) const;
   void begin(Index commit, Instant now);
-  /// The round under way is confirmed.
-  Round confirm();
+  /// The oldest round under way is confirmed.
+  Round confirm(std::optional<Instant> now = {});
   /// The tickets of all reads that wait, in a round or for one: leadership is lost.
   std::vector<std::uint64_t> abandon();
 
  private:
   std::optional<std::uint64_t> waiting_;
-  std::optional<Round> under_way_;
+  std::vector<Round> under_way_;
   ReadRound newest_;
+  /// About the shortest time that rounds have taken lately: the distance, without the load.
+  std::optional<Duration> round_trip_;
 };
 
 }  // namespace raft::core

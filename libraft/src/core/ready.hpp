@@ -46,6 +46,22 @@ struct SnapshotWanted {
   SnapshotInfo snapshot;
 };
 
+/// Why a leader hands over by itself.
+enum class Trouble : std::uint8_t {
+  no_machine,  ///< It is being restored, or waits for a snapshot.
+  full_disk,
+  stuck_disk,
+  stuck_machine,
+  slow_disk,
+  slow_machine,
+};
+
+struct Handover {
+  NodeId to;
+  Trouble why;
+  Health health;  ///< The leader's.
+};
+
 struct SoftState {
   RoleNow role = RoleNow::follower;
   NodeId leader;
@@ -136,6 +152,7 @@ struct Ready {
   std::optional<SnapshotWanted> snapshot_wanted;
   std::optional<SoftState> soft_state;  ///< When it changed.
   std::vector<Note> notes;
+  std::optional<Handover> handover;  ///< That has begun; for the log.
 };
 
 }  // namespace raft::core

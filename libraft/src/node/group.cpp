@@ -227,6 +227,42 @@ void Group::start_compare(Handler<StateComparison> handler) {
                  });
 }
 
+void Group::start_trust(NodeId trusted, Handler<> handler) {
+  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
+                 [this, trusted](node::Call<> call, const Impl::Ticket&) {
+                   return impl_.replica()->trust_state(
+                       trusted, impl_.done_changing(std::move(call), nullptr));
+                 });
+}
+
+void Group::start_await_applied(Index index, Handler<> handler) {
+  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
+                 [this, index](node::Call<> call, const Impl::Ticket&) {
+                   return impl_.replica()->await_applied(index, done_with(std::move(call)));
+                 });
+}
+
+void Group::start_read_log(Index from, std::size_t bytes_max, Handler<LogPage> handler) {
+  using Call = node::Call<LogPage>;
+  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
+                 [this, from, bytes_max](Call call, const Impl::Ticket&) {
+                   auto page = std::make_shared<LogPage>();
+                   return impl_.replica()->read_log(
+                       from, bytes_max, page,
+                       [page, call = std::move(call)](const Result<void>& result) mutable {
+                         call.complete(node::code_of(result), std::move(*page));
+                       });
+                 });
+}
+
+void Group::start_set_priority(std::uint32_t priority, Handler<> handler) {
+  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
+                 [this, priority](node::Call<> call, const Impl::Ticket&) {
+                   impl_.replica()->set_priority(priority);
+                   return impl_.replica()->await_applied(Index{}, done_with(std::move(call)));
+                 });
+}
+
 void Group::start_await_leadership(Handler<Term> handler) {
   impl_.initiate(node::Call<Term>(std::move(handler), impl_.strand()), replica::never,
                  [this](node::Call<Term> call, const Impl::Ticket&) {

@@ -50,7 +50,9 @@ std::optional<Errc> Group::Impl::reason_to_refuse() {
 
 void Group::Impl::opened() {
   opened_ = replica();
-  for (auto& [ticket, early] : std::exchange(early_, {})) early.go_on(std::nullopt);
+  // In the order of the calls, whose tickets count down.
+  auto waiting = std::exchange(early_, {});
+  for (auto at = waiting.rbegin(); at != waiting.rend(); ++at) at->second.go_on(std::nullopt);
 }
 
 void Group::Impl::tick(Instant now) {

@@ -7,7 +7,7 @@
 #include <libraft/offline.hpp>
 #include "node/data_directory.hpp"
 #include "replica/founding.hpp"
-#include "replica/machine.hpp"
+#include "replica/lifecycle/first_state.hpp"
 #include "storage/log_store.hpp"
 
 namespace raft::node {
@@ -21,31 +21,12 @@ SnapshotMeta skipped(SnapshotMeta meta) {
   return meta;
 }
 
-/// Brings the machine to an entry of the log or to its base, as a start does.
-Result<void> load_machine(replica::Machine& machine, const RecoveredLog& log,
-                          storage::SnapshotFiles& files) {
-  if (auto loaded = machine.load(); !loaded) return loaded;
-  const auto belongs = [&log](EntryId last) { return log.term_at(last.index) == last.term; };
-  if (machine.is_durable() && machine.applied().last.index >= log.base.last.index) return {};
-  const auto newest = files.recover(belongs, log.base.last.index);
-  if (!newest) return newest.error();
-  if (!newest->has_value()) return {};
-  auto contents = files.open(**newest);
-  if (!contents) return contents.error();
-  return machine.restore(contents->meta(), contents->head_records(), *contents);
-}
-
-/// Refuses a store that has applied other entries: its snapshot would hide that from later starts.
-Result<void> check_applied(const SnapshotMeta& applied, const RecoveredLog& log,
-                           const storage::LogStore& store) {
-  const Index index = applied.last.index;
-  if (index == Index{}) return {};
-  const auto entries = store.read(index, index, 0);
-  if (!entries) return entries.error();
-  const bool has_time = entries->empty() || entries->front()->time == applied.time;
-  if (log.term_at(index) == applied.last.term && has_time) return {};
-  return Error{Errc::conflict, "the state machine's store has applied another entry at index " +
-                                   to_string(index) + " than this log has"};
+/// The same for the first snapshot of a new group, whose term follows that of the snapshot.
+SnapshotMeta first_snapshot(const SnapshotMeta& state, Term known, std::vector<Member> founders) {
+  SnapshotMeta meta = replica::with_founders(skipped(state), std::move(founders));
+  meta.last.term =
+      term_after_skip(std::max(known, meta.last.term), std::chrono::system_clock::now());
+  return meta;
 }
 
 Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& store, Index last) {
@@ -62,6 +43,19 @@ Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& stor
   return {};
 }
 
+/// The state after all entries of the log, committed or not.
+Result<replica::Capture> capture_whole_log(StateMachine& state, const RecoveredLog& log,
+                                           const storage::LogStore& store,
+                                           storage::SnapshotFiles& files) {
+  replica::Machine machine(state);
+  std::optional<SnapshotInfo> newest;
+  Result<void> done = replica::lifecycle::load_machine(
+      machine, log, [&](Index index) { return store.read(index, index, 0); }, files, newest);
+  if (done) done = apply_rest(machine, store, log.last);
+  if (!done) return done.error();
+  return machine.capture();
+}
+
 Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::SnapshotFiles& files,
                        StateMachine& state, NodeId self) {
   storage::LogStore store(engine, group);
@@ -74,12 +68,7 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
     return Error{Errc::conflict, "node " + to_string(self) + " is not the only member of group " +
                                      to_string(group) + ": recover it first"};
   }
-  replica::Machine machine(state);
-  Result<void> done = load_machine(machine, *log, files);
-  if (done) done = check_applied(machine.applied(), *log, store);
-  if (done) done = apply_rest(machine, store, log->last);
-  if (!done) return done.error();
-  Result<replica::Capture> capture = machine.capture();
+  Result<replica::Capture> capture = capture_whole_log(state, *log, store, files);
   if (!capture) return capture.error();
   const Result<SnapshotMeta> base =
       files.write(skipped(capture->meta), capture->records,
@@ -107,6 +96,62 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
+Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
+  constexpr std::uint64_t distance_min = std::uint64_t{1} << 16;
+  constexpr std::int64_t clock_max = std::int64_t{1} << 31;
+  constexpr std::chrono::sys_days epoch{std::chrono::year{2020} / 1 / 1};
+  const std::int64_t clock = std::chrono::floor<std::chrono::seconds>(now - epoch).count();
+  return {std::max(last.value + distance_min,
+                   static_cast<std::uint64_t>(std::clamp<std::int64_t>(clock, 0, clock_max)))};
+}
+
+// The old replica is retired first: its store is about to get entries that may never be committed.
+Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Member self,
+                           storage::KvEngine& engine, storage::FileSystem& snapshots) {
+  storage::LogStore old_store(engine, lost);
+  storage::LogStore new_store(engine, fresh);
+  storage::SnapshotFiles old_files(snapshots, lost);
+  storage::SnapshotFiles new_files(snapshots, fresh);
+  const Result<RecoveredLog> log = old_store.recover();
+  if (!log) return log.error();
+  Result<RecoveredLog> next = new_store.recover();
+  if (!next) return next.error();
+  if (log->last == Index{}) {
+    return Error{Errc::data_missing, "this node has no log of group " + to_string(lost)};
+  }
+  if (next->hard_state.term != Term{}) {
+    return Error{Errc::conflict, "group " + to_string(fresh) + " has or had data on this node"};
+  }
+  const auto marks = old_files.marks();
+  if (!marks) return marks.error();
+  if (marks->contains(storage::StateMark::differs)) {
+    return Error{Errc::corrupt, "a comparison has found this replica's state wrong (" +
+                                    old_files.path_of(storage::StateMark::differs) + ")"};
+  }
+  if (auto retired = old_files.set_mark(storage::StateMark::retired, true); !retired)
+    return retired;
+  Result<replica::Capture> capture = capture_whole_log(state, *log, old_store, old_files);
+  if (!capture) return capture.error();
+  if (const Member* former = capture->meta.membership.membership->find(self.id)) {
+    self.attributes = former->attributes;
+  }
+  if (const auto none = new_files.recover([](EntryId) { return false; }); !none)
+    return none.error();
+  const Result<SnapshotMeta> base =
+      new_files.write(first_snapshot(capture->meta, log->hard_state.term, {self}), capture->records,
+                      [&](std::size_t max) { return capture->read(max); });
+  if (!base) return base.error();
+  next->base = *base;
+  next->hard_state.term = base->last.term;
+  next->hard_state.commit = next->last = base->last.index;
+  next->last_time = base->time;
+  PersistWork work = replica::founding_work(*next, self.id, {self});
+  work.base = *base;
+  storage::KvBatch batch;
+  new_store.stage(work, batch);
+  return engine.write(batch, true);
+}
+
 Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
                                    storage::SnapshotFiles& files) {
   const auto folder = storage::PosixFiles::open_around(path);
@@ -119,7 +164,7 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   // An interrupted attempt has left its copy under another name.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
-  const SnapshotMeta meta = replica::with_founders(skipped(contents.meta()), founders);
+  const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
   return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
     if (contents.remaining() > 0) return contents.read(max);
     // The copy gets a checksum of its own, which must not vouch for a file that has changed.

@@ -8,6 +8,7 @@
 
 #include <libraft/error.hpp>
 #include "protocol/message.hpp"
+#include "storage/kv_engine.hpp"
 #include "storage/snapshot_files.hpp"
 
 namespace raft::node {
@@ -16,6 +17,14 @@ namespace raft::node {
 /// microseconds, since no cluster averages a million entries a second. A fixed distance would
 /// repeat indexes when one backup is restored twice; it is the fallback for a clock that is behind.
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
+
+/// The same for terms, which serve as fencing tokens: the seconds since 2020, since no cluster
+/// averages an election a second. Nodes refuse a leap of 2^32 terms.
+Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
+
+/// See Node::recover_group(). `self`: this node, as the only member of `fresh`.
+Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Member self,
+                           storage::KvEngine& engine, storage::FileSystem& snapshots);
 
 /// Makes a backup the first snapshot of a group with these founders, at a skipped index. Errors
 /// name the file: data_missing, corrupt, newer_format, and those of the disk.

@@ -70,6 +70,9 @@ Result<Group*> Node::start_group(GroupOptions options, std::unique_ptr<StateMach
 }
 
 Result<void> Node::erase_group(GroupId id) { return impl_->erase_group(id); }
+Result<void> Node::recover_group(GroupId lost, GroupId fresh, StateMachine& machine) {
+  return impl_->recover_group(lost, fresh, machine);
+}
 std::vector<GroupId> Node::groups() const { return impl_->running_groups(); }
 Group* Node::group(GroupId id) const { return impl_->running_group(id); }
 Result<std::vector<GroupId>> Node::stored_groups() const { return impl_->stored_groups(); }

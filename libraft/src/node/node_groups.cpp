@@ -4,6 +4,7 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
+#include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
 #include "replica/erasure.hpp"
 
@@ -15,7 +16,7 @@ Result<std::uint64_t> Node::Impl::reserve(GroupId id, Use use) {
   if (!takes_groups_) return Error{Errc::stopped, "the node is shutting down"};
   Slot& slot = slots_[id];
   const std::string group = "group " + to_string(id);
-  if (slot.use == Use::erasing) return Error{Errc::busy, group + " is being erased"};
+  if (slot.use == Use::erasing) return Error{Errc::busy, group + " is being erased or recovered"};
   if (slot.use != Use::idle) {
     return Error{Errc::invalid_argument, group + " runs already: stop it first"};
   }
@@ -66,7 +67,8 @@ std::vector<Node::Impl::Arrival> Node::Impl::take_arrivals() {
 
 void Node::Impl::take_in_groups() {
   for (auto& [group, run] : take_arrivals()) {
-    tick_every_ = std::min(tick_every_, run->hosted().options().timing.tick);
+    const Duration tick = run->hosted().options().timing.tick;
+    tick_every_ = groups_.empty() ? tick : std::min(tick_every_, tick);
     group->begin_run(std::move(run));
     groups_[group->id()] = group;
     host_.take_in(group->hosted());
@@ -134,6 +136,34 @@ Result<void> Node::Impl::erase_group(GroupId id) {
   release(id);
   if (erased) RAFT_LOG(log_, info, "erased group " + to_string(id));
   return erased;
+}
+
+Result<void> Node::Impl::recover_group(GroupId lost, GroupId fresh, StateMachine& machine) {
+  if (lost == fresh) return Error{Errc::invalid_argument, "the new group needs another id"};
+  const auto own = directory_->identity();
+  if (own->joining.contains(fresh)) {
+    return Error{Errc::conflict, "this node is joining group " + to_string(fresh)};
+  }
+  if (const auto reserved = reserve(lost, Use::erasing); !reserved) return reserved.error();
+  if (const auto reserved = reserve(fresh, Use::erasing); !reserved) {
+    release(lost);
+    return reserved.error();
+  }
+  node::SharedEngine engine(directory_->engine(), storage_thread_);
+  Result<void> recovered =
+      node::recover_group(lost, fresh, machine, Member{own->node, own->instance, address()}, engine,
+                          directory_->snapshots());
+  release(lost);
+  release(fresh);
+  if (!recovered) return recovered;
+  RAFT_LOG(log_, warning,
+           "founded group " + to_string(fresh) + " on the replica of group " + to_string(lost));
+  return {};
+}
+
+bool Node::Impl::stores(GroupId id) {
+  const Result<std::vector<GroupId>> logged = storage::find_groups(directory_->engine());
+  return logged && std::ranges::binary_search(*logged, id) && running_group(id) == nullptr;
 }
 
 Result<std::vector<GroupId>> Node::Impl::stored_groups() {

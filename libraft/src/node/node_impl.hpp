@@ -51,6 +51,7 @@ class Node::Impl final : private replica::HostDriver {
 
   // --- any thread ---
   Result<void> erase_group(GroupId id);
+  Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
   Result<std::vector<GroupId>> stored_groups();
   std::vector<GroupId> running_groups() const;
   Group* running_group(GroupId id) const;
@@ -81,6 +82,7 @@ class Node::Impl final : private replica::HostDriver {
   Instant now() override;
   replica::Home home() const override;
   void wake() override;
+  bool stores(GroupId id) override;
   void opened(GroupId group) override;
   void leader_changed(GroupId group, NodeId leader, Term term) override;
   void failed(GroupId group, const Error& why) override;

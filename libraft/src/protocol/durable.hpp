@@ -58,6 +58,7 @@ struct RecoveredLog {
   std::vector<LoggedMembership> memberships;  ///< Set by entries above the base, ascending.
   Index last;                                 ///< Last index on disk; the base's if there is none.
   LogTime last_time;                          ///< Of the last entry, or of the base.
+  std::uint64_t bytes = 0;                    ///< Of the entries, by size_of().
 
   /// In force at the end of the log.
   ClusterVersion version() const {

@@ -62,6 +62,9 @@ auto fields(Is<LeaderMark> auto& of) {
   return std::tie(of.session, of.round, of.commit, of.lease_asked);
 }
 auto fields(Is<PeerMark> auto& of) { return std::tie(of.session, of.round, of.commit, of.is_full); }
+auto fields(Is<Health> auto& of) {
+  return std::tie(of.state, of.applied, of.sync_time, of.apply_delay);
+}
 auto fields(Is<PreVoteRequest> auto& of) { return std::tie(of.campaign, of.last, of.voter); }
 auto fields(Is<PreVoteReply> auto& of) { return std::tie(of.campaign, of.granted); }
 auto fields(Is<VoteRequest> auto& of) { return std::tie(of.last, of.forced, of.voter); }
@@ -132,6 +135,14 @@ auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted, of.te
 auto fields_of_2(Is<HardState> auto& of) { return std::tie(of.erased); }
 auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }
 
+// --- fields that version 3 appends ---
+
+auto fields_of_3(Is<Compare, CompareRequest> auto& of) { return std::tie(of.trusted); }
+auto fields_of_3(Is<PeerMark> auto& of) { return std::tie(of.health); }
+auto fields_of_3(Is<ProposeRequest> auto& of) { return std::tie(of.chain); }
+auto fields_of_3(Is<VersionReply> auto& of) { return std::tie(of.health, of.is_full); }
+auto fields_of_3(Is<DigestReply> auto& of) { return std::tie(of.is_copy); }
+
 /// Calls `visit` with each field that the value has in this version.
 template <class Value, class Visit>
 void for_each_field(Value& value, std::uint32_t version, Visit visit) {
@@ -139,6 +150,9 @@ void for_each_field(Value& value, std::uint32_t version, Visit visit) {
   std::apply(visit_all, fields(value));
   if constexpr (requires { fields_of_2(value); }) {
     if (version >= 2) std::apply(visit_all, fields_of_2(value));
+  }
+  if constexpr (requires { fields_of_3(value); }) {
+    if (version >= 3) std::apply(visit_all, fields_of_3(value));
   }
 }
 
@@ -150,11 +164,16 @@ static std::uint32_t version_needed(const Membership& membership) {
 
 static std::uint32_t version_needed(const HardState& state) { return state.erased ? 2 : 1; }
 
+static std::uint32_t version_needed(const Is<Compare, CompareRequest> auto& comparison) {
+  return comparison.trusted ? 3 : 1;
+}
+
 static std::uint32_t version_needed(const ProposeRequest& request) {
   return request.machine_version > 1 ? 2 : 1;
 }
 
 static std::uint32_t version_needed(const Is<ProposeReply, ServiceReply, ReadReply> auto& reply) {
+  if (reply.error > static_cast<std::uint8_t>(Errc::healing)) return 3;
   return reply.error > static_cast<std::uint8_t>(Errc::machine_failed) ? 2 : 1;
 }
 
@@ -246,6 +265,8 @@ static bool is_valid(const Place& place) {
 static bool is_valid(DigestReply::State state) {
   return state >= DigestReply::State::hashing && state <= DigestReply::State::healing;
 }
+
+static bool is_valid(Health::State state) { return state <= Health::State::healing; }
 
 static bool is_valid(Purpose purpose) {
   return purpose >= Purpose::control && purpose <= Purpose::introduce;

@@ -26,6 +26,8 @@ struct Command {
 
 /// Every replica hashes its state as of this entry. Since version 2.
 struct Compare {
+  NodeId trusted{};  ///< Its digest is right, whatever the others have; 0: none. Since version 3.
+
   bool operator==(const Compare&) const = default;
 };
 

@@ -37,12 +37,27 @@ struct LeaderMark {
   bool operator==(const LeaderMark&) const = default;
 };
 
+/// How well a replica keeps up; see MemberHealth. Since version 3.
+struct Health {
+  enum class State : std::uint8_t { unknown, serving, restoring, healing };
+
+  State state = State::unknown;
+  Index applied{};
+  Duration sync_time{0};
+  Duration apply_delay{0};
+
+  /// A release that tells nothing is taken to have one.
+  bool has_machine() const { return state <= State::serving; }
+  bool operator==(const Health&) const = default;
+};
+
 /// Repeats session and round of the LeaderMark that it answers.
 struct PeerMark {
   PeerSession session;
   ReadRound round;
   Index commit;          ///< Of the replying node.
   bool is_full = false;  ///< Its disk is full, or nearly so.
+  Health health{};
 
   bool operator==(const PeerMark&) const = default;
 };

@@ -41,6 +41,9 @@ struct ProposeRequest {
   std::uint32_t machine_version = 1;  ///< That the command needs. Since version 2.
   Expiry expiry{};
   bool frees_space = false;  ///< Since version 2.
+  /// Once a leader has refused a command, it refuses the later ones of that chain. 0: it is in
+  /// none. Since version 3.
+  std::uint64_t chain = 0;
 
   bool operator==(const ProposeRequest&) const = default;
 };
@@ -195,6 +198,8 @@ struct VersionReply {
   ClusterVersion newest;    ///< That its program can run.
   ClusterVersion accepted;  ///< The newest to which the cluster may be raised.
   std::uint32_t priority = 1;
+  Health health{};       ///< Since version 3.
+  bool is_full = false;  ///< Since version 3.
 
   bool operator==(const VersionReply&) const = default;
 };
@@ -202,6 +207,7 @@ struct VersionReply {
 /// Asks the leader for a Compare entry above `after`. Has no answer. Since version 2.
 struct CompareRequest {
   Index after;
+  NodeId trusted{};  ///< See Compare. Since version 3.
 
   bool operator==(const CompareRequest&) const = default;
 };
@@ -226,6 +232,7 @@ struct DigestReply {
   InstanceId instance;  ///< Of the sender.
   State state = State::absent;
   std::uint64_t value = 0;
+  bool is_copy = false;  ///< The state is from a peer, and not confirmed yet. Since version 3.
 
   bool operator==(const DigestReply&) const = default;
 };

@@ -37,6 +37,8 @@ class TransportHandler {
   /// It broke. Messages sent on it before may be lost.
   virtual void lost(NodeId peer) = 0;
 
+  /// Bytes of a frame that is not complete yet have come on a control or bulk connection.
+  virtual void receiving(NodeId, Purpose) {}
   virtual void received(GroupId group, Message message) = 0;
   /// On control or bulk connections; on `introduce` connections from nodes that need not be
   /// members: `reply` then sends one answer on the same connection, for as long as it lives.

@@ -8,10 +8,14 @@ bool is_write(const Request& request) {
   return std::holds_alternative<Proposal>(request) || std::holds_alternative<Change>(request);
 }
 
+bool only_waits(const Request& request) {
+  return std::holds_alternative<Wait>(request) || std::holds_alternative<LogRead>(request);
+}
+
 Ticket Callers::add(Caller&& caller) {
   if (std::holds_alternative<Read>(caller.request)) ++reads_;
   if (is_write(caller.request)) ++writes_;
-  if (std::holds_alternative<Wait>(caller.request)) ++waits_;
+  if (only_waits(caller.request)) ++waits_;
   count_bytes(caller);
   const Ticket ticket = ++last_ticket_;
   // Hints of where most belong.
@@ -28,12 +32,13 @@ Caller* Callers::find(Ticket ticket) {
 
 void Callers::remove(Ticket ticket) {
   const auto found = callers_.find(ticket);
-  const Row& row = found->second;
+  Row& row = found->second;
+  leave_chain(row.caller);
   by_event_.erase(row.by_event);
   by_deadline_.erase(row.by_deadline);
   if (std::holds_alternative<Read>(row.caller.request)) --reads_;
   if (is_write(row.caller.request)) --writes_;
-  if (std::holds_alternative<Wait>(row.caller.request)) --waits_;
+  if (only_waits(row.caller.request)) --waits_;
   unlogged_bytes_ -= row.caller.bytes;
   callers_.erase(found);
 }
@@ -43,7 +48,24 @@ void Callers::wait_for(Ticket ticket, Event event) {
   auto place = by_event_.extract(row.by_event);
   place.value().first = row.caller.event = event;
   row.by_event = by_event_.insert(by_event_.end(), std::move(place));
-  count_bytes(row.caller);
+  Caller& caller = row.caller;
+  count_bytes(caller);
+  if (caller.from || !std::holds_alternative<Proposal>(caller.request)) return;
+  if (caller.chain == chain_) end_chain();
+  leave_chain(caller);
+  if (event.what == Awaited::leader) return;
+  caller.chain = chain_;
+  ++in_chain_;
+}
+
+void Callers::end_chain() {
+  ++chain_;
+  in_former_chains_ += std::exchange(in_chain_, 0);
+}
+
+void Callers::leave_chain(Caller& caller) {
+  const std::uint64_t chain = std::exchange(caller.chain, 0);
+  if (chain != 0) --(chain == chain_ ? in_chain_ : in_former_chains_);
 }
 
 void Callers::count_bytes(Caller& caller) {

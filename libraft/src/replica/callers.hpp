@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <memory_resource>
 #include <optional>
 #include <set>
@@ -49,6 +50,7 @@ struct Proposal {
   std::uint32_t machine_version = 1;  ///< That the command needs.
   Term term{};  ///< Unless 0, only this node may log it, and only as the leader of that term.
   bool frees_space = false;
+  bool is_behind_refused = false;  ///< Forwarded in a chain of which one was refused.
 };
 
 struct Read {
@@ -73,12 +75,31 @@ struct Transfer {
 struct TakeSnapshot {};
 
 /// Does nothing but wait for its event.
-struct Wait {};
+struct Wait {
+  NodeId trusted{};  ///< For Awaited::ruling.
+};
 
-using Request = std::variant<Proposal, Read, Change, Transfer, TakeSnapshot, Wait>;
+struct LogRead {
+  /// What the machine knows of the entries; filled where it runs.
+  struct Known {
+    bool is_recorded = false;
+    Index after;
+    Index applied;
+    std::vector<Index> skipped;
+  };
+
+  Index from;
+  std::size_t bytes_max = 0;
+  std::shared_ptr<LogPage> page;
+  std::shared_ptr<Known> known = std::make_shared<Known>();
+};
+
+using Request = std::variant<Proposal, Read, Change, Transfer, TakeSnapshot, Wait, LogRead>;
 
 /// Whether the request may change replicated state.
 bool is_write(const Request& request);
+/// Whether it may wait for ever, and so keeps no group awake.
+bool only_waits(const Request& request);
 
 // --- pending requests ---
 
@@ -103,6 +124,8 @@ enum class Awaited : std::uint8_t {
   membership,    ///< A membership to be applied at this index or above.
   leadership,    ///< This node to lead, with all entries of earlier terms applied.
   abdication,    ///< This node to no longer lead in this term.
+  ruling,        ///< The end of a comparison with a trusted member, at this index or above.
+  applied,       ///< As `machine`, but without a deadline.
 };
 
 struct Event {
@@ -122,10 +145,18 @@ struct Caller {
   NodeId asked_node{};          ///< The node it was last forwarded to.
   bool may_be_applied = false;  ///< An earlier attempt was sent and never answered.
   std::size_t bytes = 0;        ///< Counted by Callers.
+  std::uint64_t chain = 0;      ///< In which a proposal of this node is under way; set by Callers.
 };
 
+/// Keeps this node's proposals in order by chains. Those of one chain go to one leader, which logs
+/// them in order and refuses all that follow a refused one. So a proposal that has to be sent again
+/// has not been overtaken within its chain. It ends the chain, and no proposal leaves in the next
+/// one while one of the last is still under way.
 class Callers {
  public:
+  /// Chains are numbered from `first_chain` on, which differs from life to life.
+  explicit Callers(std::uint64_t first_chain = 1) : chain_(first_chain) {}
+
   Ticket add(Caller&& caller);
   /// Null: the request is completed.
   Caller* find(Ticket ticket);
@@ -143,6 +174,12 @@ class Callers {
   std::vector<Ticket> all(Awaited what) const;
   /// The first whose deadline has come; with `never`, of all.
   std::optional<Ticket> due(Instant now) const;
+
+  std::uint64_t chain() const { return chain_; }
+  void end_chain();
+  /// Nothing can overtake the proposal any more.
+  void leave_chain(Caller& caller);
+  bool has_former_chain() const { return in_former_chains_ > 0; }
 
   bool empty() const { return callers_.empty(); }
   bool only_wait() const { return callers_.size() == waits_; }
@@ -178,6 +215,9 @@ class Callers {
   std::size_t waits_ = 0;
   std::size_t unlogged_bytes_ = 0;
   Ticket last_ticket_ = 0;
+  std::uint64_t chain_;
+  std::size_t in_chain_ = 0;
+  std::size_t in_former_chains_ = 0;
 };
 
 }  // namespace raft::replica

@@ -5,96 +5,54 @@
 #include <utility>
 #include <vector>
 
-#include "core/quorum.hpp"
+#include "replica/lifecycle/machine_state.hpp"
+#include "storage/snapshot_files.hpp"
 
 namespace raft::replica {
 namespace {
 
 using State = DigestReply::State;
 using Verdict = StateComparison::Verdict;
+using storage::StateMark;
 
 constexpr std::size_t own_digests_max = 8;
 constexpr int doubts_counted_max = 10;
 
-std::optional<std::uint64_t> digest_of(const Digests& digests, NodeId member) {
-  const auto found = digests.find(member);
-  return found == digests.end() ? std::nullopt : found->second;
-}
-
-std::optional<std::uint64_t> digest_of_majority(const Digests& digests,
-                                                const Membership& membership) {
-  for (const auto& answer : digests) {
-    const auto agrees = [&](NodeId voter) { return digest_of(digests, voter) == answer.second; };
-    if (answer.second && core::has_quorum(membership, agrees)) return answer.second;
-  }
-  return std::nullopt;
-}
-
-std::string nodes_in_words(const std::vector<NodeId>& nodes) {
-  std::string text = nodes.size() == 1 ? "node" : "nodes";
-  for (const NodeId node : nodes) text += " " + to_string(node);
-  return text;
-}
-
-std::string in_words(const StateComparison& result) {
-  std::string text = "compared the states at index " + to_string(result.index) + ": ";
-  switch (result.verdict) {
-    case Verdict::equal:
-      text += "they are equal";
-      break;
-    case Verdict::outvoted:
-      text += "the majority has another one than " + nodes_in_words(result.differing);
-      break;
-    case Verdict::split:
-      text += "those of " + nodes_in_words(result.differing) +
-              " differ and no majority agrees, so none is overwritten";
-      break;
-    case Verdict::incomplete:
-      text += "too few members took part";
-      break;
-  }
-  return result.absent.empty() ? text : text + "; no digest of " + nodes_in_words(result.absent);
-}
-
 }  // namespace
 
-StateComparison judge(const Digests& digests, const Membership& membership) {
-  const std::optional<std::uint64_t> majority = digest_of_majority(digests, membership);
-  StateComparison result;
-  std::set<std::uint64_t> distinct;
-  for (const Member& member : membership.members) {
-    const std::optional<std::uint64_t> digest = digest_of(digests, member.id);
-    if (!digest) {
-      result.absent.push_back(member.id);
-      continue;
-    }
-    distinct.insert(*digest);
-    if (digest != majority) result.differing.push_back(member.id);
+Comparisons::Comparisons(const GroupOptions& options, core::Core& core, const Ports& ports,
+                         SerialQueue& files_queue, std::set<StateMark> marks)
+    : group_(options.group),
+      integrity_(options.integrity),
+      timing_(options.timing),
+      core_(core),
+      ports_(ports),
+      files_queue_(files_queue),
+      last_at_start_(core.log().last()),
+      marks_(std::move(marks)) {
+  if (is_split() && integrity_.compare) {
+    last_.emplace().verdict = Verdict::split;
+    last_ended_at_ = core.now();
   }
-  if (distinct.size() > 1) {
-    result.verdict = majority ? Verdict::outvoted : Verdict::split;
-  } else {
-    result.verdict = majority ? Verdict::equal : Verdict::incomplete;
-    result.differing.clear();
-  }
-  return result;
 }
 
-Comparisons::Comparisons(const Parts& parts)
-    : parts_(parts), last_at_start_(parts.core.log().last_index()) {}
-
+// Entries that were not committed at the start may have been replaced by those of a later term.
 bool Comparisons::begins_at(const Entry& entry) const {
-  return std::holds_alternative<Compare>(entry.body) && parts_.options.integrity.compare &&
-         entry.index > last_at_start_;
+  return std::holds_alternative<Compare>(entry.body) && integrity_.compare &&
+         (entry.index > last_at_start_.index || entry.term > last_at_start_.term);
 }
 
-void Comparisons::begin(Capture capture) {
+void Comparisons::begin(Capture capture, NodeId trusted) {
+  // A person's word is not lost because the next comparison comes early.
+  if (!trusted && round_) trusted = round_->testimony.trusted;
   abandon();
   const Index index = capture.meta.last.index;
   MembershipPtr members = capture.meta.membership.membership;
-  Digest own(std::move(capture), parts_.options.integrity.compare_bytes_per_second, parts_.worker,
-             parts_.driver);
-  round_ = Round{index, std::move(members), std::move(own), parts_.driver.now()};
+  Digest own(std::move(capture), integrity_.compare_bytes_per_second, ports_.worker, ports_.driver);
+  Round& round =
+      round_.emplace(Round{index, std::move(members), std::move(own), ports_.driver.now()});
+  round.testimony.trusted = trusted;
+  if (marks_.contains(StateMark::copy)) round.testimony.copies.insert(core_.id());
 }
 
 void Comparisons::abandon() {
@@ -102,73 +60,119 @@ void Comparisons::abandon() {
   round_.reset();
 }
 
+// --- copies ---
+
+void Comparisons::state_may_be_copied() {
+  if (integrity_.compare) marks_.insert(StateMark::copy);
+}
+
+void Comparisons::seek_confirmation() {
+  const bool may_compare =
+      integrity_.compare && core_.membership().membership->version.library >= 2;
+  if (may_compare && marks_.contains(StateMark::copy)) confirm_after_ = core_.log().last_index();
+}
+
+void Comparisons::maintain() {
+  if (!confirm_after_ || core_.is_restoring()) return;
+  confirm_after_ = std::min(*confirm_after_, core_.log().last_index());
+  want(*confirm_after_);
+}
+
+/// If the write fails, the next start knows less: it doubts a confirmed copy, or shows no split
+/// until the next comparison.
+void Comparisons::set_mark(StateMark mark, bool is_set) {
+  if (is_set ? !marks_.insert(mark).second : marks_.erase(mark) == 0) return;
+  auto result = std::make_shared<Result<void>>();
+  files_queue_.run([this, mark, is_set, result] { *result = ports_.files.set_mark(mark, is_set); },
+                   [this, result] {
+                     if (*result) return;
+                     RAFT_LOG(ports_.log, warning,
+                              "cannot record a comparison: " + result->error().detail);
+                   });
+}
+
 // --- starting one ---
 
 // A replica that has passed a Compare entry without a digest needs a later one.
-void Comparisons::want(Index after) {
-  if (round_ && round_->index > after) return;
-  const CompareRequest request{std::max(after, parts_.core.applied_index())};
-  if (parts_.core.is_leader()) return received(request);
-  if (const NodeId leader = parts_.core.leader_at_hand()) send(leader, request);
+void Comparisons::want(Index after, NodeId trusted) {
+  if (round_ && round_->index > after && (!trusted || trusted == round_->testimony.trusted)) return;
+  const CompareRequest request{std::max(after, core_.applied_index()), trusted};
+  if (core_.is_leader()) return received(request);
+  if (const NodeId leader = core_.leader_at_hand()) send(leader, request);
 }
 
 void Comparisons::received(const CompareRequest& request) {
-  if (parts_.core.is_leader())
-    wanted_after_ = std::max(request.after, wanted_after_.value_or(Index{}));
+  if (!core_.is_leader() || !integrity_.compare) return;
+  if (request.trusted && core_.membership().membership->version.library < 3) return;
+  const bool has_ruling = led_ == core_.term() && appended_ruling_.trusted == request.trusted &&
+                          appended_ruling_.index > request.after;
+  if (request.trusted && has_ruling) return;
+  if (!wanted_) wanted_ = request;
+  wanted_->after = std::max(wanted_->after, request.after);
+  if (request.trusted) wanted_->trusted = request.trusted;
 }
 
 /// Periods are counted by the log's clock, so that neither restarts nor elections put one off.
 std::int64_t Comparisons::period_at(Instant now) const {
-  const core::Leader& leader = *parts_.core.leader_state();
-  const Duration every = parts_.options.integrity.compare_every;
+  const core::Leader& leader = *core_.leader_state();
+  const Duration every = integrity_.compare_every;
   const Duration time = leader.time_at_start.since_founding + (now - leader.clock_at_start);
   return every > Duration{0} ? time / every : 0;
 }
 
 bool Comparisons::is_idle(Instant now) const {
-  if (round_) return false;
-  if (!parts_.options.integrity.compare || !parts_.core.is_leader()) return true;
-  return !wanted_after_ && period_at(now) == period_;
+  if (round_ || confirm_after_) return false;
+  if (!integrity_.compare || !core_.is_leader()) return true;
+  return !wanted_ && period_at(now) == period_;
 }
 
+// One that is asked for may be needed to heal, so it begins also while the disks are short.
 void Comparisons::lead(Instant now) {
-  core::Core& core = parts_.core;
-  const core::Leader& leader = *core.leader_state();
-  if (std::exchange(led_, core.term()) != core.term()) {
+  const core::Leader& leader = *core_.leader_state();
+  if (std::exchange(led_, core_.term()) != core_.term()) {
     period_ = period_at(leader.clock_at_start);
     appended_ = {};
+    appended_ruling_ = {};
   }
-  if (wanted_after_ < appended_) wanted_after_.reset();
+  if (wanted_ && !wanted_->trusted && wanted_->after < appended_) wanted_.reset();
   const std::int64_t period = period_at(now);
-  if (period == period_ && !wanted_after_) return;
-  const bool is_under_way = round_ || appended_ > core.commit();
-  if (is_under_way || leader.transfer || !core.has_space()) return;
-  if (core.membership().membership->version.library < 2) return;
-  core.begin_comparison(now);
-  appended_ = core.log().last_index();
+  if (!wanted_ && (period == period_ || !core_.has_space())) return;
+  const bool is_under_way = round_ || appended_ > core_.commit();
+  if (is_under_way || leader.transfer) return;
+  if (core_.membership().membership->version.library < 2) return;
+  const NodeId trusted = wanted_ ? wanted_->trusted : NodeId{};
+  core_.begin_comparison(now, trusted);
+  appended_ = core_.log().last_index();
+  if (trusted) appended_ruling_ = {appended_, trusted};
   period_ = period;
-  wanted_after_.reset();
+  wanted_.reset();
 }
 
 // --- carrying one out ---
 
-std::optional<Comparisons::Finding> Comparisons::tick(Instant now) {
-  if (!parts_.options.integrity.compare) return std::nullopt;
-  if (parts_.core.is_leader()) lead(now);
+std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& connected,
+                                                      bool is_receiving, Instant now) {
+  if (!integrity_.compare) return std::nullopt;
+  if (core_.is_leader()) {
+    lead(now);
+  } else {
+    wanted_.reset();
+  }
   if (!round_) return std::nullopt;
   Round& round = *round_;
-  const NodeId self = parts_.core.id();
-  if (!round.digests.contains(self)) {
+  const NodeId self = core_.id();
+  if (!round.testimony.digests.contains(self)) {
     round.own.resume();
     if (!round.own.result()) return std::nullopt;
     if (std::optional<Finding> unreadable = finish_own(round, now)) return unreadable;
   }
-  const bool awaits_others = ask_others(round, now);
-  StateComparison result = judge(round.digests, *round.members);
+  const bool awaits_others = ask_others(round, connected, now);
+  StateComparison result = judge(round.testimony, *round.members);
   const bool differs =
       result.verdict == Verdict::outvoted && std::ranges::count(result.differing, self) > 0;
   if (awaits_others && !differs) return std::nullopt;
   const Index index = round.index;
+  draw_conclusions(round, result, is_receiving);
   end(round, std::move(result), now);
   round_.reset();
   if (!differs) return std::nullopt;
@@ -179,43 +183,44 @@ std::optional<Comparisons::Finding> Comparisons::tick(Instant now) {
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   const Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
   round.progress_at = now;
-  round.digests[parts_.core.id()] = own ? std::optional(*own) : std::nullopt;
+  round.testimony.digests[core_.id()] = own ? std::optional(*own) : std::nullopt;
   if (own) {
-    own_digests_[round.index] = *own;
+    own_digests_[round.index] = {*own, round.testimony.copies.contains(core_.id())};
     if (own_digests_.size() > own_digests_max) own_digests_.erase(own_digests_.begin());
-  } else if (is_damage(own.error())) {
+  } else if (lifecycle::is_damage(own.error())) {
     return Finding{own.error()};
   } else {
-    RAFT_LOG(parts_.log, error, "cannot hash the state: " + own.error().detail);
+    RAFT_LOG(ports_.log, error, "cannot hash the state: " + own.error().detail);
   }
   return std::nullopt;
 }
 
 /// Returns whether an answer is still to be expected.
-bool Comparisons::ask_others(Round& round, Instant now) {
+bool Comparisons::ask_others(Round& round, const std::set<NodeId>& connected, Instant now) {
   const bool asks = now >= round.ask_at;
-  if (asks) round.ask_at = now + parts_.options.timing.heartbeat;
+  if (asks) round.ask_at = now + timing_.heartbeat;
   bool awaits = false;
   for (const Member& member : round.members->members) {
-    if (round.digests.contains(member.id) || !parts_.connected.contains(member.id)) continue;
+    if (round.testimony.digests.contains(member.id) || !connected.contains(member.id)) continue;
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  return awaits && now - round.progress_at < parts_.options.timing.snapshot_patience;
+  return awaits && now - round.progress_at < timing_.snapshot_patience;
 }
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
-  const core::Core& core = parts_.core;
-  const auto answer = [&](State state, std::uint64_t value) {
-    send(from, DigestReply{request.index, core.options().instance, state, value});
+  const auto answer = [&](State state, std::uint64_t value, bool is_copy = false) {
+    send(from, DigestReply{request.index, core_.options().instance, state, value, is_copy});
   };
+  const bool is_stuck = core_.health().apply_delay >= 4 * timing_.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    answer(State::known, own->second);
-  } else if (round_ && round_->index == request.index && !round_->digests.contains(core.id())) {
+    answer(State::known, own->second.value, own->second.is_copy);
+  } else if (round_ && round_->index == request.index &&
+             !round_->testimony.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
-  } else if (core.lacks_machine()) {
+  } else if (core_.lacks_machine()) {
     answer(State::healing, 0);
-  } else if (request.index <= core.applied_index() || core.is_restoring()) {
+  } else if (request.index <= core_.applied_index() || core_.is_restoring() || is_stuck) {
     answer(State::absent, 0);
   }
 }
@@ -225,24 +230,52 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   const State state = round_->members->names(from, reply.instance) ? reply.state : State::absent;
   if (state == State::hashing) {
     const bool is_further = std::exchange(round_->hashed[from], reply.value) < reply.value;
-    if (is_further) round_->progress_at = parts_.driver.now();
+    if (is_further) round_->progress_at = ports_.driver.now();
     return;
   }
-  if (state == State::healing) round_->healing.insert(from);
-  round_->digests.emplace(from, state == State::known ? std::optional(reply.value) : std::nullopt);
+  Testimony& testimony = round_->testimony;
+  const auto digest = state == State::known ? std::optional(reply.value) : std::nullopt;
+  if (!testimony.digests.emplace(from, digest).second) return;
+  if (state == State::healing) testimony.healing.insert(from);
+  if (reply.is_copy) testimony.copies.insert(from);
 }
 
-/// Without a majority, a state is confirmed only if no voter can have another one.
+// --- results ---
+
+/// A split lasts until it is settled, and not only until one side is absent.
+void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
+  const Testimony& testimony = round.testimony;
+  const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);
+  if (settled || result.verdict == Verdict::split) set_mark(StateMark::split, !settled);
+  if (is_split() && result.verdict != Verdict::split) {
+    result.verdict = Verdict::split;
+    if (last_) result.differing = last_->differing;
+  }
+  has_open_copies_ = !settled && !testimony.copies.empty();
+  const bool is_kept = !is_receiving && !core_.is_restoring();
+  if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
+    set_mark(StateMark::copy, false);
+  }
+  if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
+  if (testimony.trusted) {
+    ruling_ = {round.index, testimony.trusted, testimony.digest_of(testimony.trusted).has_value()};
+  }
+}
+
+bool Comparisons::is_open() const { return integrity_.compare && (is_split() || has_open_copies_); }
+
+/// Without a majority, a state is confirmed only if no voter can have another one, or if a person
+/// has named it as right.
 const char* Comparisons::doubt_after(const Round& round, const StateComparison& result) const {
-  const NodeId self = parts_.core.id();
+  const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";
-  if (!digest_of(round.digests, self)) return "it cannot hash its state";
+  if (!round.testimony.digest_of(self)) return "it cannot hash its state";
   if (std::ranges::count(result.differing, self) > 0) return "its state differs";
   const auto may_object = [&](NodeId member) {
-    return round.members->is_voter(member) && !round.healing.contains(member);
+    return round.members->is_voter(member) && !round.testimony.healing.contains(member);
   };
-  const bool is_open =
-      result.verdict == Verdict::incomplete && std::ranges::any_of(result.absent, may_object);
+  const bool is_open = result.verdict == Verdict::incomplete && ruling_.trusted != self &&
+                       std::ranges::any_of(result.absent, may_object);
   return is_open ? "too few voters confirm its state" : nullptr;
 }
 
@@ -251,19 +284,16 @@ void Comparisons::end(const Round& round, StateComparison result, Instant now) {
   result.bytes = round.own.bytes();
   doubt_ = doubt_after(round, result);
   doubts_in_a_row_ = doubt_ == nullptr ? 0 : std::min(doubts_in_a_row_ + 1, doubts_counted_max);
-  doubt_rests_until_ =
-      now + doubts_in_a_row_ * (now - round.begun + 4 * parts_.options.timing.election_timeout);
-  if (result.differing.empty()) {
-    RAFT_LOG(parts_.log, info, in_words(result));
+  doubt_rests_until_ = now + doubts_in_a_row_ * (now - round.begun + 4 * timing_.election_timeout);
+  if (result.differing.empty() && !is_split()) {
+    RAFT_LOG(ports_.log, info, in_words(result));
   } else {
-    RAFT_LOG(parts_.log, error, in_words(result));
+    RAFT_LOG(ports_.log, error, in_words(result));
   }
   ++count_;
   last_ = std::move(result);
   last_ended_at_ = now;
 }
-
-// --- results ---
 
 std::optional<StateComparison> Comparisons::last(Instant now) const {
   std::optional<StateComparison> last = last_;
@@ -272,10 +302,9 @@ std::optional<StateComparison> Comparisons::last(Instant now) const {
 }
 
 void Comparisons::send(NodeId to, ServiceBody body) {
-  if (parts_.transport.version_with(to) < 2) return;
-  parts_.transport.send(parts_.options.group,
-                        ServiceMessage{parts_.core.id(), to, std::move(body)});
-  parts_.driver.wake(parts_.options.group);
+  if (ports_.transport.version_with(to) < 2) return;
+  ports_.transport.send(group_, ServiceMessage{core_.id(), to, std::move(body)});
+  ports_.driver.wake(group_);
 }
 
 }  // namespace raft::replica

@@ -19,6 +19,7 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
   const NodeId from = message.from;
   if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
     if (from == core_.leader()) sleep_asked_ = *sleep;
+    if (failure_) to_wake_.push_back(from);  // Its leader must not count on it.
     return wake();
   }
   wake_up(from);
@@ -58,10 +59,8 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     sender_.received(from, *wanted);
   } else if (auto* chunk = std::get_if<Chunk>(&message.body)) {
     receiver_.received(from, std::move(*chunk));
-  } else if (std::holds_alternative<SnapshotTurn>(message.body) && from == core_.leader()) {
-    snapshots_.take_turn();
   } else if (std::holds_alternative<VersionRequest>(message.body)) {
-    versions_.answer(from);
+    tell_versions(from);
   } else if (const auto* versions = std::get_if<VersionReply>(&message.body)) {
     versions_.answered(from, *versions);
   } else if (const auto* compare = std::get_if<CompareRequest>(&message.body)) {
@@ -72,8 +71,8 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     comparisons_.received(from, *digest);
   } else if (const auto* damaged = std::get_if<HealRequest>(&message.body)) {
     ports_.transport.send(group(), ServiceMessage{self_.id, from, help_to_heal(from, *damaged)});
-  } else if (const auto* help = std::get_if<HealReply>(&message.body); help != nullptr && healer_) {
-    healer_->received(from, *help, now());
+  } else if (const auto* help = std::get_if<HealReply>(&message.body)) {
+    heard_from_source(from, *help);
   }
   wake();
 } catch (const std::bad_alloc&) {
@@ -92,13 +91,17 @@ Error Replica::not_leading() const {
   return {Errc::not_leader, failure_ ? "node " + to_string(self_.id) + " has failed" : ""};
 }
 
-/// Refuses a request whose caller may have been told that its deadline has passed.
-void Replica::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
+/// Refuses a request whose caller may have been told that its deadline has passed. False: the
+/// request has ended already.
+bool Replica::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
   if (has_expired(expiry, core_.term(), now())) {
     const Error late{Errc::timed_out, "it reached the leader after its deadline"};
-    return complete(std::move(done), expiry.term == core_.term() ? late : not_leading());
+    complete(std::move(done), expiry.term == core_.term() ? late : not_leading());
+    return false;
   }
-  start({std::move(request), std::move(done), default_deadline_from_now(), from});
+  const Ticket ticket =
+      start({std::move(request), std::move(done), default_deadline_from_now(), from});
+  return callers_.find(ticket) != nullptr;
 }
 
 void Replica::on(NodeId from, ProposeRequest request) {
@@ -115,11 +118,13 @@ void Replica::on(NodeId from, ProposeRequest request) {
     }
     ports_.transport.send(group(), ServiceMessage{self_.id, from, std::move(reply)});
   };
-  start_forwarded(
-      from,
-      Proposal{
-          std::move(request.command), nullptr, request.machine_version, {}, request.frees_space},
-      std::move(done), request.expiry);
+  Proposal proposal{
+      std::move(request.command), nullptr, request.machine_version, {}, request.frees_space};
+  const auto broken = broken_chains_.find(from);
+  proposal.is_behind_refused = broken != broken_chains_.end() && broken->second == request.chain;
+  const bool is_logged =
+      start_forwarded(from, std::move(proposal), std::move(done), request.expiry);
+  if (!is_logged && request.chain != 0) broken_chains_[from] = request.chain;
 }
 
 void Replica::on(NodeId from, const ReadRequest& request) {
@@ -214,6 +219,7 @@ std::optional<Ticket> Replica::answered_by(NodeId from, RequestId id) {
 void Replica::on(NodeId from, ProposeReply reply) {
   const auto ticket = answered_by<Proposal>(from, reply.id);
   if (!ticket) return;
+  if (reply.error != 0 && callers_.at(*ticket).chain == callers_.chain()) callers_.end_chain();
   // A caller that has time left was judged by an old reading of the leader's clock: it asks again.
   if (static_cast<Errc>(reply.error) == Errc::timed_out &&
       callers_.at(*ticket).deadline > now() + options_.timing.heartbeat) {

@@ -3,28 +3,19 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/machine.hpp"
-
 namespace raft::replica {
 
-bool may_heal(const GroupOptions& options, const Membership& membership, const Error& why) {
-  return options.integrity.heal && is_damage(why) && membership.version.library >= 2 &&
-         membership.members.size() > 1;
-}
-
-Healer::Healer(Error why, const GroupOptions& options, const core::Core& core, Transport& transport,
-               SnapshotReceiver& receiver)
-    : why_(std::move(why)),
-      options_(options),
+Healer::Healer(const GroupOptions& options, const core::Core& core, Transport& transport)
+    : group_(options.group),
+      timing_(options.timing),
       core_(core),
       transport_(transport),
-      receiver_(receiver),
       last_at_damage_(core.log().last_index()) {}
 
 std::optional<SnapshotInfo> Healer::tick(Instant now) {
   if (!core_.lacks_machine()) return std::nullopt;
   if (!file_) {
-    if (receiver_.is_idle() && now >= ask_at_) ask(now);
+    if (now >= ask_at_) ask(now);
     return std::nullopt;
   }
   // Otherwise a power cut could leave the machine ahead of its log.
@@ -33,8 +24,9 @@ std::optional<SnapshotInfo> Healer::tick(Instant now) {
 }
 
 void Healer::ask(Instant now) {
-  ask_at_ = now + options_.timing.heartbeat;
-  if (wants_other_source_ || now - heard_ > 2 * options_.timing.election_timeout) {
+  ask_at_ = now + timing_.heartbeat;
+  if (wants_other_source_ || now - heard_ > 2 * timing_.election_timeout) {
+    if (!wants_other_source_) refusals_[source_] = "it does not answer";
     NodeId first;
     NodeId next;
     for (const Member& member : core_.membership().membership->members) {
@@ -49,16 +41,18 @@ void Healer::ask(Instant now) {
   if (!source_) return;
   const HealRequest request{core_.handed_out(),
                             std::min(last_at_damage_, core_.log().last_index())};
-  transport_.send(options_.group, ServiceMessage{core_.id(), source_, request});
+  transport_.send(group_, ServiceMessage{core_.id(), source_, request});
 }
 
-void Healer::received(NodeId from, const HealReply& reply, Instant now) {
-  if (from != source_ || wants_other_source_ || file_) return;
+bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
+  if (from != source_ || wants_other_source_ || file_) return false;
   heard_ = now;
-  if (!reply.refusal.empty()) return pass_over(reply.refusal, now);
-  if (!reply.snapshot || reply.snapshot->meta.last.index < core_.handed_out()) return;
-  if (core_.lacks_machine() && receiver_.is_idle())
-    receiver_.start({from, {}, {}, *reply.snapshot});
+  if (!reply.refusal.empty()) {
+    pass_over(reply.refusal, now);
+    return false;
+  }
+  return reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out() &&
+         core_.lacks_machine();
 }
 
 void Healer::transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now) {
@@ -67,14 +61,20 @@ void Healer::transfer_ended(const SnapshotInfo& file, const Result<void>& result
 }
 
 void Healer::pass_over(const std::string& why, Instant now) {
-  obstacle_ = "; no snapshot from node " + to_string(source_) + ": " + why;
+  refusals_[source_] = why;
   wants_other_source_ = true;
-  pause_ = std::clamp(2 * pause_, options_.timing.heartbeat, 4 * options_.timing.election_timeout);
+  pause_ = std::clamp(2 * pause_, timing_.heartbeat, 4 * timing_.election_timeout);
   ask_at_ = now + pause_;
 }
 
-Error Healer::damage() const {
-  return {why_.code, why_.detail + "; waiting for the snapshot of a sound member" + obstacle_};
+std::string Healer::obstacle() const {
+  std::string text = "waiting for the snapshot of a sound member";
+  for (const Member& member : core_.membership().membership->members) {
+    const auto refusal = refusals_.find(member.id);
+    if (refusal == refusals_.end()) continue;
+    text += "; no snapshot from node " + to_string(member.id) + ": " + refusal->second;
+  }
+  return text;
 }
 
 }  // namespace raft::replica

@@ -10,13 +10,19 @@ namespace {
 constexpr std::size_t reply_bytes_at_once = std::size_t{1} << 20;
 
 /// The answer to a question about a group that does not run here. A node may be added before it
-/// starts the group. Absent: the message needs no answer.
-std::optional<ServiceMessage> not_begun(const ServiceMessage& question, NodeId own) {
+/// starts the group, but not with an old replica. Absent: the message needs no answer.
+std::optional<ServiceMessage> not_begun(const ServiceMessage& question, GroupId group, NodeId own,
+                                        HostDriver& driver) {
   const auto* join = std::get_if<JoinRequest>(&question.body);
   const auto* founding = std::get_if<FoundingRequest>(&question.body);
   ServiceReply answer;
   if (const auto* admission = std::get_if<AdmissionRequest>(&question.body)) {
     answer.id = admission->id;
+    if (driver.stores(group)) {
+      answer.error = static_cast<std::uint8_t>(Errc::conflict);
+      answer.detail = "node " + to_string(own) + " has a stopped replica of group " +
+                      to_string(group) + ": start it, or erase it if it was removed";
+    }
     return ServiceMessage{own, question.from, std::move(answer)};
   }
   if (join == nullptr && founding == nullptr) return std::nullopt;
@@ -274,6 +280,7 @@ void Host::tick() {
   if (peers_changed_) driver_.wake();
   if (groups_.empty()) return;
   const Instant now = this->now();
+  tell_inflows();
   if (heartbeats_.has_peer_fallen_silent(now)) {
     for_each_replica([](Replica& replica) { replica.wake_up(); });
   }
@@ -282,6 +289,21 @@ void Host::tick() {
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
   for (const auto& [id, group] : groups_) {
     if (ticks_sleepers || !group->is_asleep()) group->tick();
+  }
+}
+
+// It looks at every group, so it is done a few times in an election timeout, and not at each tick.
+void Host::tell_inflows() {
+  if (!heartbeats_.is_inflow_due(now())) return;
+  for (auto& item : inflows_) {
+    const NodeId peer = item.first;
+    const Inflow inflow = std::exchange(item.second, {item.second.clock});
+    if (inflow.control) heartbeats_.bytes_arrived(peer, *inflow.control);
+    if (!inflow.control && !inflow.bulk) continue;
+    for_each_replica([&](Replica& replica) {
+      if (inflow.control) replica.peer_is_sending(peer, inflow.clock, *inflow.control);
+      if (inflow.bulk) replica.chunks_are_arriving(peer, *inflow.bulk);
+    });
   }
 }
 
@@ -447,32 +469,57 @@ void Host::refused(NodeId peer, const std::string& address, const Refused& why) 
 
 void Host::connected(NodeId peer, const Hello& hello) {
   connected_.insert_or_assign(peer, hello.instance);
+  inflows_[peer] = {};
   for_each_replica([&](Replica& replica) { replica.peer_connected(peer); });
   heartbeats_.forget(peer);
 }
 
 void Host::lost(NodeId peer) {
   connected_.erase(peer);
+  inflows_.erase(peer);
   for_each_replica([&](Replica& replica) { replica.peer_lost(peer); });
   heartbeats_.forget(peer);
 }
 
 // --- messages ---
 
+void Host::receiving(NodeId peer, Purpose purpose) {
+  const auto found = inflows_.find(peer);
+  if (found == inflows_.end()) return;
+  (purpose == Purpose::bulk ? found->second.bulk : found->second.control) = now();
+}
+
+void Host::clock_arrived(NodeId peer, Duration clock) {
+  const auto found = inflows_.find(peer);
+  if (found == inflows_.end()) return;
+  found->second.clock = std::max(found->second.clock, clock);
+  // With one group, each whole message counts by itself.
+  if (shares_heartbeats()) found->second.control = now();
+}
+
 void Host::received(GroupId group, Message message) {
+  clock_arrived(message.from, message.clock);
   if (Replica* receiver = replica(group)) receiver->receive(message);
 }
 
 // Adds the cluster to the answer: a joining node learns from it where it belongs.
 void Host::received(GroupId group, ServiceMessage message, Reply reply) {
   if (const auto* heartbeat = std::get_if<NodeHeartbeat>(&message.body)) {
+    clock_arrived(message.from, heartbeat->clock);
     if (connected_.contains(message.from))
       heartbeats_.received(message.from, heartbeat->clock, now());
     return;
   }
+  if (std::holds_alternative<Chunk>(message.body)) receiving(message.from, Purpose::bulk);
   const auto found = groups_.find(group);
   if (found == groups_.end()) {
-    auto answer = not_begun(message, identity_.identity()->node);
+    const NodeId own = identity_.identity()->node;
+    // A leader must not fall asleep on the strength of a replica that has stopped.
+    if (std::holds_alternative<SleepRequest>(message.body)) {
+      driver_.transport().send(group, ServiceMessage{own, message.from, WakeRequest{}});
+      return driver_.wake();
+    }
+    auto answer = not_begun(message, group, own, driver_);
     if (reply && answer) reply(group, *std::move(answer));
     return;
   }

@@ -124,6 +124,7 @@ class Host : public TransportHandler, public Driver {
   void refused(NodeId peer, const std::string& address, const Refused& why) override;
   void connected(NodeId peer, const Hello& hello) override;
   void lost(NodeId peer) override;
+  void receiving(NodeId peer, Purpose purpose) override;
   void received(GroupId group, Message message) override;
   void received(GroupId group, ServiceMessage message, Reply reply) override;
 
@@ -149,12 +150,21 @@ class Host : public TransportHandler, public Driver {
   util::Log log(GroupId group) const;
 
  private:
+  /// What has come from a peer since the groups were last told.
+  struct Inflow {
+    Duration clock{0};  ///< The peer's, in its last message for any group.
+    std::optional<Instant> control{};
+    std::optional<Instant> bulk{};
+  };
+
   template <class Call>
   void for_each_replica(Call call) const;
   Replica* replica(GroupId group) const;
   std::vector<const Replica*> working_replicas() const;
   std::optional<Refused> go_with(const Hello& hello);
   void send_heartbeats(Instant now);
+  void clock_arrived(NodeId peer, Duration clock);
+  void tell_inflows();
   void update_peers();
   void disconnect_replaced();
   void collect_peers(const core::Core& core, std::map<NodeId, std::string>& peers);
@@ -173,6 +183,7 @@ class Host : public TransportHandler, public Driver {
   NodeHeartbeats heartbeats_;
   Instant tick_sleepers_at_{};
   Directories connected_;
+  std::map<NodeId, Inflow> inflows_;
   std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.
   bool peers_changed_ = false;
   Instant no_peer_update_before_{};

@@ -23,9 +23,11 @@ class LeaderClock {
     heard_at_ = now;
   }
 
-  /// None for a deadline in the far future, and for a leader of version 1, which tells no clock.
+  /// Only that term's leader takes the request, also if its deadline is far away or its clock
+  /// unknown: in a later term it could overtake a request that was sent after it.
   Expiry expiry_of(Instant deadline, Term term) const {
-    if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {};
+    constexpr Duration far_future = std::chrono::years(140);
+    if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {term, far_future};
     return {term, deadline > heard_at_ ? clock_ + (deadline - heard_at_) : clock_};
   }
 

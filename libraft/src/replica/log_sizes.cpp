@@ -11,6 +11,12 @@ constexpr std::uint64_t mark_every_max = std::uint64_t{64} << 10;
 
 LogSizes::LogSizes(std::uint64_t usual) : mark_every_(std::min(mark_every_max, usual / 32)) {}
 
+void LogSizes::recovered(Index base, Index last, std::uint64_t bytes) {
+  marks_.push_back({base, 0});
+  newest_ = base;
+  applied(last, bytes);
+}
+
 void LogSizes::applied(Index index, std::size_t bytes) {
   if (index <= newest_) return;
   newest_ = index;

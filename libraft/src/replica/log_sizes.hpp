@@ -14,6 +14,8 @@ class LogSizes {
   /// `usual`: about how many bytes callers ask for. It sets how exact the answers are.
   explicit LogSizes(std::uint64_t usual = ~std::uint64_t{0});
 
+  /// Before all else: the entries above `base` and up to `last` have so many bytes together.
+  void recovered(Index base, Index last, std::uint64_t bytes);
   /// To be called in ascending order of index; an index that comes again is not counted again.
   void applied(Index index, std::size_t bytes);
   /// Drops what is known of entries up to `upto`.

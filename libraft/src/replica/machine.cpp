@@ -57,46 +57,26 @@ auto guarded_machine(Call call) -> decltype(call()) {
 
 }  // namespace
 
-Machine::Machine(StateMachine& machine, bool heals)
+Machine::Machine(StateMachine& machine)
     : machine_(machine),
       durable_(dynamic_cast<DurableStateMachine*>(&machine)),
-      sessions_(durable_ != nullptr),
-      heals_(heals) {
+      sessions_(durable_ != nullptr) {
   applied_.membership.membership = no_membership();
 }
 
-/// After a failure the machine's state is unknown, so later calls do not reach it.
-template <class Call>
-auto Machine::unless_failed(Call call) -> decltype(call()) {
-  if (failure_) return *failure_;
-  auto result = guarded_machine(std::move(call));
-  if (!result && result.code() != Errc::storage_full) failure_ = result.error();
-  oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
-  return result;
-}
-
-Index Machine::durable_index() {
-  if (!durable_) return {};
-  const auto index = guarded_machine([&]() -> Result<Index> { return durable_->durable_index(); });
-  if (!index) no_durable_index_ = index.error();
-  return index ? *index : Index{};
+Result<Index> Machine::durable_index() const {
+  if (!durable_) return Index{};
+  return guarded_machine([&]() -> Result<Index> { return durable_->durable_index(); });
 }
 
 Result<void> Machine::request_durable(Index upto) {
-  if (failure_) return *failure_;
-  Result<void> asked = guarded_machine([&]() -> Result<void> {
+  return guarded_machine([&]() -> Result<void> {
     if (durable_) durable_->request_durable(upto);
     return {};
   });
-  if (!asked) condemn(asked.error());
-  return asked;
 }
 
 std::optional<Error> Machine::damage() const {
-  return no_durable_index_ ? no_durable_index_ : reported_damage();
-}
-
-std::optional<Error> Machine::reported_damage() const {
   if (!durable_) return std::nullopt;
   const auto found = guarded_machine([&]() -> Result<void> {
     const std::optional<Error> damage = durable_->damage();
@@ -107,19 +87,20 @@ std::optional<Error> Machine::reported_damage() const {
 
 Result<void> Machine::load() {
   if (!durable_) return {};
-  return unless_failed([&]() -> Result<void> {
+  return guarded_machine([&]() -> Result<void> {
     const auto records = durable_->load_meta();
     if (!records) return records.error();
     for (const MetaRecord& record : *records) {
       if (!load_record(record)) return Error{Errc::corrupt, "meta record " + record.key};
     }
+    oldest_session_ = sessions_.longest_silence(applied_.time);
     follow_version();
     return {};
   });
 }
 
 Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
-  return unless_failed([&]() -> Result<std::vector<Outcome>> {
+  return guarded_machine([&]() -> Result<std::vector<Outcome>> {
     outcomes_.reserve(outcomes_.size() + entries.size());
     if (entries.size() > 1) expect(entries);
     for (const EntryPtr& entry : entries) {
@@ -128,6 +109,9 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
       if (const Command* command = entry->command()) {
         outcome.reply = execute(*entry, *command);
       } else if (const MembershipPtr* membership = entry->membership()) {
+        if (version().library < 3 && (*membership)->version.library >= 3) {
+          skipped_.begin_after(entry->index.prev(), records_);
+        }
         applied_.membership = {entry->index, *membership};
         membership_changed_ = true;
         follow_version();
@@ -136,12 +120,14 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
       applied_.time = entry->time;
       outcomes_.push_back(std::move(outcome));
     }
+    oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
     return write_out();
   });
 }
 
 void Machine::follow_version() {
   if (version().library >= 2) sessions_.raise();
+  if (version().library >= 3) sessions_.count_newcomers_apart();
 }
 
 void Machine::expect(std::span<const EntryPtr> entries) {
@@ -154,12 +140,16 @@ void Machine::expect(std::span<const EntryPtr> entries) {
 }
 
 Result<std::vector<Outcome>> Machine::commit() {
-  return unless_failed([&] { return write_out(); });
+  return guarded_machine([&] { return write_out(); });
 }
 
 Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
   if (command.client.empty()) return apply_one(entry, command);
-  switch (sessions_.judge(command, entry.time)) {
+  const Sessions::Verdict verdict = sessions_.judge(command, entry.time);
+  if (verdict != Sessions::Verdict::fresh && version().library >= 3) {
+    skipped_.add(entry.index, records_);
+  }
+  switch (verdict) {
     case Sessions::Verdict::expired:
       return Errc::session_expired;
     case Sessions::Verdict::repeated:
@@ -203,19 +193,13 @@ Result<std::vector<Outcome>> Machine::write_out() {
     sessions_.take_changes(records_);
     const Result<void> committed = durable_->commit(applied_.last.index, records_);
     if (!committed) return committed.error();
-    records_.clear();
   }
+  records_.clear();
   return std::exchange(outcomes_, {});
 }
 
 Result<Bytes> Capture::read(std::size_t max) {
   return guarded_machine([&] { return reader->read(max); });
-}
-
-Result<void> Machine::check_whole() const {
-  if (!is_torn_) return {};
-  if (failure_) return *failure_;
-  return Error{Errc::storage_full, "the state machine waits for space to finish a restore"};
 }
 
 Result<Capture> Machine::capture() { return capture(&StateMachine::capture); }
@@ -226,8 +210,7 @@ Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::
   if (!outcomes_.empty()) {
     return Error{Errc::storage_full, "the state machine has no space for what was applied last"};
   }
-  if (const Result<void> whole = check_whole(); !whole) return whole.error();
-  auto reader = unless_failed([&]() -> Result<std::unique_ptr<SnapshotReader>> {
+  auto reader = guarded_machine([&]() -> Result<std::unique_ptr<SnapshotReader>> {
     auto frozen = (machine_.*freeze)();
     if (!frozen) return Error{Errc::machine_failed, "the state machine captured nothing"};
     return frozen;
@@ -235,6 +218,7 @@ Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::
   if (!reader) return reader.error();
   std::vector<MetaRecord> records;
   sessions_.save(records);
+  skipped_.save(records);
   Capture capture{applied_, {}, *std::move(reader)};
   util::Writer out(capture.records);
   out.u32(static_cast<std::uint32_t>(records.size()));
@@ -245,25 +229,9 @@ Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::
   return capture;
 }
 
-void Machine::condemn(const Error& why) {
-  if (!failure_) failure_ = why;
-}
-
 Result<void> Machine::quarantine() {
-  if (!durable_ || is_quarantined_) return {};
-  is_torn_ = true;
-  Result<void> kept = guarded_machine([&] { return durable_->quarantine_state(); });
-  is_quarantined_ = kept.has_value();
-  return kept;
-}
-
-/// The machine may have found its damage after the restore was queued.
-Result<void> Machine::make_way_for_restore() {
-  const std::optional<Error> trouble = failure_ ? failure_ : reported_damage();
-  if (!heals_ || !trouble || !is_damage(*trouble)) return {};
-  Result<void> kept = quarantine();
-  if (kept) failure_.reset();
-  return kept;
+  if (!durable_) return {};
+  return guarded_machine([&] { return durable_->quarantine_state(); });
 }
 
 Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, SnapshotReader& reader) {
@@ -275,25 +243,26 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   }
   if (!in.done()) return Error{Errc::corrupt, "head of snapshot at " + to_string(meta.last)};
   Sessions sessions(durable_ != nullptr);
+  SkippedCommands skipped;
   for (const MetaRecord& record : records) {
-    if (!sessions.load(record)) return Error{Errc::corrupt, "snapshot record " + record.key};
+    if (!skipped.load(record) && !sessions.load(record))
+      return Error{Errc::corrupt, "snapshot record " + record.key};
   }
-  if (Result<void> ready = make_way_for_restore(); !ready) return ready;
   const auto restore = [&]() -> Result<void> {
     if (!durable_) return machine_.restore(reader);
     records.clear();
     sessions.change_all();
     sessions.take_changes(records);
+    skipped.save(records);
     records.push_back(applied_record(meta));
     records.push_back(membership_record(meta));
     return durable_->restore(reader, meta.last.index, records);
   };
-  const Result<void> restored = unless_failed([&] {
+  const Result<void> restored = guarded_machine([&] {
     Result<void> result = restore();
     if (result) machine_.on_restored(meta.last.index);
     return result;
   });
-  is_torn_ = !restored && (is_torn_ || !durable_);
   if (!restored) {
     const Error& error = restored.error();
     const std::string why = error.detail.empty() ? message(error.code) : error.detail;
@@ -302,7 +271,7 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   // Only after success: if the disk is full, a durable machine keeps its old state.
   sessions_ = std::move(sessions);
   applied_ = meta;
-  is_quarantined_ = false;
+  skipped_ = std::move(skipped);
   oldest_session_ = sessions_.longest_silence(applied_.time);
   follow_version();
   membership_changed_ = false;
@@ -326,7 +295,7 @@ bool Machine::load_record(const MetaRecord& record) {
     if (membership) applied_.membership = *std::move(membership);
     return membership.has_value();
   }
-  return sessions_.load(record);
+  return skipped_.load(record) || sessions_.load(record);
 }
 
 }  // namespace raft::replica

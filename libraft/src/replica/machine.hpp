@@ -13,6 +13,7 @@
 #include "protocol/entry.hpp"
 #include "protocol/message.hpp"
 #include "replica/sessions.hpp"
+#include "replica/skipped_commands.hpp"
 
 namespace raft::replica {
 
@@ -32,25 +33,18 @@ struct Capture {
   Result<Bytes> read(std::size_t max);
 };
 
-/// Whether the error says that the state is bad, and not the disk or the program.
-inline bool is_damage(const Error& error) {
-  return error.code == Errc::corrupt || error.code == Errc::data_missing;
-}
-
-/// Calls come one after the other, not always on the same thread. After a final error all later
-/// calls return it and do not reach the user's machine: calls may be queued behind the one that
-/// fails.
+/// Calls come one after the other, not always on the same thread. Which of them may follow an error
+/// is decided in lifecycle/machine_state.hpp.
 class Machine {
  public:
-  /// `heals`: a restore is the remedy for `corrupt`, so that this error is not final.
-  explicit Machine(StateMachine& machine, bool heals = false);
+  explicit Machine(StateMachine& machine);
 
   bool may_block() const { return machine_.may_block(); }
   bool is_durable() const { return durable_ != nullptr; }
   /// What survives a power cut; 0 for a volatile machine. The replica's thread may ask at any time.
-  Index durable_index();
+  Result<Index> durable_index() const;
   Result<void> request_durable(Index upto);
-  /// What reads have found, or durable_index() has thrown. Asked as durable_index() is.
+  /// What reads have found. Asked as durable_index() is.
   std::optional<Error> damage() const;
 
   /// See Status::oldest_session. Any thread.
@@ -68,26 +62,18 @@ class Machine {
   Result<std::vector<Outcome>> apply(std::span<const EntryPtr> entries);
   /// Commits again after storage_full. Returns the missing outcomes, and errors as apply().
   Result<std::vector<Outcome>> commit();
-  /// An error if the state must not be read: after quarantine() or a volatile machine's failed
-  /// restore, until a restore succeeds.
-  Result<void> check_whole() const;
-  /// storage_full: executed entries must be committed first, or a restore be repeated.
+  /// storage_full: executed entries must be committed first.
   Result<Capture> capture();
   Result<Capture> capture_for_digest();
-  /// The state is wrong, for a reason that the machine does not know. Only a restore reaches it
-  /// now.
-  void condemn(const Error& why);
-  /// Has a durable machine keep its files for inspection, once until the next restore.
+  /// Has a durable machine set its files aside.
   Result<void> quarantine();
-  /// All or nothing, but see check_whole(). Errors: corrupt, and the machine's own.
+  /// All or nothing for a durable machine. Errors: corrupt, and the machine's own.
   Result<void> restore(const SnapshotMeta& meta, BytesView records, SnapshotReader& reader);
 
+  const SkippedCommands& skipped() const { return skipped_; }
+
  private:
-  template <class Call>
-  auto unless_failed(Call call) -> decltype(call());
   Result<Capture> capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)());
-  std::optional<Error> reported_damage() const;
-  Result<void> make_way_for_restore();
   ClusterVersion version() const { return applied_.membership.membership->version; }
   void follow_version();
   void expect(std::span<const EntryPtr> entries);
@@ -100,12 +86,8 @@ class Machine {
   DurableStateMachine* const durable_;
   Sessions sessions_;
   SnapshotMeta applied_;
-  std::optional<Error> failure_;
-  std::optional<Error> no_durable_index_;
+  SkippedCommands skipped_;
   std::atomic<Duration> oldest_session_{};
-  const bool heals_;
-  bool is_quarantined_ = false;
-  bool is_torn_ = false;
 
   // Since the last commit. Of two records of one key the later counts.
   bool membership_changed_ = false;

@@ -27,6 +27,18 @@ bool NodeHeartbeats::is_due(Instant now) {
   return true;
 }
 
+bool NodeHeartbeats::is_inflow_due(Instant now) {
+  if (now < inflow_due_) return false;
+  inflow_due_ = now + period_;
+  return true;
+}
+
+void NodeHeartbeats::bytes_arrived(NodeId from, Instant at) {
+  const auto found = heard_.find(from);
+  if (found == heard_.end()) return;
+  found->second.silent_since = std::max(found->second.silent_since, at);
+}
+
 bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
   discount_standstill(now);
   bool has_fallen = false;

@@ -15,6 +15,8 @@ class NodeHeartbeats {
   void serve(const Timing& timing);
 
   void received(NodeId from, Duration clock, Instant now);
+  /// The peer's next heartbeat may be waiting behind them.
+  void bytes_arrived(NodeId from, Instant at);
   /// The connection has ended, or was replaced.
   void forget(NodeId peer) { heard_.erase(peer); }
   /// The peer's last heartbeat on its present connection.
@@ -22,6 +24,8 @@ class NodeHeartbeats {
 
   /// Whether it is time to send this node's heartbeats.
   bool is_due(Instant now);
+  /// Whether it is time to tell the groups whose bytes have arrived.
+  bool is_inflow_due(Instant now);
   /// Whether a peer has been silent for an election timeout, which is told once.
   bool has_peer_fallen_silent(Instant now);
 
@@ -31,6 +35,7 @@ class NodeHeartbeats {
   Duration period_ = Duration::max();
   Duration timeout_ = Duration::max();
   Instant due_{};
+  Instant inflow_due_{};
   std::optional<Instant> looked_;
   std::map<NodeId, LastHeartbeat> heard_;
 };

@@ -13,7 +13,12 @@
 #include "protocol/durable.hpp"
 #include "protocol/transport.hpp"
 #include "storage/identity.hpp"
+#include "util/log.hpp"
 #include "util/unique_function.hpp"
+
+namespace raft::storage {
+class SnapshotFiles;
+}
 
 namespace raft::replica {
 
@@ -96,6 +101,16 @@ class Driver {
   virtual void failed(GroupId group, const Error& why) = 0;
 };
 
+struct Ports {
+  /// Drops messages that it cannot deliver, and reports lost connections to Replica::peer_lost().
+  Transport& transport;
+  Storage& storage;
+  Worker& worker;
+  Driver& driver;
+  storage::SnapshotFiles& files;
+  util::Log log;
+};
+
 /// A node's address and folder.
 struct Home {
   std::string address;  ///< What others dial to reach it.
@@ -114,6 +129,8 @@ class HostDriver {
   virtual Transport& transport() = 0;
   /// Asks for one more turn of the host, after the present one.
   virtual void wake() = 0;
+  /// Whether the log has data of this group, which does not run.
+  virtual bool stores(GroupId) { return false; }
   /// The group has a replica, which has handled no event yet.
   virtual void opened(GroupId group) = 0;
   virtual void leader_changed(GroupId group, NodeId leader, Term term) = 0;

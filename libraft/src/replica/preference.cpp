@@ -46,14 +46,14 @@ bool Preference::outranks_leader() const {
   const NodeId leader = core_.leader_at_hand();
   if (!leader || core_.is_leader()) return false;
   const std::optional<std::uint32_t> priority = versions_.priority_of(leader);
-  if (!priority || rank_of(core_.id(), options_.priority) <= rank_of(leader, *priority))
+  if (!priority || rank_of(core_.id(), versions_.priority()) <= rank_of(leader, *priority))
     return false;
   const Membership& membership = *core_.membership().membership;
   return !membership.is_joint() && membership.is_voter(core_.id());
 }
 
 int Preference::voters_preferred() const {
-  const Rank own = rank_of(core_.id(), options_.priority);
+  const Rank own = rank_of(core_.id(), versions_.priority());
   int count = 0;
   for (const NodeId voter : core_.membership().membership->voters()) {
     const std::optional<std::uint32_t> priority = versions_.priority_of(voter);

@@ -27,12 +27,12 @@ class Preference {
   void step_ended(bool has_succeeded);
   /// The connected voters of priority 0.
   std::vector<NodeId> reluctant() const;
+  bool outranks_leader() const;
 
  private:
   using Rank = std::pair<std::uint32_t, std::uint64_t>;
 
   Rank rank_of(NodeId voter, std::uint32_t priority) const;
-  bool outranks_leader() const;
   int voters_preferred() const;
 
   const GroupOptions& options_;

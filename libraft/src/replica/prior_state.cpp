@@ -52,7 +52,9 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           storage::SnapshotFiles& files) {
   Machine own(machine);
   // The store of an earlier cluster keeps its term, its time and its sessions.
-  if (own.durable_index() > Index{}) {
+  const Result<Index> durable = own.durable_index();
+  if (!durable) return durable.error();
+  if (*durable > Index{}) {
     if (const Result<void> loaded = own.load(); !loaded) return loaded.error();
   }
   if (const std::optional<Error> damage = own.damage()) return *damage;

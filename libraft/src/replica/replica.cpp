@@ -3,16 +3,20 @@
 #include <algorithm>
 #include <iterator>
 #include <new>
-#include <tuple>
 #include <utility>
 
 #include "core/describe.hpp"
 #include "replica/founding.hpp"
+#include "replica/lifecycle/first_state.hpp"
 #include "replica/options_check.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {
 namespace {
+
+Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
+  return priority == 0 ? 5 * timing.election_timeout : Duration{0};
+}
 
 core::Options core_options(const Self& self, const GroupOptions& options) {
   core::Options core;
@@ -26,74 +30,30 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
   core.check_quorum = options.check_quorum;
   core.lease_reads = options.lease_reads;
   core.thrifty = options.thrifty;
-  if (options.priority == 0) core.campaign_delay = 5 * options.timing.election_timeout;
+  core.campaign_delay = campaign_delay(options.priority, options.timing);
   return core;
 }
 
-/// Restores the machine from the newest snapshot file whose last entry is in the log. Any other
-/// file was received but never installed.
-Result<std::optional<SnapshotInfo>> restore_from_file(const RecoveredLog& log, Machine& machine,
-                                                      storage::SnapshotFiles& files) {
-  const auto newest = files.recover(
-      [&](EntryId last) { return log.term_at(last.index) == last.term; }, log.base.last.index);
-  if (!newest) return newest.error();
-  if (!*newest) return std::optional<SnapshotInfo>{};
-  auto contents = files.open(**newest);
-  if (!contents) return contents.error();
-  const Result<void> restored =
-      machine.restore(contents->meta(), contents->head_records(), *contents);
-  if (!restored) return restored.error();
-  return *newest;
+std::string in_milliseconds(Duration duration) {
+  return std::to_string(duration / std::chrono::milliseconds(1)) + " ms";
 }
 
-/// Refuses the store of another cluster or group: it has not applied this log's entry. Entries have
-/// the time in nanoseconds, and memberships name random instances.
-Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
-                         const Storage& storage) {
-  const Index index = applied.last.index;
-  if (index == Index{}) return {};
-  const LoggedMembership* in_force = &log.base.membership;
-  for (const LoggedMembership& logged : log.memberships) {
-    if (logged.index <= index) in_force = &logged;
+std::string reason_of(const core::Handover& handover) {
+  switch (handover.why) {
+    case core::Trouble::no_machine:
+      return "this node's state is being replaced";
+    case core::Trouble::full_disk:
+      return "this node's disk is short of space";
+    case core::Trouble::stuck_disk:
+    case core::Trouble::slow_disk:
+      return "this node's disk takes " + in_milliseconds(handover.health.sync_time) +
+             " for a write of the log, and others are quicker";
+    case core::Trouble::stuck_machine:
+    case core::Trouble::slow_machine:
+      break;
   }
-  bool is_same = log.term_at(index) == applied.last.term &&
-                 *in_force->membership == *applied.membership.membership;
-  if (is_same && index > log.base.last.index) {
-    const Result<std::vector<EntryPtr>> entry = storage.read(index, index, 0);
-    if (!entry) return entry.error();
-    is_same = entry->empty() || entry->front()->time == applied.time;
-  }
-  if (is_same) return {};
-  return Error{Errc::conflict,
-               "the state machine's store belongs to another cluster or group: it has applied "
-               "another entry at index " +
-                   to_string(index) + " than this log has; put back this node's own store"};
-}
-
-/// Brings the machine to a state from which the log can be applied.
-Result<std::optional<SnapshotInfo>> prepare(const RecoveredLog& log, Machine& machine,
-                                            storage::SnapshotFiles& files) {
-  if (const Result<void> loaded = machine.load(); !loaded) return loaded.error();
-  // For a durable machine, after a crash between the log's new base and its restore.
-  if (!machine.is_durable() || machine.applied().last.index < log.base.last.index) {
-    return restore_from_file(log, machine, files);
-  }
-  return std::optional<SnapshotInfo>{};
-}
-
-/// Checks a durable machine that has needed no snapshot against the log, and removes the files.
-Result<std::optional<SnapshotInfo>> accept_store(const RecoveredLog& log, const Machine& machine,
-                                                 const Ports& ports) {
-  storage::SnapshotFiles& files = ports.files;
-  const Index applied = machine.applied().last.index;
-  if (applied > log.last) {
-    return Error{Errc::corrupt, "the state machine has applied " + to_string(applied) +
-                                    ", but the log ends at " + to_string(log.last)};
-  }
-  if (const auto own = check_store(machine.applied(), log, ports.storage); !own) return own.error();
-  // Files that an earlier process wrote for others, or received and did not need, have no use.
-  if (const auto removed = files.remove_below(applied.next()); !removed) return removed.error();
-  return files.recover([](EntryId) { return false; });
+  return "entries wait " + in_milliseconds(handover.health.apply_delay) +
+         " for this node's state machine, and others are quicker";
 }
 
 }  // namespace
@@ -104,43 +64,27 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
   if (const Result<void> checked = check(options); !checked) return checked.error();
   const Result<void> fits = check_version(self.id, newest_version(options), recovered.version());
   if (!fits) return fits.error();
-  auto own = std::make_unique<Machine>(machine, options.integrity.heal);
+  auto own = std::make_unique<Machine>(machine);
   if (own->is_durable()) ports.files.set_state_on_disk();
-  auto newest = prepare(recovered, *own, ports.files);
-  const LoggedMembership& in_force =
-      recovered.memberships.empty() ? recovered.base.membership : recovered.memberships.back();
-  // A store that is sound but does not fit this log may be that of another cluster.
-  const bool is_strange =
-      !newest && newest.code() == Errc::data_missing && own->applied().last.index != Index{};
-  if (!newest && !is_strange && in_force.membership &&
-      may_heal(options, *in_force.membership, newest.error())) {
-    if (const auto kept = ports.files.quarantine(recovered.last); !kept) return kept.error();
-    const SnapshotMeta base = recovered.base;
-    std::unique_ptr<Replica> replica(new Replica(
-        self, options, {std::move(recovered), base.last.index}, std::move(own), {}, ports));
-    replica->applied_membership_ = base.membership;
-    const Error missing{Errc::data_missing,
-                        "the state up to index " + to_string(base.last.index) + " is missing"};
-    replica->lose_state(newest.code() == Errc::data_missing ? missing : newest.error());
-    return replica;
-  }
-  if (newest && !*newest && own->is_durable()) newest = accept_store(recovered, *own, ports);
-  if (!newest) return newest.error();
-  const Index applied = own->applied().last.index;
-  return std::unique_ptr<Replica>(
-      new Replica(self, options, {std::move(recovered), applied}, std::move(own), *newest, ports));
+  if (options.integrity.compare) ports.files.set_marks_copies();
+  auto first = lifecycle::first_state(*own, recovered, options, self.id, self.instance, ports);
+  if (!first) return first.error();
+  const bool has_state = std::holds_alternative<lifecycle::Serving>(first->condition);
+  const SnapshotMeta applied =
+      has_state ? own->applied() : SnapshotMeta{{}, {}, recovered.base.membership};
+  return std::unique_ptr<Replica>(new Replica(self, options, std::move(recovered), std::move(own),
+                                              applied, *std::move(first), ports));
 }
 
-Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered recovered,
-                 std::unique_ptr<Machine> machine, std::optional<SnapshotInfo> newest,
-                 const Ports& ports)
+Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog recovered,
+                 std::unique_ptr<Machine> machine, const SnapshotMeta& applied,
+                 lifecycle::FirstState first, const Ports& ports)
     : self_(self),
       options_(options),
       ports_(ports),
-      machine_(std::move(machine)),
-      core_(core_options(self, options), std::move(recovered), ports.driver.now()),
-      machine_queue_(ports.worker, machine_->may_block()),
+      core_(core_options(self, options), {std::move(recovered), first.applied}, ports.driver.now()),
       files_queue_(ports.worker, /*may_block=*/true),
+      machine_(std::move(machine), std::move(first.condition), *this, ports, files_queue_),
       sender_(transfer_limits(options), core_, ports.transport, options.group, ports.worker,
               ports.driver, ports.files),
       receiver_(self.id, transfer_limits(options), ports.transport, options.group, files_queue_,
@@ -149,18 +93,25 @@ Replica::Replica(const Self& self, const GroupOptions& options, core::Recovered 
                   snapshot_ended(wanted, result);
                 }),
       versions_(self.id, self.instance, options, ports.transport, connected_),
-      comparisons_(
-          {options_, core_, ports.transport, ports.worker, ports.driver, connected_, ports_.log}),
-      reached_(core_.applied_index()),
-      applier_(part(), comparisons_),
-      snapshots_(part(), files_queue_, sender_, std::move(newest)),
-      compaction_(part(), snapshots_, sender_),
+      comparisons_(options, core_, ports, files_queue_, std::move(first.marks)),
+      reached_(applied.last.index),
+      committed_at_start_(core_.commit()),
+      snapshots_(core_, options.retention, ports, machine_, files_queue_, sender_,
+                 [this](const Result<void>& result, Index upto) { snapshot_taken(result, upto); }),
+      compaction_(core_, options.retention, ports, machine_, snapshots_, sender_,
+                  [this](const Result<void>& result) { result ? wake() : fail(result.error()); }),
       last_question_(core::Random(self.seed).next()),
+      callers_(last_question_ / 2 + 1),
       looked_at_clock_(ports.driver.now()),
-      applied_membership_(machine_->applied().membership) {}
-
-Part Replica::part() {
-  return {*this, options_, ports_, core_, *machine_, machine_queue_, counters_, sizes_, reached_};
+      applied_membership_(applied.membership) {
+  compaction_.recovered(first.log_bytes);
+  if (first.newest) snapshots_.file_is_there(*first.newest);
+  if (machine_.state().healing() != nullptr) {
+    state_lost();
+  } else if (!machine_.state().follows_log()) {
+    core_.lose_machine();
+    core_.replace_machine(first.applied);
+  }
 }
 
 Replica::~Replica() = default;
@@ -171,7 +122,7 @@ Replica::~Replica() = default;
 /// at least: after a longer gap the process was suspended, and the core must know that first, or it
 /// takes the time for silence of the others.
 Instant Replica::now() {
-  if (asleep_since_) wake_up();
+  if (asleep_since_) return ports_.driver.now();
   const Duration usual = options_.timing.tick + options_.timing.heartbeat;
   const Instant now = ports_.driver.now();
   const Duration gap = now - std::exchange(looked_at_clock_, now);
@@ -197,11 +148,8 @@ void Replica::receive(const Message& message) try {
   }
   if (failure_) return;
   // The last heartbeats are answered when the leader sleeps already.
-  const bool is_echo = std::holds_alternative<HeartbeatReply>(message.body);
-  if (asleep_since_ && is_echo && message.term == core_.term()) {
-    if (core_.is_leader()) echoes_.insert_or_assign(message.from, message);
-    return;
-  }
+  const bool is_late = std::holds_alternative<HeartbeatReply>(message.body);
+  if (asleep_since_ && is_late && message.term == core_.term()) return;
   sleep_asked_.reset();
   wake_up(message.from);
   const Instant now = this->now();
@@ -217,7 +165,10 @@ void Replica::receive(const Message& message) try {
 /// A new connection may replace one whose end was never reported, for example after a power cut of
 /// the peer. Requests forwarded over the old one get no answer.
 void Replica::peer_connected(NodeId peer) {
+  wake_up();
   core_.peer_connected(peer, now());
+  comparisons_.seek_confirmation();
+  borrowers_.erase(peer);
   connected_.insert(peer);
   versions_.forget(peer);
   link_ended(peer);
@@ -225,11 +176,18 @@ void Replica::peer_connected(NodeId peer) {
 }
 
 void Replica::peer_lost(NodeId peer) {
+  wake_up();
   core_.peer_lost(peer, now());
   connected_.erase(peer);
   versions_.forget(peer);
   link_ended(peer);
   wake();
+}
+
+void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
+  if (failure_ || asleep_since_) return;
+  core_.peer_is_sending(peer, clock, at, now());
+  if (core_.has_ready()) wake();
 }
 
 /// A peer has refused this node's hello: this replica fails if its id is taken, or if it was
@@ -250,13 +208,15 @@ void Replica::refused(NodeId peer, const Refused& why) {
 
 void Replica::tick() try {
   if (failure_ || (asleep_since_ && !needs_to_wake(ports_.driver.now()))) return;
-  if (const auto damage = machine_->damage(); damage && !healer_) state_is_bad(*damage);
+  wake_up();
+  machine_.look();
   if (failure_) return;
   const Instant now = this->now();
   core_.disk_is_full(shortage().has_value(), now);
   core_.tick(now);
   expire();
-  applier_.tick(now);
+  machine_.go_on();
+  if (failure_) return;
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
   sender_.tick();
   receiver_.tick();
@@ -270,6 +230,7 @@ void Replica::tick() try {
     maintain_version();
     ask_for_comparison();
     follow_preference();
+    tell_trouble(now);
   }
   if (core_.has_ready() || callers_.waiting_for({Awaited::leader})) wake();
 } catch (const std::bad_alloc&) {
@@ -285,6 +246,40 @@ void Replica::maintain_version() {
   RAFT_LOG(ports_.log, warning,
            "raising the cluster version from " + to_string(membership->version) + " to " +
                to_string(agreed) + ": earlier releases cannot run this cluster any more");
+}
+
+void Replica::tell_versions(NodeId peer) {
+  versions_.answer(peer, core_.health(), shortage().has_value());
+}
+
+/// What keeps a replica from serving goes into its log once a minute.
+void Replica::tell_trouble(Instant now) {
+  const Health health = core_.health();
+  const Duration stuck = 10 * options_.timing.election_timeout;
+  std::string trouble;
+  if (const std::optional<Error> lost = damage()) {
+    trouble = "this replica is still healing: " + lost->detail;
+  } else if (health.sync_time >= stuck) {
+    trouble = "a write of the log takes " + in_milliseconds(health.sync_time);
+  } else if (health.apply_delay >= stuck && !shortage()) {
+    trouble = "entries wait " + in_milliseconds(health.apply_delay) + " for the state machine";
+  }
+  if (trouble.empty()) return tell_trouble_at_.reset();
+  if (!tell_trouble_at_) tell_trouble_at_ = healer_ ? now + stuck : now;
+  if (now < *tell_trouble_at_) return;
+  tell_trouble_at_ = now + std::chrono::minutes(1);
+  RAFT_LOG(ports_.log, warning, trouble);
+}
+
+void Replica::set_priority(std::uint32_t priority) {
+  if (failure_) return;
+  wake_up();
+  versions_.set_priority(priority);
+  core_.set_campaign_delay(campaign_delay(priority, options_.timing));
+  for (const NodeId peer : connected_) {
+    if (core_.knows(peer) && ports_.transport.version_with(peer) >= 2) tell_versions(peer);
+  }
+  wake();
 }
 
 void Replica::follow_preference() {
@@ -310,7 +305,7 @@ void Replica::follow_preference() {
 void Replica::pump() try {
   is_pumping_ = true;
   wake_peers();
-  if (!failure_) applier_.apply_next();
+  if (!failure_) machine_.go_on();
   while (!failure_) {
     ask_leader();
     if (!core_.has_ready()) break;
@@ -343,13 +338,19 @@ void Replica::run_completions(std::size_t bytes_max) {
     untold_bytes_ -= next->bytes();
     tell(*next);
   }
-  if (next != due.end() || applier_.has_work()) wake();
+  const bool has_entries = machine_.state().has_entries() && !machine_.state().job();
+  if (next != due.end() || has_entries) wake();
   completions_.insert(completions_.begin(), std::make_move_iterator(next),
                       std::make_move_iterator(due.end()));
 }
 
 void Replica::carry_out(core::Ready& ready) {
   for (const core::Note& note : ready.notes) observe(note);
+  if (ready.handover) {
+    RAFT_LOG(ports_.log, warning,
+             "handing leadership over to node " + to_string(ready.handover->to) + ": " +
+                 reason_of(*ready.handover));
+  }
   if (ready.soft_state) soft_state_changed(*ready.soft_state);
   fail_if_too_old();
   if (failure_) return;
@@ -362,7 +363,7 @@ void Replica::carry_out(core::Ready& ready) {
   if (ready.restore) replace_state(snapshots_.take_received(ready.restore->last.index));
   // Before applying, so that a worker reads meanwhile.
   for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
-  if (!ready.apply.empty()) applier_.apply(std::move(ready.apply));
+  if (!ready.apply.empty()) machine_.handle(lifecycle::EntriesCommitted{std::move(ready.apply)});
   for (const core::ReadGrant& grant : ready.reads) granted(grant);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
     if (healer_) {
@@ -374,7 +375,7 @@ void Replica::carry_out(core::Ready& ready) {
   // An earlier transfer may have installed this snapshot since the offer. A second one could remove
   // the file from which the machine is restored.
   if (ready.snapshot_wanted && ready.snapshot_wanted->snapshot.meta.last.index > core_.commit()) {
-    receiver_.start(*ready.snapshot_wanted);
+    fetch_snapshot(*ready.snapshot_wanted);
   }
 }
 
@@ -417,7 +418,7 @@ void Replica::fetch(const core::LogFetch& wanted) {
         }
         if (!*entries) {
           if (!wanted.peer) return no_entries_to_apply(wanted, entries->error());
-          compaction_.no_entries_to_send(wanted.peer, entries->error());
+          compaction_.no_entries_to_send(wanted.peer, entries->error(), now());
         }
         core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{}, now());
         wake();
@@ -489,6 +490,11 @@ void Replica::observe(const core::Note& note) {
     case NoteKind::departing_released:
       ports_.driver.membership_changed();
       break;
+    case NoteKind::stepped_down_without_quorum:
+      RAFT_LOG(ports_.log, warning,
+               "no longer leading: no majority has answered for " +
+                   in_milliseconds(options_.timing.election_timeout));
+      return;
     case NoteKind::snapshot_failed:
       snapshots_.verify_newest();
       break;
@@ -538,7 +544,8 @@ void Replica::fail(Error error) {
   wake_up();
   failure_ = error;
   comparisons_.abandon();
-  applier_.drop_entries();
+  machine_.handle(lifecycle::Stopped{error});
+  snapshots_.abandon();
   RAFT_LOG(ports_.log, error, "the group has failed: " + error.detail);
   give_up_all(error);
   ports_.driver.failed(group(), error);
@@ -576,90 +583,6 @@ Standing Replica::standing() const {
   look(core_.log().base().membership);
   for (const LoggedMembership& logged : core_.log().memberships()) look(logged);
   return {options_.group, named_at, core_.term(), core_.log().stable()};
-}
-
-/// How many voters this node reaches, itself included, and how many make a majority. In a joint
-/// membership: of the half that lacks more. Both 0 while no membership is known.
-std::pair<std::size_t, std::size_t> Replica::voters_in_reach() const {
-  const Membership& membership = *core_.membership().membership;
-  if (membership.members.empty()) return {0, 0};
-  const auto count = [&](const std::vector<NodeId>& voters) {
-    const auto reached = std::count_if(voters.begin(), voters.end(), [&](NodeId id) {
-      return id == self_.id || connected_.contains(id);
-    });
-    return std::pair(static_cast<std::size_t>(reached), voters.size() / 2 + 1);
-  };
-  const auto incoming = count(membership.voters());
-  if (!membership.is_joint()) return incoming;
-  const auto outgoing = count(membership.outgoing);
-  const bool lacks_more = outgoing.first + incoming.second < incoming.first + outgoing.second;
-  return lacks_more ? outgoing : incoming;
-}
-
-/// The error of a request that found no leader before its deadline.
-Error Replica::no_leader() const {
-  if (leader_) return {Errc::no_leader, "node " + to_string(leader_) + " takes no requests"};
-  const auto [reached, needed] = voters_in_reach();
-  if (needed == 0) return {Errc::no_leader, "this node is not a member yet"};
-  return {Errc::no_leader, "a leader needs " + std::to_string(needed) +
-                               " voters, and this node reaches " + std::to_string(reached)};
-}
-
-Status Replica::status() const {
-  Status status;
-  const Instant now = ports_.driver.now();
-  const Instant awake_at = asleep_since_.value_or(now);
-  status.is_asleep = is_asleep();
-  status.id = self_.id;
-  status.group = options_.group;
-  status.role = failure_ ? RoleNow::follower : core_.role();
-  status.term = core_.term();
-  status.leader = failure_ ? NodeId{} : core_.leader_at_hand();
-  status.leader_for = now - led_since_;
-  status.elected_in = elected_in_;
-  status.commit = core_.commit();
-  status.applied = reached_;
-  status.first_index = core_.log().first_index();
-  status.last_index = core_.log().last_index();
-  status.membership = core_.membership();
-  status.is_member = status.membership.membership->names(self_.id, self_.instance);
-  status.is_removed = core_.removed() || (failure_ && failure_->code == Errc::removed);
-  status.shortage = shortage();
-  status.storage_full = status.shortage.has_value();
-  status.failure = failure_;
-  status.version = core_.log().membership_at(core_.commit()).membership->version;
-  status.member_versions = versions_.of_members(*status.membership.membership);
-  status.version_waits_for = versions_.waits_for(*status.membership.membership);
-  std::tie(status.voters_reached, status.voters_needed) = voters_in_reach();
-  status.pending_proposals = callers_.writes();
-  status.pending_reads = callers_.reads();
-  status.since_leader_contact =
-      core_.is_leader() ? Duration{0} : awake_at - core_.last_leader_contact();
-  status.receiving_bytes = receiver_.bytes_received();
-  status.receiving_bytes_total = receiver_.bytes_total();
-  status.counters = counters_;
-  status.counters.snapshots_sent = sender_.delivered();
-  status.oldest_session = machine_->oldest_session();
-  status.comparison = comparisons_.last(now);
-  if (healer_) status.damage = healer_->damage();
-  status.counters.comparisons = comparisons_.count();
-  status.counters.lease_reads = core_.lease_reads();
-  if (const core::Leader* leader = failure_ ? nullptr : core_.leader_state()) {
-    for (const auto& [id, peer] : leader->peers) {
-      PeerStatus view;
-      view.id = id;
-      view.match = peer.match;
-      view.since_contact = awake_at - peer.last_heard;
-      view.round_trip = peer.round_trip;
-      view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
-      if (const auto found = sender_.transfers().find(id); found != sender_.transfers().end()) {
-        view.snapshot_bytes_sent = found->second.bytes_sent;
-        view.snapshot_bytes_total = found->second.bytes_total;
-      }
-      status.peers.push_back(view);
-    }
-  }
-  return status;
 }
 
 }  // namespace raft::replica

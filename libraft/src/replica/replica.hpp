@@ -19,15 +19,12 @@
 #include "core/invariants.hpp"
 #include "protocol/hello.hpp"
 #include "protocol/service.hpp"
-#include "replica/applying.hpp"
 #include "replica/callers.hpp"
 #include "replica/compaction.hpp"
 #include "replica/comparisons.hpp"
 #include "replica/healer.hpp"
 #include "replica/leader_clock.hpp"
-#include "replica/log_sizes.hpp"
-#include "replica/machine.hpp"
-#include "replica/part.hpp"
+#include "replica/lifecycle/machine_runner.hpp"
 #include "replica/preference.hpp"
 #include "replica/serial_queue.hpp"
 #include "replica/snapshot_receiver.hpp"
@@ -38,6 +35,10 @@
 #include "util/log.hpp"
 
 namespace raft::replica {
+
+namespace lifecycle {
+struct FirstState;
+}
 
 /// The identity of this replica.
 struct Self {
@@ -51,7 +52,7 @@ struct Self {
 /// Requests and events only feed the core and ask the driver for one pump() at the end of the turn.
 /// Callers' completions run in run_completions(), after the pump, never inside a request. Used by
 /// one thread; needs no lock, clock or thread of its own.
-class Replica final : Owner {
+class Replica final : lifecycle::MachineRunner::Listener {
  public:
   /// Restores the machine to the state on disk, then creates the replica. Blocks. Errors: corrupt,
   /// data_missing, newer_format, storage_failed, invalid_argument (options), and those of the
@@ -73,6 +74,10 @@ class Replica final : Owner {
   Ticket take_snapshot(Done done);
   /// These have no deadline. The term of the leadership is in the result's id.
   Ticket compare(Done done);
+  Ticket trust_state(NodeId trusted, Done done);
+  Ticket await_applied(Index index, Done done);
+  /// `page` is filled when `done` is called, also beside the error `compacted`.
+  Ticket read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page, Done done);
   Ticket await_leadership(Proposal::Done done);
   Ticket await_leadership_end(Term term, Done done);
   Ticket await_membership(Index after, Done done);
@@ -80,6 +85,7 @@ class Replica final : Owner {
   std::unique_ptr<SnapshotReader> back_up();
   /// Completes the request with an error; a proposed command may still be applied.
   void cancel(Ticket ticket);
+  void set_priority(std::uint32_t priority);
 
   // --- events ---
   void receive(const Message& message);
@@ -88,6 +94,10 @@ class Replica final : Owner {
   void receive(ServiceMessage message, Reply reply);
   void peer_connected(NodeId peer);
   void peer_lost(NodeId peer);
+  /// See Core::peer_is_sending().
+  void peer_is_sending(NodeId peer, Duration clock, Instant at);
+  /// Bytes have come on the peer's connection for snapshots.
+  void chunks_are_arriving(NodeId peer, Instant at) { receiver_.bytes_arrived(peer, at); }
   /// A peer has refused this node's hello.
   void refused(NodeId peer, const Refused& why);
   /// A sleeping replica needs only one a second.
@@ -95,7 +105,7 @@ class Replica final : Owner {
   /// Ends its sleep. `by`: a peer that is awake.
   void wake_up(NodeId by = {});
   /// Stops the replica for good: callers get the error, and no more messages are sent.
-  void fail(Error error) override;
+  void fail(Error error);
 
   // --- the turn ---
   void pump();
@@ -114,9 +124,9 @@ class Replica final : Owner {
   const core::Core& core() const { return core_; }
   /// The leader that Driver::leader_changed() was told last.
   NodeId told_leader() const { return leader_; }
-  const std::optional<Error>& failure() const override { return failure_; }
+  const std::optional<Error>& failure() const { return failure_; }
   bool is_asleep() const { return asleep_since_.has_value(); }
-  bool is_healing() const override { return healer_.has_value(); }
+  bool is_healing() const { return machine_.state().healing() != nullptr; }
   const LoggedMembership& applied_membership() const { return applied_membership_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;
@@ -124,12 +134,12 @@ class Replica final : Owner {
   bool is_idle() const;
 
  private:
-  Replica(const Self& self, const GroupOptions& options, core::Recovered recovered,
-          std::unique_ptr<Machine> machine, std::optional<SnapshotInfo> newest, const Ports& ports);
+  Replica(const Self& self, const GroupOptions& options, RecoveredLog recovered,
+          std::unique_ptr<Machine> machine, const SnapshotMeta& applied,
+          lifecycle::FirstState first, const Ports& ports);
 
   // replica.cpp
-  Part part();
-  Instant now() override;
+  Instant now();
   void carry_out(core::Ready& ready);
   void send(const Message& message);
   void persist(const PersistWork& work);
@@ -142,31 +152,42 @@ class Replica final : Owner {
   void fail_if_too_old();
   void out_of_memory();
   void maintain_version();
+  void tell_versions(NodeId peer);
+  void tell_trouble(Instant now);
   void follow_preference();
   void contradicted(NodeId by, const std::string& how);
   void disconnect_stranger(NodeId peer, const std::string& why);
-  void wake() override;
+  void wake();
+
+  // status.cpp
   std::pair<std::size_t, std::size_t> voters_in_reach() const;
   Error no_leader() const;
+  void add_health(Status& status, Instant now) const;
 
   // advancing.cpp
-  bool takes_replies() const override;
-  void applied(const std::vector<EntryPtr>& entries, std::vector<Outcome> outcomes) override;
+  lifecycle::Circumstances circumstances() override;
+  void machine_changed() override;
+  void prepare(const lifecycle::Job& job, lifecycle::Workpiece& piece) override;
+  void job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) override;
+  void applied(const std::vector<EntryPtr>& entries, std::vector<Outcome> outcomes);
   void drop_overtaken(EntryId applied);
   void machine_reached(Index index);
+  void fetch_snapshot(const core::SnapshotWanted& wanted);
   void snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result);
   void replace_state(const SnapshotInfo& file);
-  void restored(const SnapshotInfo& file) override;
-  void snapshot_taken(const Result<void>& result, Index upto) override;
+  void restored(const SnapshotInfo& file);
+  void snapshot_taken(const Result<void>& result, Index upto);
   void tell_durable_callers();
   void maintain_log();
 
   // requests.cpp
   Instant default_deadline_from_now();
   Ticket start(Caller&& caller);
-  std::optional<Error> reason_to_refuse(const Caller& caller) const;
-  std::optional<Error> shortage() const override;
-  std::optional<Error> reason_to_refuse(const Command& command) const;
+  bool may_begin_at_once(const Caller& caller);
+  bool may_send_proposals();
+  std::optional<Error> reason_to_refuse(const Caller& caller, bool begins) const;
+  std::optional<Error> shortage() const;
+  std::optional<Error> reason_to_refuse(const Command& command, bool begins) const;
   void begin(Ticket ticket);
   void begin(Ticket ticket, Proposal& proposal);
   void begin(Ticket ticket, Read& read);
@@ -174,6 +195,7 @@ class Replica final : Owner {
   void begin(Ticket ticket, Transfer& transfer);
   void begin(Ticket, TakeSnapshot&) {}  // Needs no leader.
   void begin(Ticket, Wait&) {}
+  void begin(Ticket, LogRead&) {}
   void entry_applied(Ticket ticket, Outcome& outcome);
   void tell_if_simple_again();
   void granted(const core::ReadGrant& grant);
@@ -197,7 +219,7 @@ class Replica final : Owner {
   // forwarding.cpp
   bool leads() const;
   Error not_leading() const;
-  void start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry);
+  bool start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry);
   void on(NodeId from, ProposeRequest request);
   void on(NodeId from, const ReadRequest& request);
   void on(NodeId from, ChangeRequest request, Reply reply);
@@ -213,54 +235,60 @@ class Replica final : Owner {
   void tell_address();
 
   // waiting.cpp
-  Ticket await(Event event, AnyDone done);
+  Ticket await(Event event, AnyDone done, Wait wait = {});
   Term term_of_leadership() const;
   void tell_waiting();
+  void tell_rulings();
   void ask_for_comparison();
+
+  // log_reading.cpp
+  static util::UniqueFunction<void(const Machine&)> find_skipped(const LogRead& read);
+  void read_entries(Ticket ticket);
 
   // sleeping.cpp
   bool is_quiet(Instant now) const;
   bool needs_to_wake(Instant now) const;
+  bool is_gone(const core::Progress& peer, Instant now) const;
   bool may_peers_sleep(Instant now) const;
   void sleep_if_idle();
-  void hear_echoes(Instant since);
   void wake_peers();
 
   // healing.cpp
   void tick_integrity(Instant now);
-  void condemn(const Comparisons::Finding& finding);
-  void state_is_bad(const Error& why) override;
-  void lose_state(const Error& why);
-  void release_callers_of_machine();
-  void healed();
+  void state_lost();
+  std::optional<Error> damage() const;
+  std::optional<Error> refusal_without_state() const;
+  void heard_from_source(NodeId from, const HealReply& reply);
   HealReply help_to_heal(NodeId peer, const HealRequest& request);
 
   const Self self_;
   const GroupOptions options_;
   Ports ports_;
-  std::unique_ptr<Machine> machine_;
   core::Core core_;
   core::Previous previous_;
-  SerialQueue machine_queue_;
   SerialQueue files_queue_;
+  lifecycle::MachineRunner machine_;
   SnapshotSender sender_;
   SnapshotReceiver receiver_;
   Versions versions_;
   Preference preference_{options_, core_, versions_};
   Comparisons comparisons_;
-  LogSizes sizes_{options_.retention.snapshot_log_bytes};
   Counters counters_;
   Index reached_;  ///< Applied by the machine, as known on this thread.
-  Applier applier_;
+  const Index committed_at_start_;
   Snapshots snapshots_;
   Compaction compaction_;
-  std::optional<Healer> healer_;  ///< While the state is damaged.
+  std::optional<Healer> healer_;  ///< Follows from the machine's condition: see machine_changed().
+  /// Peers that heal: HealRequest::confirmed_after, and this log's end when they first asked so.
+  std::map<NodeId, std::pair<Index, Index>> borrowers_;
 
-  Callers callers_;
   /// Number of the last request to another node. Begins at random: with a new directory boots are
   /// counted anew, and answers to the former one must fit no request.
   std::uint64_t last_question_;
-  Instant ask_again_at_{};  ///< After a forwarded request was refused.
+  Callers callers_;
+  Term chain_term_;                                ///< Of the present chain of proposals.
+  std::map<NodeId, std::uint64_t> broken_chains_;  ///< Of peers; see Callers.
+  Instant ask_again_at_{};                         ///< After a forwarded request was refused.
   LeaderClock leader_clock_;
   std::set<NodeId> connected_;
 
@@ -289,7 +317,6 @@ class Replica final : Owner {
 
   std::optional<Instant> asleep_since_;
   std::optional<SleepRequest> sleep_asked_;  ///< By the leader, in this turn.
-  std::map<NodeId, Message> echoes_;  ///< Each peer's last answer to a heartbeat during the sleep.
   std::vector<NodeId> to_wake_;
   Instant busy_at_{};  ///< The last request, entry or waking.
   Index last_when_busy_;
@@ -298,6 +325,7 @@ class Replica final : Owner {
   Instant fetch_again_at_{};
 
   Instant last_maintenance_{};
+  std::optional<Instant> tell_trouble_at_;
   std::optional<Instant> absurd_term_logged_;
 };
 

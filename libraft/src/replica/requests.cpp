@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "core/membership_change.hpp"
-#include "replica/guarded.hpp"
 #include "replica/replica.hpp"
 
 namespace raft::replica {
@@ -71,9 +70,12 @@ Ticket Replica::submit(Proposal&& proposal, Instant deadline, Proposal::Done don
 Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
   Caller caller{Read{level == ReadLevel::lease, std::move(function)}, std::move(done), deadline};
   if (level != ReadLevel::stale) return start(std::move(caller));
+  // A replica that replays its log shows nothing older than what it knew to be committed.
+  const bool is_replaying = reached_ < committed_at_start_;
   caller.event = {Awaited::function};
+  if (is_replaying) caller.event = {Awaited::machine, committed_at_start_.value};
   const Ticket ticket = start(std::move(caller));
-  if (callers_.find(ticket) != nullptr) serve(ticket);
+  if (callers_.find(ticket) != nullptr && !is_replaying) serve(ticket);
   return ticket;
 }
 
@@ -92,14 +94,15 @@ void Replica::cancel(Ticket ticket) {
 }
 
 Ticket Replica::start(Caller&& caller) {
-  std::optional<Error> refusal = reason_to_refuse(caller);
-  const bool needs_leader = caller.event.what == Awaited::leader;
+  wake_up();
+  const bool begins = caller.event.what == Awaited::leader && may_begin_at_once(caller);
+  std::optional<Error> refusal = reason_to_refuse(caller, begins);
   caller.asked = busy_at_ = now();
   if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
   if (refusal) {
     answer(ticket, *std::move(refusal));
-  } else if (needs_leader && core_.is_leader()) {
+  } else if (begins) {
     begin(ticket);
     if (!core_.has_ready()) return ticket;
   }
@@ -107,7 +110,29 @@ Ticket Replica::start(Caller&& caller) {
   return ticket;
 }
 
-std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
+/// A proposal of this node never passes an earlier one that waits or may be sent again.
+bool Replica::may_begin_at_once(const Caller& caller) {
+  if (!core_.is_leader()) return false;
+  if (caller.from || !std::holds_alternative<Proposal>(caller.request)) return true;
+  return !callers_.waiting_for({Awaited::leader}) && may_send_proposals();
+}
+
+/// See Callers. An entry that is committed keeps its place, however long the machine takes.
+bool Replica::may_send_proposals() {
+  if (std::exchange(chain_term_, core_.term()) != core_.term()) callers_.end_chain();
+  if (!callers_.has_former_chain()) return true;
+  for (const Ticket ticket : callers_.all(Awaited::entry)) {
+    Caller& caller = callers_.at(ticket);
+    if (caller.chain == 0) continue;
+    const EntryId id = std::get<Proposal>(caller.request).entry->id();
+    if (id.index <= core_.commit() && core_.log().term_at(id.index) == id.term) {
+      callers_.leave_chain(caller);
+    }
+  }
+  return !callers_.has_former_chain();
+}
+
+std::optional<Error> Replica::reason_to_refuse(const Caller& caller, bool begins) const {
   const Request& request = caller.request;
   if (caller.from && !leads()) return not_leading();
   if (failure_) return refusal_after(*failure_, core_);
@@ -115,11 +140,11 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
   if (std::holds_alternative<Transfer>(request)) return std::nullopt;
   if (stopping_) return Error{Errc::stopped, "the group is shutting down"};
   if (std::holds_alternative<Wait>(request)) return std::nullopt;
-  if (healer_) return Error{Errc::healing, healer_->damage().detail};
+  if (healer_) return refusal_without_state();
   if (const Term term = bound_term(caller); term != Term{} && (!leads() || term != core_.term())) {
     return Error{Errc::not_leader, "this node does not lead in term " + to_string(term)};
   }
-  if (std::holds_alternative<TakeSnapshot>(request)) return std::nullopt;
+  if (std::holds_alternative<TakeSnapshot>(request) || only_waits(request)) return std::nullopt;
   if (std::holds_alternative<Read>(request)) {
     const bool is_stale = caller.event.what == Awaited::function;
     if (is_stale || callers_.reads() < options_.limits.pending_reads_max) return std::nullopt;
@@ -133,16 +158,17 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller) const {
   if (callers_.writes() >= options_.limits.pending_proposals_max) {
     return Error{Errc::busy, "too many writes are waiting"};
   }
-  if (proposal != nullptr) return reason_to_refuse(proposal->command);
+  if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
   const Result<void> checked = core::check_size(std::get<Change>(request).what);
   return checked ? std::nullopt : std::optional(checked.error());
 }
 
 std::optional<Error> Replica::shortage() const {
-  return applier_.shortage() ? applier_.shortage() : ports_.storage.shortage();
+  const lifecycle::Shortage* const lack = machine_.state().shortage();
+  return lack != nullptr ? lack->error : ports_.storage.shortage();
 }
 
-std::optional<Error> Replica::reason_to_refuse(const Command& command) const {
+std::optional<Error> Replica::reason_to_refuse(const Command& command, bool begins) const {
   if (command.client.size() > client_bytes_max) {
     return Error{Errc::invalid_argument, "a client's name has at most 64 bytes"};
   }
@@ -154,7 +180,7 @@ std::optional<Error> Replica::reason_to_refuse(const Command& command) const {
                                       " bytes, and command_bytes_max is " +
                                       std::to_string(options_.limits.command_bytes_max)};
   }
-  const bool is_logged_at_once = core_.is_leader() && !core_.leader_state()->transfer;
+  const bool is_logged_at_once = begins && !core_.leader_state()->transfer;
   if (!is_logged_at_once && !callers_.has_room(command.bytes.size())) {
     return Error{Errc::busy, "too many commands are waiting for the leader"};
   }
@@ -173,6 +199,7 @@ void Replica::begin(Ticket ticket, Proposal& proposal) {
   if (proposal.machine_version > core_.membership().membership->version.machine) {
     return answer(ticket, Errc::version_too_old);
   }
+  if (proposal.is_behind_refused) return refused(ticket, {Errc::dropped, {}});
   const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), now());
   if (!entry) return answer(ticket, entry.error());
   proposal.entry = core_.log().entry(entry->index);
@@ -248,27 +275,17 @@ void Replica::granted(Ticket ticket, Index index) {
   callers_.wait_for(ticket, {Awaited::machine, index.value});
 }
 
+/// The machine has applied what the caller has waited for.
 void Replica::serve(Ticket ticket) {
-  if (healer_) return answer(ticket, Errc::healing);
-  Read& read = std::get<Read>(callers_.at(ticket).request);
-  if (!read.function) return answer(ticket, Applied{});
-  auto run = std::make_shared<Read>(std::exchange(read, {}));
+  const Request& request = callers_.at(ticket).request;
+  if (std::holds_alternative<Wait>(request)) return answer(ticket, Applied{});
+  if (std::optional<Error> refusal = refusal_without_state()) {
+    return answer(ticket, *std::move(refusal));
+  }
+  const auto* read = std::get_if<Read>(&request);
+  if (read != nullptr && !read->function) return answer(ticket, Applied{});
   callers_.wait_for(ticket, {Awaited::function});
-  auto result = std::make_shared<Result<void>>();
-  machine_queue_.run(
-      [this, run, result] {
-        *result = machine_->check_whole();
-        if (!*result) return;
-        // A read changes no state, so an exception fails this read only.
-        *result = guarded(Errc::invalid_argument, "the read", [&]() -> Result<void> {
-          run->function(run->index);
-          return {};
-        });
-      },
-      [this, ticket, result] {
-        if (callers_.find(ticket) == nullptr) return;  // Cancelled or timed out.
-        answer(ticket, *result ? Result<Applied>(Applied{}) : result->error());
-      });
+  machine_.handle(lifecycle::ReadAsked{ticket});
 }
 
 // --- without a leader, and with another one ---
@@ -281,10 +298,16 @@ void Replica::ask_leader() {
   if (core_.is_leader() && (core_.leader_state()->transfer || healer_)) return;
   std::vector<Ticket> readers;
   ReadRequest question{{}, true};
+  const bool sends_proposals = may_send_proposals();
   for (const Ticket ticket : callers_.all(Awaited::leader)) {
     const Caller& caller = callers_.at(ticket);
+    const Term term = bound_term(caller);
     if (is_handed_over(caller, leader)) {
       answer(ticket, Applied{});
+    } else if (term != Term{} && (!core_.is_leader() || term != core_.term())) {
+      answer(ticket, Errc::not_leader);
+    } else if (!sends_proposals && std::holds_alternative<Proposal>(caller.request)) {
+      continue;
     } else if (core_.is_leader()) {
       begin(ticket);
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
@@ -310,8 +333,12 @@ void Replica::pass_on(Ticket ticket, NodeId leader) {
       return answer(ticket, Errc::version_too_old);
     }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);
-    question = {id, std::exchange(proposal->command, {}), proposal->machine_version, expiry,
-                proposal->frees_space};
+    question = {id,
+                std::exchange(proposal->command, {}),
+                proposal->machine_version,
+                expiry,
+                proposal->frees_space,
+                callers_.chain()};
     ports_.transport.send(group(), message);
     proposal->command = std::move(question.command);  // Another leader may have to be asked.
   } else if (const auto* change = std::get_if<Change>(&request)) {

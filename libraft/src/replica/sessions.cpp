@@ -99,10 +99,10 @@ Sessions::Client& Sessions::add(const Request& request, Reply reply) {
   const auto [found, is_new] = clients_.try_emplace(name);
   if (is_new) bytes_ += client_bytes + name.size();
   Client& client = found->second;
-  by_silence_.erase({client.last_heard, name});
+  peers_of(client).erase({client.last_heard, name});
   client.last_heard = std::max(client.last_heard, reply.time);
-  by_silence_.insert({client.last_heard, name});
   client.highest = std::max(client.highest, sequence);
+  peers_of(client).insert({client.last_heard, name});
   const std::size_t size = reply.bytes ? reply.bytes->size() : 0;
   bytes_ += reply_bytes + size;
   if (size > tiny_reply_bytes) droppable_.emplace(size, request);
@@ -110,9 +110,24 @@ Sessions::Client& Sessions::add(const Request& request, Reply reply) {
   return client;
 }
 
+const Sessions::BySilence::value_type& Sessions::quietest() const {
+  if (newcomers_.empty() || regulars_.empty()) {
+    return *(newcomers_.empty() ? regulars_ : newcomers_).begin();
+  }
+  return std::min(*newcomers_.begin(), *regulars_.begin());
+}
+
+Duration Sessions::longest_silence(LogTime time) const {
+  return clients_.empty() ? Duration{0} : time.since_founding - quietest().first.since_founding;
+}
+
 void Sessions::make_room() {
-  while (clients_.size() > sessions_max || (!is_raised_ && bytes_ > sessions_bytes_max)) {
-    end(by_silence_.begin()->second);
+  while ((!counts_apart_ && clients_.size() > sessions_max) ||
+         (!is_raised_ && bytes_ > sessions_bytes_max)) {
+    end(quietest().second);
+  }
+  for (const BySilence* kind : {&newcomers_, &regulars_}) {
+    while (kind->size() > sessions_max) end(kind->begin()->second);
   }
   while (bytes_ > sessions_bytes_max && !droppable_.empty()) {
     const Request largest = droppable_.rbegin()->second;
@@ -136,16 +151,13 @@ void Sessions::forget_first(const Bytes& name, Client& client) {
 }
 
 void Sessions::expire(LogTime time) {
-  while (!by_silence_.empty() &&
-         by_silence_.begin()->first.since_founding + session_lifetime < time.since_founding) {
-    end(by_silence_.begin()->second);
-  }
+  while (longest_silence(time) > session_lifetime) end(quietest().second);
 }
 
 void Sessions::end(const Bytes& client) {
   const Bytes name = client;  // The argument may live in what is erased.
   const auto found = clients_.find(name);
-  by_silence_.erase({found->second.last_heard, name});
+  peers_of(found->second).erase({found->second.last_heard, name});
   while (!found->second.replies.empty()) forget_first(name, found->second);
   bytes_ -= client_bytes + name.size();
   clients_.erase(found);

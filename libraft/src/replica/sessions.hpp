@@ -40,6 +40,9 @@ class Sessions {
 
   /// From now on the rules and records of libraft's version 2 apply.
   void raise();
+  /// From now on `sessions_max` holds twice, as in version 3: for the clients that have only sent
+  /// number 1, and for the others.
+  void count_newcomers_apart() { counts_apart_ = true; }
 
   /// Judges a command with a client; also ends sessions that were silent too long.
   Verdict judge(const Command& command, LogTime time);
@@ -49,10 +52,7 @@ class Sessions {
 
   std::size_t size() const { return clients_.size(); }
   /// For how long the least recently active client has been silent at `time`; 0 without clients.
-  Duration longest_silence(LogTime time) const {
-    if (by_silence_.empty()) return {};
-    return time.since_founding - by_silence_.begin()->first.since_founding;
-  }
+  Duration longest_silence(LogTime time) const;
 
   /// The records that changed since the last call, for a durable machine: one for each client in
   /// version 1, one for each reply in version 2.
@@ -74,8 +74,12 @@ class Sessions {
     std::uint64_t highest = 0;               ///< Sequence.
     std::map<std::uint64_t, Reply> replies;  ///< The newest `session_window`.
   };
-  using Request = std::pair<Bytes, std::uint64_t>;  ///< Client and sequence.
+  using Request = std::pair<Bytes, std::uint64_t>;        ///< Client and sequence.
+  using BySilence = std::set<std::pair<LogTime, Bytes>>;  ///< The longest silent first.
 
+  BySilence& peers_of(const Client& client) { return client.highest > 1 ? regulars_ : newcomers_; }
+  /// Of all clients; there is one.
+  const BySilence::value_type& quietest() const;
   Client& add(const Request& request, Reply reply);
   void forget_first(const Bytes& name, Client& client);
   void drop(const Request& request, Reply& reply);
@@ -88,9 +92,11 @@ class Sessions {
 
   std::map<Bytes, Client> clients_;
   std::size_t bytes_ = 0;  ///< Depends on the clients alone, so that all replicas agree.
-  std::set<std::pair<LogTime, Bytes>> by_silence_;       ///< The longest silent first.
+  BySilence newcomers_;    ///< Have only sent number 1.
+  BySilence regulars_;
   std::set<std::pair<std::size_t, Request>> droppable_;  ///< Replies by size, but for tiny ones.
   bool is_raised_ = false;
+  bool counts_apart_ = false;
   bool tracks_changes_;
   std::set<Bytes> changed_clients_;    ///< Records of version 1.
   std::set<Request> changed_replies_;  ///< Records of version 2.

@@ -11,15 +11,21 @@ namespace raft::replica {
 bool Replica::is_quiet(Instant now) const {
   const Index last = core_.log().last_index();
   return core_.commit() == last && reached_ == last && !core_.waits_for_disk() &&
-         callers_.only_wait() && callers_.all(Awaited::comparison).empty() && !stopping_ &&
-         !healer_ && (is_address_told_ || self_.address.empty()) && machine_queue_.is_idle() &&
+         callers_.only_wait() && callers_.all(Awaited::comparison).empty() &&
+         callers_.all(Awaited::ruling).empty() && !stopping_ &&
+         (is_address_told_ || self_.address.empty()) && machine_.state().is_idle() &&
          files_queue_.is_idle() && snapshots_.is_idle() && compaction_.is_idle() &&
-         sender_.is_idle() && receiver_.is_idle() && !needs_to_wake(now);
+         sender_.is_idle() && receiver_.is_idle() && !preference_.outranks_leader() &&
+         !needs_to_wake(now);
 }
 
 /// The host asks a sleeping replica this once a second.
 bool Replica::needs_to_wake(Instant now) const {
-  return shortage() || machine_->damage() || !comparisons_.is_idle(now);
+  return shortage() || machine_.has_trouble() || !comparisons_.is_idle(now);
+}
+
+bool Replica::is_gone(const core::Progress& peer, Instant now) const {
+  return now - peer.last_heard >= options_.timing.election_timeout;
 }
 
 /// Each peer has the whole log and sends node heartbeats, or is gone and will speak up when it is
@@ -29,23 +35,22 @@ bool Replica::may_peers_sleep(Instant now) const {
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || membership.version.library < 2) return false;
   if (versions_.agreed(membership) != membership.version) return false;
-  const auto is_gone = [&](const core::Progress& peer) {
-    return now - peer.last_heard >= options_.timing.election_timeout;
-  };
   for (const auto& [id, peer] : leader.peers) {
     const Member* const member = membership.find(id);
     if (member == nullptr) return false;
-    if (is_gone(peer)) {
+    if (is_gone(peer, now)) {
       if (connected_.contains(id) && peer.match < core_.commit()) return false;
       continue;
     }
+    // Answers that come during the sleep are dropped, and its silence goes on afterwards.
+    if (now - peer.last_heard >= 2 * options_.timing.heartbeat) return false;
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
     if (!versions_.priority_of(id)) return false;  // Its versions are still to be asked for.
     if (member->promote && member->role == Role::learner) return false;
   }
   return core::has_quorum(
-      membership, [&](NodeId id) { return id == self_.id || !is_gone(leader.peers.at(id)); });
+      membership, [&](NodeId id) { return id == self_.id || !is_gone(leader.peers.at(id), now); });
 }
 
 /// At the end of a turn, when the core has nothing left to do.
@@ -73,7 +78,7 @@ void Replica::sleep_if_idle() {
   asleep_since_ = now;
   const SleepRequest request{core_.term(), core_.commit()};
   for (const auto& [id, peer] : core_.leader_state()->peers) {
-    if (connected_.contains(id))
+    if (connected_.contains(id) && !is_gone(peer, now))
       ports_.transport.send(group(), ServiceMessage{self_.id, id, request});
   }
 }
@@ -87,7 +92,6 @@ void Replica::wake_up(NodeId by) {
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
-    hear_echoes(*since);
   } else {
     const std::optional<LastHeartbeat> heard = ports_.driver.last_heartbeat(core_.leader());
     core_.stood_still(std::max(heard ? heard->silent_since : now, *since) - *since);
@@ -96,19 +100,6 @@ void Replica::wake_up(NodeId by) {
   }
   std::erase(to_wake_, by);
   wake();
-}
-
-/// After a short sleep, the answers that came during it are the latest that peers have given.
-/// They count as of its beginning, and without their rounds: they confirm no read and no lease.
-void Replica::hear_echoes(Instant since) {
-  for (auto& [id, echo] : std::exchange(echoes_, {})) {
-    const core::Leader* const leader = core_.leader_state();
-    if (leader == nullptr) return;
-    const auto peer = leader->peers.find(id);
-    if (peer == leader->peers.end() || since <= peer->second.last_heard) continue;
-    std::get<HeartbeatReply>(echo.body).mark.round = {};
-    core_.receive(echo, since, ports_.transport.is_proven(id));
-  }
 }
 
 /// Also after a failure, of which sleeping peers would never learn otherwise.

@@ -82,6 +82,12 @@ void SnapshotReceiver::received(NodeId from, Chunk chunk) {
   write_next(transfer);
 }
 
+// On a slow link the requests are not lost, but wait: to repeat them would send the bytes twice.
+void SnapshotReceiver::bytes_arrived(NodeId from, Instant at) {
+  if (!current_ || from != current_->wanted.from || current_->finishing) return;
+  current_->last_progress = std::max(current_->last_progress, at);
+}
+
 void SnapshotReceiver::write_next(const TransferPtr& transfer) {
   const auto next = transfer->early.find(transfer->queued);
   if (next == transfer->early.end()) return;

@@ -27,6 +27,8 @@ class SnapshotReceiver {
 
   void start(const core::SnapshotWanted& wanted);
   void received(NodeId from, Chunk chunk);
+  /// Bytes of some chunk, perhaps another group's, have come from that node.
+  void bytes_arrived(NodeId from, Instant at);
   /// Requests missing chunks again, and ends the transfer if the sender stays silent.
   void tick();
 

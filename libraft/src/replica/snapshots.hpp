@@ -2,28 +2,32 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 
-#include "replica/part.hpp"
+#include "replica/lifecycle/machine_runner.hpp"
+#include "replica/log_sizes.hpp"
 #include "replica/snapshot_sender.hpp"
 
 namespace raft::replica {
 
-class Snapshots : Part {
+class Snapshots {
  public:
-  Snapshots(const Part& part, SerialQueue& files_queue, SnapshotSender& sender,
-            std::optional<SnapshotInfo> newest);
+  /// An attempt at a snapshot has ended, for those who asked when at most `upto` was applied.
+  using Taken = util::UniqueFunction<void(const Result<void>&, Index upto)>;
 
-  /// Takes a snapshot, unless one is being taken.
+  Snapshots(const core::Core& core, const Retention& retention, const Ports& ports,
+            lifecycle::MachineRunner& machine, SerialQueue& files_queue, SnapshotSender& sender,
+            Taken taken);
+
+  /// Asks for a capture, unless a snapshot is being written.
   void start();
-  /// On the leader, lets the next node take one if the log is long.
-  void give_turns();
-  void take_turn();
+  void captured(Capture capture);
+  /// The state is lost: its snapshots are neither finished nor offered.
+  void abandon();
   /// Takes and removes what is due. Returns how far the machine gets without the log at a restart.
-  Index maintain(bool is_asked_for);
+  Index maintain(const LogSizes& sizes, bool is_asked_for);
 
   /// Keeps a peer's file until the core has it installed.
   void received(const SnapshotInfo& file) { received_[file.meta.last.index] = file; }
@@ -33,43 +37,36 @@ class Snapshots : Part {
   void remove_old_files();
   /// Replaces the newest file if it is corrupt.
   void verify_newest();
-  void forget_newest() { newest_.reset(); }
 
-  bool is_idle() const { return !is_taking_ && turns_.empty(); }
+  bool is_idle() const { return writing_ == nullptr; }
   /// False during the pause after a failed attempt.
-  bool may_start(Instant now) const { return now >= no_start_before_; }
+  bool may_start() const { return ports_.driver.now() >= no_start_before_; }
   std::uint64_t newest_bytes() const { return newest_ ? newest_->bytes : 0; }
+  std::uint64_t count() const { return count_; }
 
  private:
   struct OwnSnapshot;
 
-  void no_capture(const Error& error);
-  void write_snapshot(std::shared_ptr<Capture> capture);
-  void write_on(std::shared_ptr<OwnSnapshot> own);
-  void snapshot_written(const SnapshotInfo& written);
+  void write_on();
   void snapshot_is_there(const SnapshotInfo& file);
   void no_snapshot(const Error& error);
-  void end_taking(const Result<void>& result, Index upto);
-  Duration time_to_write_snapshot() const;
-  bool is_log_long(Index since, std::uint64_t halves) const;
-  bool is_snapshot_due(std::uint64_t halves) const;
+  bool is_due(const LogSizes& sizes) const;
 
+  const core::Core& core_;
+  const Retention retention_;
+  const Ports ports_;
+  lifecycle::MachineRunner& machine_;
   SerialQueue& files_queue_;
   SnapshotSender& sender_;
+  Taken taken_;
 
   std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
-  bool is_taking_ = false;
-  Duration pause_{};  ///< Grows while own snapshots fail.
+  std::shared_ptr<OwnSnapshot> writing_;
+  std::uint64_t count_ = 0;  ///< Written here.
+  Duration pause_{};         ///< Grows while own snapshots fail.
   Instant no_start_before_{};
-  Instant begun_{};
-  Duration took_{};  ///< The last own one.
   Instant no_verifying_before_{};
-
-  // On the leader: the nodes that have yet to write a snapshot in this round, itself last.
-  std::deque<NodeId> turns_;
-  Index round_;  ///< Applied index at its start, for durable machines.
-  Instant next_turn_{};
 };
 
 }  // namespace raft::replica

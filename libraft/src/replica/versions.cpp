@@ -12,6 +12,8 @@ constexpr Duration pause_between_version_requests = std::chrono::seconds(1);
 /// Requests are counted, not time, so that a node that has stalled itself accuses no peer.
 constexpr std::uint64_t unanswered_max = 3;
 
+constexpr Duration hold_outlasts_member = std::chrono::minutes(10);
+
 Error too_old(NodeId node, const std::string& newest, ClusterVersion cluster) {
   return {Errc::newer_format, "the cluster has version " + to_string(cluster) + ", but node " +
                                   to_string(node) + " runs at most " + newest +
@@ -59,6 +61,13 @@ Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
       connected_(connected) {}
 
 void Versions::ask(const Membership& membership, Instant now) {
+  for (auto& [id, hold] : holds_) {
+    const bool is_removed = membership.find(id) == nullptr;
+    hold.removed_at = is_removed ? std::optional(hold.removed_at.value_or(now)) : std::nullopt;
+  }
+  std::erase_if(holds_, [&](const auto& item) {
+    return now - item.second.removed_at.value_or(now) > hold_outlasts_member;
+  });
   for (const Member& member : membership.members) {
     if (member.id == id_ || transport_.version_with(member.id) < 2) continue;
     Peer& peer = peers_[member.id];
@@ -69,13 +78,30 @@ void Versions::ask(const Membership& membership, Instant now) {
   }
 }
 
-void Versions::answer(NodeId to) { transport_.send(group_, ServiceMessage{id_, to, own_}); }
+void Versions::answer(NodeId to, const Health& health, bool is_full) {
+  own_.health = health;
+  own_.is_full = is_full;
+  transport_.send(group_, ServiceMessage{id_, to, own_});
+}
 
 void Versions::answered(NodeId from, const VersionReply& reply) {
   const auto asked = peers_.find(from);
   if (asked == peers_.end()) return;
   asked->second.reply = reply;
   asked->second.unanswered = 0;
+  if (reply.accepted == reply.newest) {
+    holds_.erase(from);
+  } else {
+    holds_.insert_or_assign(from, KnownHold{reply.accepted});
+  }
+}
+
+const VersionReply* Versions::probed(NodeId peer) const {
+  const auto asked = peers_.find(peer);
+  if (!probes_ || asked == peers_.end() || asked->second.unanswered > unanswered_max)
+    return nullptr;
+  const std::optional<VersionReply>& reply = asked->second.reply;
+  return reply ? &*reply : nullptr;
 }
 
 MemberVersion Versions::of(const Member& member) const {
@@ -96,6 +122,7 @@ ClusterVersion Versions::agreed(const Membership& membership) const {
   for (const Member& member : membership.members) {
     shared = older_of(shared, of(member).accepted.value_or(membership.version));
   }
+  for (const auto& [id, hold] : holds_) shared = older_of(shared, hold.accepted);
   return newer_of(shared, membership.version);
 }
 
@@ -121,7 +148,7 @@ std::optional<std::uint32_t> Versions::priority_of(NodeId peer) const {
 std::string Versions::waits_for(const Membership& membership) const {
   std::string text;
   if (membership.version.covers(own_.newest)) return text;
-  for (const auto& [id, newest, accepted, is_silent] : of_members(membership)) {
+  for (const auto& [id, newest, accepted, is_silent, health] : of_members(membership)) {
     if (accepted && accepted->covers(own_.newest)) continue;
     text += (text.empty() ? "node " : "; node ") + to_string(id);
     if (!newest || !accepted) {
@@ -131,6 +158,11 @@ std::string Versions::waits_for(const Membership& membership) const {
     } else {
       text += " runs version " + to_string(*newest);
     }
+  }
+  for (const auto& [id, hold] : holds_) {
+    if (membership.find(id) != nullptr) continue;
+    text += (text.empty() ? "node " : "; node ") + to_string(id) + " held version " +
+            to_string(hold.accepted) + ", and was removed less than ten minutes ago";
   }
   return text;
 }

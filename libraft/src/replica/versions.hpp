@@ -41,7 +41,7 @@ class Versions {
   /// Asks the members that have not answered yet, or all with GroupOptions::probe_members. To be
   /// called now and then.
   void ask(const Membership& membership, Instant now);
-  void answer(NodeId to);
+  void answer(NodeId to, const Health& health, bool is_full);
   void answered(NodeId from, const VersionReply& reply);
   /// The connection to the peer has ended, or was replaced.
   void forget(NodeId peer) { peers_.erase(peer); }
@@ -51,6 +51,11 @@ class Versions {
   std::vector<MemberVersion> of_members(const Membership& membership) const;
   /// GroupOptions::priority of a peer. Absent: it is not connected, or has not told it yet.
   std::optional<std::uint32_t> priority_of(NodeId peer) const;
+  /// Of this node. Peers learn of a change with the next answer().
+  std::uint32_t priority() const { return own_.priority; }
+  void set_priority(std::uint32_t priority) { own_.priority = priority; }
+  /// With GroupOptions::probe_members, the last answer of a member that is not silent.
+  const VersionReply* probed(NodeId peer) const;
   /// See Status::version_waits_for.
   std::string waits_for(const Membership& membership) const;
 
@@ -61,15 +66,23 @@ class Versions {
     std::uint64_t unanswered = 0;  ///< Requests since the last reply.
   };
 
+  /// A member's hold_version. It outlasts the member's removal for a while, since a node that is
+  /// replaced is removed first.
+  struct KnownHold {
+    ClusterVersion accepted;
+    std::optional<Instant> removed_at{};
+  };
+
   MemberVersion of(const Member& member) const;
 
   const NodeId id_;
   const GroupId group_;
   const bool probes_;
-  const VersionReply own_;
+  VersionReply own_;
   Transport& transport_;
   const std::set<NodeId>& connected_;  ///< As the replica has been told.
   std::map<NodeId, Peer> peers_;       ///< Those that were asked on their present connection.
+  std::map<NodeId, KnownHold> holds_;
 };
 
 }  // namespace raft::replica

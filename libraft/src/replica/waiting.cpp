@@ -23,14 +23,39 @@ Ticket Replica::compare(Done done) {
   if (callers_.find(ticket) == nullptr) return ticket;
   if (!options_.integrity.compare) {
     answer(ticket, Error{Errc::invalid_argument, "integrity.compare is off"});
-  } else if (healer_) {
-    answer(ticket, Errc::healing);
+  } else if (std::optional<Error> refusal = refusal_without_state()) {
+    answer(ticket, *std::move(refusal));
   }
   return ticket;
 }
 
-Ticket Replica::await(Event event, AnyDone done) {
-  Caller caller{Wait{}, std::move(done)};
+Ticket Replica::trust_state(NodeId trusted, Done done) {
+  const Ticket ticket =
+      await({Awaited::ruling, core_.commit().next().value}, std::move(done), Wait{trusted});
+  if (callers_.find(ticket) == nullptr) return ticket;
+  const Membership& membership = *core_.membership().membership;
+  if (!options_.integrity.compare) {
+    answer(ticket, Error{Errc::invalid_argument, "integrity.compare is off"});
+  } else if (membership.find(trusted) == nullptr) {
+    answer(ticket, Error{Errc::invalid_argument, "node " + to_string(trusted) + " is no member"});
+  } else if (std::optional<Error> refusal = refusal_without_state()) {
+    answer(ticket, *std::move(refusal));
+  } else if (core_.log().membership_at(core_.commit()).membership->version.library < 3) {
+    answer(ticket, Errc::version_too_old);
+  } else if (!comparisons_.is_split()) {
+    answer(ticket, Error{Errc::conflict, "this node knows of no comparison with a split"});
+  }
+  return ticket;
+}
+
+Ticket Replica::await_applied(Index index, Done done) {
+  const Ticket ticket = await({Awaited::applied, index.value}, std::move(done));
+  if (callers_.find(ticket) != nullptr && index <= reached_) serve(ticket);
+  return ticket;
+}
+
+Ticket Replica::await(Event event, AnyDone done, Wait wait) {
+  Caller caller{wait, std::move(done)};
   caller.event = event;
   return start(std::move(caller));
 }
@@ -45,7 +70,10 @@ void Replica::tell_waiting() {
     while (const auto ticket = callers_.waiting_up_to(upto)) answer(*ticket, Applied{{}, what});
   };
   tell({Awaited::comparison, comparisons_.ended().value}, {});
-  tell({Awaited::membership, applied_membership_.index.value}, {});
+  // The log of a replica that has returned has memberships of its former life, or of its id's.
+  if (const auto named = core_.named_by(); named && applied_membership_.index >= *named) {
+    tell({Awaited::membership, applied_membership_.index.value}, {});
+  }
   const Term term = term_of_leadership();
   if (term != Term{}) tell({Awaited::leadership}, {term, reached_});
   for (const Ticket ticket : callers_.all(Awaited::abdication)) {
@@ -54,7 +82,27 @@ void Replica::tell_waiting() {
   }
 }
 
+/// Before this replica may lose its state by that comparison.
+void Replica::tell_rulings() {
+  const Comparisons::Ruling& ruling = comparisons_.last_ruling();
+  while (const auto ticket = callers_.waiting_up_to({Awaited::ruling, ruling.index.value})) {
+    const std::string node = "node " + to_string(ruling.trusted);
+    if (std::get<Wait>(callers_.at(*ticket).request).trusted != ruling.trusted) {
+      answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
+    } else if (!ruling.has_digest) {
+      answer(*ticket, Error{Errc::conflict, node + " gave no digest"});
+    } else {
+      answer(*ticket, Applied{});
+    }
+  }
+}
+
 void Replica::ask_for_comparison() {
+  comparisons_.maintain();
+  for (const Ticket ticket : callers_.all(Awaited::ruling)) {
+    const Caller& caller = callers_.at(ticket);
+    comparisons_.want(Index{caller.event.number}.prev(), std::get<Wait>(caller.request).trusted);
+  }
   for (const Ticket ticket : callers_.all(Awaited::comparison)) {
     const ClusterVersion version = core_.membership().membership->version;
     if (version.library < 2 && core_.leader_at_hand() && reached_ == core_.log().last_index()) {
@@ -69,8 +117,8 @@ void Replica::ask_for_comparison() {
 void Replica::wind_down() {
   wake_up();
   stopping_ = true;
-  for (const Awaited what :
-       {Awaited::comparison, Awaited::membership, Awaited::leadership, Awaited::abdication}) {
+  for (const Awaited what : {Awaited::comparison, Awaited::ruling, Awaited::applied,
+                             Awaited::membership, Awaited::leadership, Awaited::abdication}) {
     for (const Ticket ticket : callers_.all(what)) answer(ticket, Errc::stopped);
   }
 }

@@ -67,6 +67,28 @@ bool is_same_file(const SnapshotInfo& a, const SnapshotInfo& b) {
   return a.bytes == b.bytes && a.crc == b.crc && a.meta.last == b.meta.last;
 }
 
+Result<std::set<StateMark>> SnapshotFiles::marks() const {
+  const Result<std::vector<std::string>> names = files_.list();
+  if (!names) return names.error();
+  std::set<StateMark> found;
+  for (const StateMark mark : state_marks) {
+    if (std::ranges::binary_search(*names, mark_name(group_, mark))) found.insert(mark);
+  }
+  return found;
+}
+
+Result<void> SnapshotFiles::set_mark(StateMark mark, bool is_set) {
+  const std::string name = mark_name(group_, mark);
+  if (is_set) {
+    const Result<std::unique_ptr<FileSystem::Writer>> file = files_.create(name);
+    if (!file) return file.error();
+    if (Result<void> synced = (*file)->sync(); !synced) return synced;
+  } else if (Result<void> removed = files_.remove(name); !removed) {
+    return removed;
+  }
+  return files_.sync_folder();
+}
+
 Result<std::optional<EntryId>> SnapshotFiles::newest(const Predicate& belongs, Index base) const {
   const Result<std::vector<Found>> found = find_snapshots(files_, group_);
   if (!found) return found.error();
@@ -183,6 +205,9 @@ Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::receive(const Snap
     if (const auto removed = files_.remove(part); !removed) return removed.error();
     return no_space(files_, target.temporary, needed);
   }
+  if (marks_copies_) {
+    if (const auto marked = set_mark(StateMark::copy, true); !marked) return marked.error();
+  }
   if (is_complete) return std::make_unique<Writer>(files_, nullptr, std::move(target), bytes);
   Result<std::unique_ptr<FileSystem::Writer>> file =
       bytes > 0 ? files_.reopen(target.temporary) : files_.create(target.temporary);
@@ -237,7 +262,7 @@ Result<void> SnapshotFiles::remove_below(Index keep) {
   return {};
 }
 
-Result<void> SnapshotFiles::quarantine(Index upto) {
+Result<void> SnapshotFiles::quarantine(Index upto, bool replaces) {
   const std::string ending = ".damaged";
   Result<std::vector<Found>> found = find_snapshots(files_, group_);
   if (!found) return found.error();
@@ -248,12 +273,15 @@ Result<void> SnapshotFiles::quarantine(Index upto) {
   const Result<std::vector<std::string>> names = files_.list();
   if (!names) return names.error();
   for (const std::string& name : *names) {
-    if (!name.ends_with(ending)) continue;
+    if (!replaces || !name.ends_with(ending)) continue;
     if (!parse_snapshot_name(name.substr(0, name.size() - ending.size()), group_)) continue;
     if (const Result<void> removed = files_.remove(name); !removed) return removed;
   }
   for (const Found& file : *found) {
-    if (const auto renamed = files_.rename(file.name, file.name + ending); !renamed) return renamed;
+    const std::string kept = file.name + ending;
+    const bool is_taken = !replaces && std::ranges::binary_search(*names, kept);
+    Result<void> moved = is_taken ? files_.remove(file.name) : files_.rename(file.name, kept);
+    if (!moved) return moved;
   }
   return files_.sync_folder();
 }

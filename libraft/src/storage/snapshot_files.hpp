@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <libraft/error.hpp>
@@ -32,6 +33,14 @@ class SnapshotFiles {
   /// The machine keeps its state on this disk. A restore then writes a received snapshot once more,
   /// and own files are for other nodes only: neither may take the log's space.
   void set_state_on_disk() { is_state_on_disk_ = true; }
+
+  /// States are compared, so receive() sets StateMark::copy first.
+  void set_marks_copies() { marks_copies_ = true; }
+
+  Result<std::set<StateMark>> marks() const;
+  /// Durable when it returns. May run beside the other methods.
+  Result<void> set_mark(StateMark mark, bool is_set);
+  std::string path_of(StateMark mark) const { return files_.path_of(mark_name(group_, mark)); }
 
   /// Whether a snapshot of this last entry is part of the log's history.
   using Predicate = std::function<bool(EntryId)>;
@@ -78,9 +87,9 @@ class SnapshotFiles {
   /// Removes every finished or partly received snapshot below `keep`.
   Result<void> remove_below(Index keep);
 
-  /// Keeps the finished snapshots up to `upto` for inspection only, as NAME.damaged, in place of
-  /// those that were kept before.
-  Result<void> quarantine(Index upto);
+  /// Sets the finished snapshots up to `upto` aside as NAME.damaged. With `replaces`, those that
+  /// were set aside before are removed.
+  Result<void> quarantine(Index upto, bool replaces = true);
 
  private:
   Result<void> remove_receives_except(const std::string& kept);
@@ -89,6 +98,7 @@ class SnapshotFiles {
   FileSystem& files_;
   const GroupId group_;
   bool is_state_on_disk_ = false;
+  bool marks_copies_ = false;
 };
 
 /// A snapshot being written from this node's machine or received from the leader. Without a

@@ -12,6 +12,7 @@
 // ending   := ".snap"                                            complete
 //           | ".snap.tmp"                                        being written from the machine
 //           | "." BYTES "-" CRC ".tmp"                           being received (20 and 10 digits)
+// mark     := "state-" GROUP (".copy" | ".split" | ".differs" | ".retired")
 #include "storage/snapshot_format.hpp"
 
 #include <algorithm>
@@ -205,6 +206,13 @@ Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string&
 
 std::string snapshot_name(GroupId group, EntryId last) {
   return stem(group, last) + std::string(complete_ending);
+}
+
+std::string mark_name(GroupId group, StateMark mark) {
+  constexpr const char* endings[] = {".copy", ".split", ".differs", ".retired"};
+  const std::string number = std::to_string(group.value);
+  return "state-" + std::string(number_digits - number.size(), '0') + number +
+         endings[static_cast<std::size_t>(mark)];
 }
 
 std::string begun_name(GroupId group, EntryId last) {

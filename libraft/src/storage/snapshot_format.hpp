@@ -35,6 +35,17 @@ std::string snapshot_name(GroupId group, EntryId last);
 std::string begun_name(GroupId group, EntryId last);
 std::string received_name(GroupId group, const SnapshotInfo& info);
 
+/// What is known about a replica's state. Each is an empty file beside the snapshots.
+enum class StateMark : std::uint8_t {
+  copy,     ///< It came from a peer, and no comparison has confirmed it.
+  split,    ///< Replicas differ, and it is open which is right.
+  differs,  ///< It is wrong.
+  retired,  ///< Another group was founded on it.
+};
+inline constexpr StateMark state_marks[] = {StateMark::copy, StateMark::split, StateMark::differs,
+                                            StateMark::retired};
+std::string mark_name(GroupId group, StateMark mark);
+
 /// The parts of a snapshot file's name.
 struct SnapshotName {
   enum class Kind : std::uint8_t { complete, begun, received };

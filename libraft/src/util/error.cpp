@@ -56,6 +56,8 @@ Texts texts(Errc code) {
       return {"machine_failed", "the state machine failed; this replica has stopped"};
     case Errc::healing:
       return {"healing", "the state of this replica is damaged and is being replaced"};
+    case Errc::compacted:
+      return {"compacted", "the log no longer has these entries"};
     case Errc::version_too_old:
       return {"version_too_old",
               "the request needs a newer version than the cluster runs; nothing was applied"};

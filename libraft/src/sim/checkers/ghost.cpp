@@ -19,7 +19,7 @@ Sight look_at(const core::Core& core) {
     sight.term_start = leader->term_start;
     sight.begun = leader->reads.newest();
     sight.confirmed = sight.begun;
-    if (leader->reads.under_way()) --sight.confirmed.value;
+    if (const auto oldest = leader->reads.under_way()) sight.confirmed = {oldest->number.value - 1};
   }
   return sight;
 }

@@ -140,6 +140,10 @@ void BulkLinks::received(Connection& connection, GroupId group, ServiceMessage&&
   environment_.handler().received(group, std::move(message), connection.make_reply());
 }
 
+void BulkLinks::receiving(Connection& connection) {
+  environment_.handler().receiving(connection.node(), Purpose::bulk);
+}
+
 void BulkLinks::closed(Connection& connection, const Ending& ending) {
   const NodeId id = connection.node();
   if (connection.side() == Side::listener) {

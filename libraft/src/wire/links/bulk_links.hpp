@@ -56,6 +56,7 @@ class BulkLinks final : public Connection::Owner {
   void established(Connection& connection) override;
   void received(Connection& connection, GroupId group, Message&& message) override;
   void received(Connection& connection, GroupId group, ServiceMessage&& message) override;
+  void receiving(Connection& connection) override;
   void closed(Connection& connection, const Ending& ending) override;
 
   void ask(GroupId group, const ServiceMessage& message);

@@ -32,6 +32,9 @@ void Connection::pass_events_on() {
       pass_on(event);
     }
   }
+  const std::size_t unfinished = machine_.reading().unfinished;
+  const bool has_come = std::exchange(unfinished_told_, unfinished) != unfinished && unfinished > 0;
+  if (has_come && owner_ != nullptr && is_established()) owner_->receiving(*this);
 }
 
 void Connection::pass_on(Event& event) {

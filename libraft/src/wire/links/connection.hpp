@@ -35,6 +35,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
     virtual void established(Connection&) = 0;
     virtual void received(Connection&, GroupId, Message&&) = 0;
     virtual void received(Connection&, GroupId, ServiceMessage&&) = 0;
+    /// A part of a frame has come.
+    virtual void receiving(Connection&) {}
     /// The last call. Not told after close().
     virtual void closed(Connection&, const Ending&) = 0;
   };
@@ -110,6 +112,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const NodeId target_;
   const std::string remote_;
   bool is_proven_ = false;
+  std::size_t unfinished_told_ = 0;  ///< Bytes of a frame, at the last Owner::receiving().
 };
 
 }  // namespace raft::wire

@@ -135,6 +135,10 @@ void ControlLinks::came_from(const Connection& connection) {
   peers_.at(connection.node()).heard_at = environment_.now();
 }
 
+void ControlLinks::receiving(Connection& connection) {
+  environment_.handler().receiving(connection.node(), Purpose::control);
+}
+
 void ControlLinks::received(Connection& connection, GroupId group, Message&& message) {
   came_from(connection);
   environment_.handler().received(group, std::move(message));

@@ -101,6 +101,7 @@ class ControlLinks final : public Connection::Owner {
   void established(Connection& connection) override;
   void received(Connection& connection, GroupId group, Message&& message) override;
   void received(Connection& connection, GroupId group, ServiceMessage&& message) override;
+  void receiving(Connection& connection) override;
   void closed(Connection& connection, const Ending& ending) override;
 
   void dial(NodeId id, Peer& peer, Duration pause);

@@ -1,0 +1,205 @@
+#include "core/succession.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+#include <utility>
+
+#include "core/quorum.hpp"
+
+namespace raft::core {
+namespace {
+
+/// Nodes check their disk space once a second. Where several share a full disk, a leader must not
+/// hand over to a node that has not checked yet.
+constexpr Duration full_before_handover = std::chrono::seconds(2);
+
+// In election timeouts. A pace is forgotten sooner than slowness counts, so that the peers must
+// have been quick meanwhile, and not only before.
+constexpr int pace_counts_for = 2;
+constexpr int slow_before_handover = 4;
+constexpr int handovers_forgotten_after = 1200;
+
+constexpr int slow_doublings_max = 6;
+
+bool is_silent(const Progress& peer, const Outlook& outlook) {
+  return peer.is_lost || outlook.now - peer.last_heard >= outlook.election_timeout;
+}
+
+/// Whether the peer acknowledges its appends in time.
+bool writes_promptly(const Progress& peer, const Outlook& outlook) {
+  return peer.state == Progress::State::replicate &&
+         peer.inflight.is_prompt(outlook.election_timeout, outlook.now);
+}
+
+Duration lag_of(const Health& health) { return health.sync_time + health.apply_delay; }
+
+/// Whether peers of which this is true make a majority without the leader.
+template <class Predicate>
+bool others_suffice(const Outlook& outlook, Predicate is_so) {
+  return has_quorum(outlook.membership, [&](NodeId id) {
+    const auto peer = outlook.peers.find(id);
+    return peer != outlook.peers.end() && is_so(peer->second);
+  });
+}
+
+template <class Predicate>
+NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
+  NodeId best;
+  std::tuple<bool, bool, bool, bool, Duration::rep, Index> best_rank;
+  for (const auto& [id, peer] : outlook.peers) {
+    const Member* member = outlook.membership.find(id);
+    if (member == nullptr || member->role != Role::voter) continue;
+    if (is_silent(peer, outlook) || !peer.health.has_machine() || !is_better_off(peer)) continue;
+    const Duration::rep lags = lag_of(peer.health) / (outlook.election_timeout / 5);
+    const std::tuple rank(lags == 0, !peer.is_full && writes_promptly(peer, outlook),
+                          id != outlook.unwilling, std::ranges::count(outlook.avoided, id) == 0,
+                          -lags, peer.match);
+    if (!best || rank > best_rank) {
+      best = id;
+      best_rank = rank;
+    }
+  }
+  return best;
+}
+
+/// A peer that has written nothing lately may share the disk.
+bool has_quicker_disk(const Progress& peer, const Outlook& outlook) {
+  return peer.health.sync_time > Duration{0} && !is_silent(peer, outlook) &&
+         is_much_slower(outlook.own.sync_time, peer.health.sync_time, outlook.election_timeout);
+}
+
+bool is_machine_stuck(const Outlook& outlook) {
+  return outlook.now - outlook.applying_since.value_or(outlook.now) >= outlook.election_timeout;
+}
+
+bool has_quicker_machine(const Progress& peer, const Outlook& outlook) {
+  const Health& own = outlook.own;
+  // A peer that has not begun the entry at which the leader is stuck may get stuck there too.
+  const Index proof = is_machine_stuck(outlook) ? own.applied.next() : own.applied;
+  return peer.health.state == Health::State::serving && peer.health.applied >= proof &&
+         !is_silent(peer, outlook) &&
+         is_much_slower(own.apply_delay, peer.health.apply_delay, outlook.election_timeout);
+}
+
+bool has_quicker_machines(const Outlook& outlook) {
+  // Commands take effect without the machines of a majority: one that works is enough.
+  return std::ranges::any_of(outlook.peers, [&](const auto& item) {
+    return outlook.membership.is_voter(item.first) && has_quicker_machine(item.second, outlook);
+  });
+}
+
+/// Whether the peer would be rid of the leader's trouble. Any state machine is better than none.
+bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
+  if (trouble == Trouble::no_machine) return true;
+  if (peer.is_full && !outlook.full_since) return false;
+  if (is_much_slower(lag_of(peer.health), lag_of(outlook.own), outlook.election_timeout)) {
+    return false;
+  }
+  switch (trouble) {
+    case Trouble::slow_disk:
+      return has_quicker_disk(peer, outlook);
+    case Trouble::stuck_machine:
+    case Trouble::slow_machine:
+      return has_quicker_machine(peer, outlook) &&
+             !is_much_slower(peer.health.sync_time, outlook.own.sync_time,
+                             outlook.election_timeout);
+    case Trouble::full_disk:
+      return !peer.is_full && writes_promptly(peer, outlook);
+    default:
+      return writes_promptly(peer, outlook);
+  }
+}
+
+/// Whether the peers have written since this disk began to hang. What they wrote before says
+/// nothing if they share it.
+bool are_disks_tested(const Outlook& outlook, Instant hangs_since) {
+  const Instant tested = hangs_since + outlook.election_timeout / 2;
+  return others_suffice(outlook,
+                        [&](const Progress& peer) { return peer.inflight.answered() >= tested; });
+}
+
+/// As long as nothing commits without this disk, another leader would wait for it as well.
+bool is_disk_stuck_alone(const Outlook& outlook) {
+  const Instant since = outlook.writing_since.value_or(outlook.now);
+  return outlook.now - since >= outlook.election_timeout && are_disks_tested(outlook, since) &&
+         others_suffice(outlook, [&](const Progress& peer) {
+           return !peer.is_full && writes_promptly(peer, outlook);
+         });
+}
+
+}  // namespace
+
+bool is_much_slower(Duration own, Duration other, Duration election_timeout) {
+  return own >= election_timeout / 5 && own / 4 >= other;
+}
+
+Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {
+  const bool is_recent = now - ended_ < pace_counts_for * election_timeout;
+  return std::max(is_recent ? std::max(took_, Duration{1}) : Duration{0},
+                  now - pending.value_or(now));
+}
+
+NodeId best_successor(const Outlook& outlook) {
+  return best_of(outlook, [](const Progress&) { return true; });
+}
+
+std::optional<Error> objection_to(NodeId target, const Outlook& outlook) {
+  const Progress& peer = outlook.peers.at(target);
+  const std::string node = "node " + to_string(target);
+  if (is_silent(peer, outlook)) return Error{Errc::timed_out, node + " does not answer"};
+  if (!peer.health.has_machine()) {
+    return Error{Errc::conflict, node + " cannot serve until its state is restored"};
+  }
+  // An idle leader has no pace to compare with, and a single slow write is no slow disk.
+  const Duration own = lag_of(outlook.own);
+  const bool is_stuck = lag_of(peer.health) >= outlook.election_timeout;
+  if (outlook.own.has_machine() && (own > Duration{0} || is_stuck) &&
+      is_much_slower(lag_of(peer.health), own, outlook.election_timeout)) {
+    return Error{Errc::conflict, node + " is much slower than the leader"};
+  }
+  return std::nullopt;
+}
+
+Succession::Advice Succession::advise(const Outlook& outlook) {
+  const Instant now = outlook.now;
+  const std::optional<Trouble> slowness = lasting_slowness(outlook);
+  const std::pair<bool, Trouble> troubles[] = {
+      {!outlook.own.has_machine(), Trouble::no_machine},
+      {now - outlook.full_since.value_or(now) >= full_before_handover, Trouble::full_disk},
+      {is_disk_stuck_alone(outlook), Trouble::stuck_disk},
+      {is_machine_stuck(outlook), Trouble::stuck_machine},
+      {slowness.has_value(), slowness.value_or(Trouble::slow_disk)}};
+  for (const auto& found : troubles) {
+    if (!found.first) continue;
+    const Trouble trouble = found.second;
+    const NodeId to =
+        best_of(outlook, [&](const Progress& peer) { return is_remedy(peer, trouble, outlook); });
+    if (!to) continue;
+    if (trouble == slowness) {
+      doublings_ = std::min(doublings_ + 1, slow_doublings_max);
+      doubled_at_ = now;
+    }
+    return {Handover{to, trouble, outlook.own}};
+  }
+  const Instant since = outlook.writing_since.value_or(now);
+  return {std::nullopt,
+          now - since >= outlook.election_timeout / 2 && !are_disks_tested(outlook, since)};
+}
+
+std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
+  const Instant now = outlook.now;
+  const Duration timeout = outlook.election_timeout;
+  const bool has_slow_disk = others_suffice(
+      outlook, [&](const Progress& peer) { return has_quicker_disk(peer, outlook); });
+  const bool is_slow = has_slow_disk || has_quicker_machines(outlook);
+  const bool has_paused = now - std::exchange(advised_at_, now) >= timeout;
+  if (!is_slow || has_paused) slow_since_.reset();
+  if (!is_slow) return std::nullopt;
+  if (!slow_since_) slow_since_ = now;
+  if (now - doubled_at_ > handovers_forgotten_after * timeout) doublings_ = 0;
+  if (now - *slow_since_ < timeout * (slow_before_handover << doublings_)) return std::nullopt;
+  return has_slow_disk ? Trouble::slow_disk : Trouble::slow_machine;
+}
+
+}  // namespace raft::core

@@ -1,0 +1,77 @@
+// The one rule for who leads: when a leader hands over by itself, to whom, and whom it refuses.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <span>
+
+#include <libraft/error.hpp>
+#include <libraft/membership.hpp>
+#include "core/progress.hpp"
+#include "core/ready.hpp"
+
+namespace raft::core {
+
+/// Whether a disk or a state machine that takes `own` is slow beside one that takes `other`.
+bool is_much_slower(Duration own, Duration other, Duration election_timeout);
+
+/// How long the last piece of some work took. What is long ago says nothing.
+class Pace {
+ public:
+  void ended(Instant begun, Instant now) {
+    took_ = now - begun;
+    ended_ = now;
+  }
+  /// `pending`: when the oldest piece began that has not ended.
+  Duration at(Instant now, std::optional<Instant> pending, Duration election_timeout) const;
+
+ private:
+  Duration took_{0};
+  Instant ended_{};
+};
+
+/// What a leader knows of itself and its peers at one moment.
+struct Outlook {
+  const std::map<NodeId, Progress>& peers;
+  const Membership& membership;
+  Instant now;
+  Duration election_timeout;
+  Health own;
+  std::optional<Instant> full_since;
+  std::optional<Instant> writing_since;   ///< The oldest batch that the disk has not confirmed.
+  std::optional<Instant> applying_since;  ///< The oldest entry that the machine has not applied.
+  NodeId unwilling;                       ///< Has not taken over when it was asked last.
+  std::span<const NodeId> avoided;
+};
+
+/// The voter that would serve best; 0: none answers and has a state machine.
+NodeId best_successor(const Outlook& outlook);
+/// Why leadership must not go to this peer.
+std::optional<Error> objection_to(NodeId target, const Outlook& outlook);
+
+/// A leader with a bad disk or state machine still sends heartbeats, so its followers elect no
+/// other (hashicorp/raft #503). It hands over by itself, but only where others are better off: if
+/// all are slow, as on a shared disk, a change would only cost time.
+class Succession {
+ public:
+  struct Advice {
+    std::optional<Handover> handover{};
+    bool tests_disks = false;  ///< Only a new entry can show whether the peers' disks work.
+  };
+
+  /// At each tick of a leader that is not handing over already.
+  Advice advise(const Outlook& outlook);
+
+ private:
+  std::optional<Trouble> lasting_slowness(const Outlook& outlook);
+
+  std::optional<Instant> slow_since_;
+  Instant advised_at_{};
+  /// Of the time that slowness must last: one for each recent handover, so that a load which slows
+  /// down whichever node leads does not send leadership round and round.
+  int doublings_ = 0;
+  Instant doubled_at_{};
+};
+
+}  // namespace raft::core

@@ -1,0 +1,141 @@
+#include "replica/lifecycle/first_state.hpp"
+
+#include <string>
+#include <utility>
+
+namespace raft::replica::lifecycle {
+namespace {
+
+using storage::StateMark;
+
+/// Refuses the store of another cluster or group: it has not applied this log's entry. Entries have
+/// the time in nanoseconds, and memberships name random instances.
+Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
+                         const ReadEntry& read_entry) {
+  const Index index = applied.last.index;
+  if (index == Index{}) return {};
+  if (index > log.last) {
+    return Error{Errc::corrupt, "the state machine has applied " + to_string(index) +
+                                    ", but the log ends at " + to_string(log.last)};
+  }
+  const LoggedMembership* in_force = &log.base.membership;
+  for (const LoggedMembership& logged : log.memberships) {
+    if (logged.index <= index) in_force = &logged;
+  }
+  bool is_same = log.term_at(index) == applied.last.term &&
+                 *in_force->membership == *applied.membership.membership;
+  if (is_same && index > log.base.last.index) {
+    const Result<std::vector<EntryPtr>> entry = read_entry(index);
+    if (!entry) return entry.error();
+    is_same = entry->empty() || entry->front()->time == applied.time;
+  }
+  if (is_same) return {};
+  return Error{Errc::conflict,
+               "the state machine's store belongs to another cluster or group: it has applied "
+               "another entry at index " +
+                   to_string(index) + " than this log has; put back this node's own store"};
+}
+
+/// A durable machine that is behind the log's base has crashed before its restore. A file whose
+/// last entry is not in the log was received, but never installed.
+Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
+                            storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
+  auto found = files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; },
+                             log.base.last.index);
+  if (!found && found.code() == Errc::data_missing && machine.is_durable()) {
+    return Error{Errc::data_missing, "the state machine's store has applied " +
+                                         to_string(machine.applied().last.index) + ", and " +
+                                         found.error().detail};
+  }
+  if (!found) return found.error();
+  newest = *std::move(found);
+  if (!newest) return {};
+  auto contents = files.open(*newest);
+  if (!contents) return contents.error();
+  return machine.restore(contents->meta(), contents->head_records(), *contents);
+}
+
+bool needs_no_snapshot(const Machine& machine, const RecoveredLog& log) {
+  return machine.is_durable() && machine.applied().last.index >= log.base.last.index;
+}
+
+/// Files that an earlier process wrote for others, or received and did not need, have no use.
+Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
+  if (Result<void> removed = files.remove_below(applied.next()); !removed) return removed;
+  const auto none = files.recover([](EntryId) { return false; });
+  return none ? Result<void>() : none.error();
+}
+
+/// An empty store is not set aside: it would take the place of one that was.
+Healing::Step first_step(const Machine& machine, const Result<void>& loaded) {
+  const bool has_store = machine.applied().last.index != Index{} || machine.damage() ||
+                         (!loaded && loaded.code() == Errc::corrupt);
+  return has_store ? Healing::Step::quarantine : Healing::Step::restore;
+}
+
+}  // namespace
+
+Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadEntry& read_entry,
+                          storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
+  if (Result<void> loaded = machine.load(); !loaded) return loaded;
+  if (needs_no_snapshot(machine, log)) return check_store(machine.applied(), log, read_entry);
+  return restore_newest(machine, log, files, newest);
+}
+
+bool may_heal(const GroupOptions& options, const Membership& membership) {
+  return options.integrity.heal && membership.version.library >= 2 && membership.members.size() > 1;
+}
+
+Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
+                               const GroupOptions& options, NodeId id, InstanceId instance,
+                               const Ports& ports) {
+  storage::SnapshotFiles& files = ports.files;
+  auto marks = files.marks();
+  if (!marks) return marks.error();
+  FirstState first{Serving{}, log.base.last.index, {}, *std::move(marks), log.bytes};
+  if (first.marks.contains(StateMark::retired)) {
+    return Error{Errc::conflict, "another group was recovered from this replica: erase it"};
+  }
+  const bool is_marked = first.marks.contains(StateMark::differs);
+  const ReadEntry read_entry = [&](Index index) { return ports.storage.read(index, index, 0); };
+  const Result<void> loaded =
+      is_marked ? machine.load() : load_machine(machine, log, read_entry, files, first.newest);
+  if (loaded && !is_marked) {
+    first.applied = machine.applied().last.index;
+    const bool has_files_to_spare = machine.is_durable() && !first.newest;
+    const Result<void> removed =
+        has_files_to_spare ? remove_files(files, first.applied) : Result<void>();
+    if (!removed) return removed.error();
+    return first;
+  }
+  if (!loaded && loaded.code() == Errc::storage_full && first.newest) {
+    first.applied = first.newest->meta.last.index;
+    const Duration pause = longer({});
+    first.condition = Restoring{
+        *first.newest, {}, Shortage{loaded.error(), pause, ports.driver.now() + pause}, false};
+    return first;
+  }
+  Error why = loaded ? Error{Errc::corrupt,
+                             "a comparison has found that the state differs from "
+                             "the majority's (" +
+                                 files.path_of(StateMark::differs) + ")"}
+                     : loaded.error();
+  const MembershipPtr& in_force =
+      (log.memberships.empty() ? log.base.membership : log.memberships.back()).membership;
+  // A store that is sound but does not fit this log may be that of another cluster or node.
+  const SnapshotMeta& applied = machine.applied();
+  const bool is_strange = applied.last.index > log.last ||
+                          (why.code == Errc::data_missing && applied.last.index != Index{} &&
+                           !applied.membership.membership->names(id, instance));
+  if (!is_damage(why) || is_strange || !in_force || !may_heal(options, *in_force)) return why;
+  if (const auto kept = files.quarantine(log.last, !is_marked); !kept) return kept.error();
+  const Healing::Step step = first_step(machine, loaded);
+  if (why.code == Errc::data_missing) {
+    why.detail = "the state up to index " + to_string(log.base.last.index) + " is missing";
+  }
+  first.condition = Healing{std::move(why), step, is_marked};
+  first.newest.reset();
+  return first;
+}
+
+}  // namespace raft::replica::lifecycle

@@ -1,0 +1,77 @@
+// Reads applied commands from the log. The request waits for the machine, asks it which commands
+// were not executed, and reads the entries on a worker.
+#include <algorithm>
+#include <utility>
+
+#include "replica/replica.hpp"
+
+namespace raft::replica {
+namespace {
+
+/// Bounds what is copied where the machine runs.
+constexpr std::uint64_t page_entries_max = 4096;
+
+Result<void> fill_page(const LogRead& read, const Storage& storage, LogPage& page) {
+  const LogRead::Known& known = *read.known;
+  const Result<std::vector<EntryPtr>> entries =
+      storage.read(read.from, known.applied, read.bytes_max);
+  if (!entries) return entries.error();
+  if (entries->empty() || entries->front()->index != read.from) return Errc::compacted;
+  for (const EntryPtr& entry : *entries) {
+    const Command* const command = entry->command();
+    if (command == nullptr || std::ranges::binary_search(known.skipped, entry->index)) continue;
+    page.commands.push_back({entry->id(), entry->time, command->bytes});
+  }
+  page.next = entries->back()->index.next();
+  return {};
+}
+
+}  // namespace
+
+Ticket Replica::read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page,
+                         Done done) {
+  from = std::max(from, Index{1});
+  page->next = from;
+  Caller caller{LogRead{from, bytes_max, std::move(page)}, std::move(done)};
+  caller.event = {Awaited::applied, from.value};
+  const Ticket ticket = start(std::move(caller));
+  if (callers_.find(ticket) != nullptr && from <= reached_) serve(ticket);
+  return ticket;
+}
+
+util::UniqueFunction<void(const Machine&)> Replica::find_skipped(const LogRead& read) {
+  return [from = read.from, known = read.known](const Machine& machine) {
+    known->is_recorded = machine.applied().membership.membership->version.library >= 3;
+    known->after = machine.skipped().known_after();
+    known->applied = std::min(machine.applied().last.index, Index{from.value + page_entries_max});
+    const std::set<Index>& skipped = machine.skipped().indexes();
+    for (auto at = skipped.lower_bound(from); at != skipped.end() && *at <= known->applied; ++at) {
+      known->skipped.push_back(*at);
+    }
+  };
+}
+
+void Replica::read_entries(Ticket ticket) {
+  const LogRead& read = std::get<LogRead>(callers_.at(ticket).request);
+  const auto end = [this, ticket, read](const Result<void>& result) {
+    if (!result && result.code() == Errc::compacted) {
+      read.page->next = std::max(read.known->after, core_.log().base().last.index).next();
+    }
+    answer(ticket, result ? Result<Applied>(Applied{}) : result.error());
+  };
+  if (!read.known->is_recorded) return end(Errc::version_too_old);
+  if (read.from <= std::max(read.known->after, core_.log().base().last.index)) {
+    return end(Errc::compacted);
+  }
+  // The caller may have its own page back before the worker is done.
+  auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
+  ports_.worker.run(
+      [this, read, filled] { filled->first = fill_page(read, ports_.storage, filled->second); },
+      [this, ticket, page = read.page, filled, end] {
+        if (callers_.find(ticket) == nullptr) return;
+        if (filled->first) *page = std::move(filled->second);
+        end(filled->first);
+      });
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,34 @@
+// The newest commands that were not executed, because their session had them already or had
+// expired. Who reads the log must leave them out. Replicated state, since version 3.
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <vector>
+
+#include <libraft/state_machine.hpp>
+#include <libraft/types.hpp>
+
+namespace raft::replica {
+
+inline constexpr std::size_t skipped_commands_max = 4096;
+
+class SkippedCommands {
+ public:
+  /// Nothing is known of the entries up to there. Each change is added to `changes` as a record.
+  void begin_after(Index index, std::vector<MetaRecord>& changes);
+  void add(Index index, std::vector<MetaRecord>& changes);
+
+  Index known_after() const { return known_after_; }
+  const std::set<Index>& indexes() const { return indexes_; }
+
+  void save(std::vector<MetaRecord>& records) const;
+  /// False: it is none of this table's, or not readable.
+  bool load(const MetaRecord& record);
+
+ private:
+  Index known_after_;
+  std::set<Index> indexes_;
+};
+
+}  // namespace raft::replica

@@ -1,0 +1,39 @@
+// What the digests of one comparison show. See decision 34.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include <libraft/membership.hpp>
+#include <libraft/status.hpp>
+
+namespace raft::replica {
+
+/// The members that have answered, each with its digest if it has one.
+using Digests = std::map<NodeId, std::optional<std::uint64_t>>;
+
+struct Testimony {
+  Digests digests{};
+  std::set<NodeId>
+      copies{};  ///< Their states may all be the same wrong one: they are no witnesses.
+  std::set<NodeId> healing{};  ///< They have no state.
+  NodeId trusted{};            ///< A person has said that it is right.
+
+  std::optional<std::uint64_t> digest_of(NodeId member) const;
+};
+
+/// Fills verdict, differing, absent and copies.
+StateComparison judge(const Testimony& testimony, const Membership& membership);
+
+/// The digest that no member can be right to contradict: the trusted member's, that of a majority
+/// of witnesses, or the only one that there is among all members.
+std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
+                                            const Membership& membership);
+
+/// One line for the log.
+std::string in_words(const StateComparison& result);
+
+}  // namespace raft::replica

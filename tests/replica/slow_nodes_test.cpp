@@ -1,0 +1,195 @@
+// Nodes and links that are slow rather than dead, and who leads then.
+#include <catch2/catch.hpp>
+
+#include "replica/texts.hpp"
+
+namespace raft::test::slow_nodes_cases {
+
+using namespace texts;
+
+void send_write(Texts& t, NodeId through) {
+  t.group.replica(through).propose({{}, 0, "x"}, replica::never, [](const Result<Applied>&) {});
+}
+
+/// Writes without a pause while the disks of these nodes take 200 ms.
+void run_with_slow_disks(Texts& t, const std::vector<NodeId>& slow, Duration duration) {
+  for (const NodeId id : slow) t.group.node(id).storage.is_slow = true;
+  for (Duration passed{0}; passed < duration; passed += 200ms) {
+    send_write(t, t.third);
+    t.group.run_for(200ms);
+    for (const NodeId id : slow) t.group.node(id).storage.confirm_all();
+  }
+}
+
+Result<void> transfer(Texts& t, NodeId to) {
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.leader).transfer_leadership(to, HandGroup::tell(told));
+  return t.await(told);
+}
+
+MemberHealth health_of(Texts& t, NodeId member, NodeId seen_by) {
+  const std::optional<MemberHealth> health =
+      t.status(seen_by).member_versions.at(member.value - 1).health;
+  REQUIRE(health);
+  return health.value_or(MemberHealth{});
+}
+
+TEST_CASE("a leader whose state machine hangs hands over", "[slow]") {
+  Texts t(true, {});
+  t.group.hold_jobs(t.leader);
+  send_write(t, t.leader);
+  t.group.run_for(700ms);
+  CHECK(t.group.leader() != t.leader);
+  CHECK(t.write_through(t.follower, "served"));
+}
+
+TEST_CASE("a command that is slow on all nodes moves no leader", "[slow]") {
+  Texts t(true, {});
+  const Term term = t.status(t.leader).term;
+  for (const NodeId id : t.group.ids()) t.group.hold_jobs(id);
+  send_write(t, t.leader);
+  t.group.run_for(10s);
+  t.group.release_jobs();
+  t.group.run_for(5s);
+  CHECK(t.status(t.leader).term == term);
+}
+
+TEST_CASE("a leader with a slow disk hands over, unless the others are as slow", "[slow]") {
+  GroupOptions options;
+  options.probe_members = true;
+  Texts t(false, options);
+  const Term term = t.status(t.leader).term;
+  SECTION("alone") {
+    run_with_slow_disks(t, {t.leader}, 10s);
+    CHECK(t.status(t.third).term == term.next());
+    CHECK(t.status(t.third).leader != t.leader);
+    for (const NodeId id : {t.follower, t.third}) {
+      CHECK(health_of(t, t.leader, id).is_slow);
+      CHECK_FALSE(health_of(t, t.follower, id).is_slow);
+    }
+  }
+  SECTION("with a follower, or with all") {
+    run_with_slow_disks(t, GENERATE(true, false) ? t.group.ids() : std::vector{t.leader, t.third},
+                        20s);
+    CHECK(t.status(t.leader).term == term);
+  }
+  SECTION("a follower alone, which is refused as the successor") {
+    run_with_slow_disks(t, {t.follower}, 5s);
+    CHECK(t.status(t.leader).term == term);
+    CHECK(transfer(t, t.follower).code() == Errc::conflict);
+  }
+}
+
+TEST_CASE("a transfer goes to the member that can serve", "[slow]") {
+  Texts t(true, {});
+  const bool is_first = GENERATE(false, true);
+  const NodeId lagging = is_first ? t.follower : t.third;
+  t.group.hold_jobs(lagging);
+  t.write("waits there");
+  t.group.run_for(300ms);
+  CHECK(health_of(t, lagging, t.leader).applied < t.status(t.leader).applied);
+  REQUIRE(transfer(t, {}));
+  CHECK(t.group.leader() == (is_first ? t.third : t.follower));
+}
+
+TEST_CASE("a transfer to a silent member is refused at once", "[slow]") {
+  Texts t(false, {});
+  t.take_down(t.third);
+  const Instant before = t.group.node(t.leader).driver.time;
+  CHECK(transfer(t, t.third).code() == Errc::timed_out);
+  t.write("not held up");
+  CHECK(t.group.node(t.leader).driver.time - before < 50ms);
+}
+
+TEST_CASE("a damaged leader hands over although all disks are short", "[slow]") {
+  Texts t(true);
+  for (const NodeId id : t.group.ids()) t.group.node(id).storage.full = true;
+  t.group.run_for(3s);
+  t.text[t.leader].damage = Error{Errc::corrupt, "a rotten block"};
+  t.group.run_for(2s);
+  const NodeId next = t.group.leader();
+  REQUIRE(next != t.leader);
+  CHECK(t.read(t.follower, ReadLevel::linearizable));
+  CHECK(health_of(t, t.leader, next).is_healing);
+  CHECK_THAT(t.status(t.leader).damage.value_or(Error{}).detail, Catch::Contains("disk space"));
+}
+
+TEST_CASE("bytes of a long frame count as contact, as far as the sender's clock allows", "[slow]") {
+  GroupOptions options;
+  options.lease_reads = true;
+  Texts t(false, options, 2);
+  const Term term = t.status(t.leader).term;
+  HandNode& leader = t.group.node(t.leader);
+  HandNode& follower = t.group.node(t.follower);
+  const bool is_held_up = GENERATE(true, false);  // Else other groups' messages pass.
+  const Duration last_sent = leader.driver.time.time_since_epoch();
+  const Instant promised = follower.replica->core().promised_until();
+  for (int ticks = 0; ticks < 300; ++ticks) {
+    for (HandNode* node : {&leader, &follower}) {
+      node->driver.time += 10ms;
+      node->replica->tick();
+      node->replica->pump();
+    }
+    leader.outbox.messages.clear();
+    follower.replica->peer_is_sending(
+        t.leader, is_held_up ? last_sent : leader.driver.time.time_since_epoch(),
+        follower.driver.time);
+    for (const Message& message : std::exchange(follower.outbox.messages, {})) {
+      leader.replica->receive(message);
+    }
+  }
+  CHECK(leader.replica->core().is_leader() == is_held_up);
+  CHECK(follower.replica->core().leader() == (is_held_up ? t.leader : NodeId{}));
+  CHECK(follower.replica->core().term() == term);
+  CHECK(follower.replica->core().promised_until() == promised);
+  if (!is_held_up) return;
+  const core::Leader* const state = leader.replica->core().leader_state();
+  CHECK((state != nullptr && !state->lease.runs_at(leader.driver.time)));
+}
+
+TEST_CASE("a restarted replica serves no stale read before its replay", "[slow]") {
+  Texts t(false, {});
+  t.restart(t.follower);
+  std::string seen;
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.follower)
+      .read(
+          ReadLevel::stale, replica::never, [&](Index) { seen = t.text[t.follower].content; },
+          HandGroup::tell(told));
+  REQUIRE(t.await(told));
+  CHECK(seen.size() + 2 >= t.expected.size());  // A commit index is written with the next entry.
+}
+
+TEST_CASE("leadership follows a priority that is changed while running", "[slow]") {
+  Texts t(false, {});
+  SECTION("raised") { t.group.replica(t.third).set_priority(2); }
+  SECTION("the others' lowered") {
+    for (const NodeId id : {t.leader, t.follower}) t.group.replica(id).set_priority(0);
+  }
+  t.group.run_for(5s);
+  CHECK(t.group.leader() == t.third);
+}
+
+TEST_CASE("a group does not fall asleep before its preferred node leads", "[slow]") {
+  Texts t(false, {});
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = true;
+  REQUIRE(t.group.run_until([&] { return t.status(t.third).is_asleep; }));
+  t.group.replica(t.third).set_priority(2);
+  t.group.run_for(10s);
+  CHECK(t.group.leader() == t.third);
+  CHECK(t.status(t.third).is_asleep);
+}
+
+TEST_CASE("a leader does not fall asleep beside followers that have failed", "[slow]") {
+  Texts t(false, {});
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = true;
+  t.write("last");
+  t.group.run_for(980ms);
+  REQUIRE_FALSE(t.status(t.leader).is_asleep);
+  for (const NodeId id : {t.follower, t.third})
+    t.group.replica(id).fail({Errc::storage_failed, {}});
+  t.group.run_for(5s);
+  CHECK_FALSE(t.group.replica(t.leader).core().is_leader());
+}
+
+}  // namespace raft::test::slow_nodes_cases

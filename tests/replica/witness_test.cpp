@@ -1,0 +1,199 @@
+// One wrong state never overwrites a right one, and healing ends or says why not.
+#include <catch2/catch.hpp>
+
+#include "replica/texts.hpp"
+
+namespace raft::test::witness_cases {
+
+using namespace texts;
+using Catch::Matchers::Contains;
+
+Result<void> trust(Texts& t, NodeId through, NodeId trusted) {
+  const auto told = HandGroup::nobody();
+  t.group.replica(through).trust_state(trusted, HandGroup::tell(told));
+  return t.await(told);
+}
+
+/// The leader is wrong, the third node has a copy of that, and only the follower is right.
+void spread_wrong_state(Texts& t) {
+  t.take_down(t.third);
+  t.text[t.leader].content[3] = '?';
+  t.fill();
+  t.group.heal();
+  t.restart(t.third);
+  REQUIRE(t.group.run_until([&] { return t.text[t.third].content == t.text[t.leader].content; }));
+  t.group.run_for(5s);
+}
+
+TEST_CASE("a copy of a wrong state outvotes nobody, until a person decides", "[healing]") {
+  Texts t(GENERATE(false, true));
+  CHECK(trust(t, t.leader, t.leader).code() == Errc::conflict);
+  spread_wrong_state(t);
+  CHECK(t.verdict(t.leader) == Verdict::split);  // The copy has asked for that comparison.
+  for (const NodeId id : {t.third, t.follower}) {
+    t.restart(id);
+    CHECK(t.verdict(id) == Verdict::split);
+    t.group.run_for(1s);
+  }
+  const StateComparison again = t.compare(t.follower);
+  CHECK(again.verdict == Verdict::split);
+  CHECK(again.copies == std::vector{t.third});
+
+  t.take_down(t.follower);
+  t.fill();
+  CHECK(t.compare(t.leader).verdict == Verdict::split);
+  CHECK(trust(t, t.leader, t.follower).code() == Errc::conflict);
+  t.group.heal();
+  t.restart(t.follower);
+  t.group.run_for(5s);
+  CHECK(t.text[t.follower].content == t.expected);
+
+  CHECK(trust(t, t.leader, NodeId{9}).code() == Errc::invalid_argument);
+  CHECK(trust(t, GENERATE(true, false) ? t.third : t.follower, t.follower));
+  t.group.run_for(30s);
+  for (const NodeId id : t.group.ids()) {
+    CHECK(t.text[id].content == t.expected);
+    CHECK(t.compare(id).verdict == Verdict::equal);
+    CHECK(t.files(id, ".split").size() + t.files(id, ".copy").size() == 0);
+  }
+  CHECK(t.status(t.follower).counters.healings == 0);
+}
+
+TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healing]") {
+  GroupOptions options = checked();
+  options.retention.log_hold_bytes_max = 1;
+  Texts t(true, options);
+  spread_wrong_state(t);
+  const std::string right = t.expected;
+  t.take_down(t.follower);
+  t.fill();
+  t.group.heal();
+  t.restart(t.follower);
+  t.group.run_for(5s);
+  CHECK(t.text[t.follower].quarantined == std::vector{right});
+}
+
+TEST_CASE("a copy that was confirmed is a witness", "[healing]") {
+  Texts t(true);
+  t.take_down(t.third);
+  t.fill();
+  t.group.heal();
+  t.restart(t.third);
+  t.group.run_for(5s);
+  REQUIRE(t.status(t.third).counters.snapshots_installed == 1);
+  t.text[t.follower].content[3] = '?';
+  CHECK(t.compare(t.leader).verdict == Verdict::outvoted);
+  t.await_healing(t.follower);
+}
+
+TEST_CASE("a comparison from before the request confirms no source", "[healing]") {
+  GroupOptions options = checked();
+  options.retention.trailing_entries = 4;
+  Texts t(true, options);
+  t.take_down(t.third);
+  REQUIRE(t.compare(t.leader).verdict == Verdict::equal);
+  t.group.run_for(1s);
+  t.text[GENERATE(true, false) ? t.leader : t.follower].content[3] = '?';
+  t.text[t.third] = {};
+  t.group.heal();
+  t.restart(t.third);
+  t.group.run_for(20s);
+  CHECK(t.text[t.third].content.empty());
+  CHECK_THAT(t.status(t.third).damage.value_or(Error{}).detail, Contains("no majority agrees"));
+}
+
+TEST_CASE("the only voter does not overwrite a learner", "[healing]") {
+  Texts t(true, checked(), 2);
+  MembershipChange change;
+  change.demote = {t.follower};
+  t.group.replica(t.leader).change_membership(change, [](const Result<void>&) {});
+  t.group.run_for(1s);
+  t.text[t.leader].content[3] = '?';
+  CHECK(t.compare(t.leader).verdict == Verdict::split);
+  t.group.run_for(5s);
+  CHECK(t.text[t.follower].content == t.expected);
+}
+
+TEST_CASE("a restart does not put a replica that differs back into service", "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.heal = GENERATE(false, true);
+  Texts t(true, options);
+  t.text[t.follower].keeps_files = false;
+  t.text[t.follower].content[3] = '?';
+  t.text[t.follower].is_full = true;
+  t.compare(t.leader);
+  t.group.run_for(1s);
+  if (options.integrity.heal) {
+    t.restart(t.follower);
+    CHECK(t.read(t.follower, ReadLevel::stale).code() == Errc::healing);
+    t.text[t.follower].is_full = false;
+    t.await_healing(t.follower);
+    CHECK(t.files(t.follower, ".differs").empty());
+    return;
+  }
+  HandNode& node = t.group.node(t.follower);
+  options.group = history_group;
+  const auto opened = replica::Replica::open(
+      {node.id, node.instance, BootNumber{2}}, options, node.storage.store.recover().value(),
+      *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
+  REQUIRE(opened.code() == Errc::corrupt);
+  CHECK_THAT(opened.error().detail, Contains(".differs"));
+}
+
+TEST_CASE("a state in memory that healing replaces is kept as a backup", "[healing]") {
+  Texts t(false);
+  t.text[t.follower].content[3] = '?';
+  const std::string wrong = t.text[t.follower].content;
+  t.compare(t.leader);
+  t.await_healing(t.follower);
+  const storage::FileSystem& folder = t.group.node(t.follower).disk.files();
+  const std::string name = t.files(t.follower, ".damaged").back();
+  REQUIRE(storage::verify_snapshot(folder, name));
+  storage::SnapshotFiles::Contents kept(folder, name,
+                                        storage::read_snapshot_head(folder, name).value());
+  CHECK(read_all(kept).value() == wrong);
+}
+
+TEST_CASE("healing passes over a source that is stuck", "[healing]") {
+  Texts t(true, checked(), 5);
+  const NodeId stuck = t.leader == NodeId{1} ? NodeId{2} : NodeId{1};
+  const NodeId wrong = t.leader == NodeId{5} ? NodeId{4} : NodeId{5};
+  t.group.hold_jobs(stuck);
+  t.text[wrong].content[3] = '?';
+  t.compare(t.leader);
+  CHECK(t.group.run_until([&] { return t.status(wrong).counters.healings == 1; }, 15s));
+}
+
+TEST_CASE("voters that have all lost their states heal from a learner", "[healing]") {
+  Texts t(true);
+  MembershipChange change;
+  change.demote = {t.third};
+  t.group.replica(t.leader).change_membership(change, [](const Result<void>&) {});
+  t.group.run_for(1s);
+  for (const NodeId id : {t.leader, t.follower}) {
+    t.text[id] = {};
+    t.restart(id);
+  }
+  t.group.run_for(30s);
+  for (const NodeId id : t.group.ids()) CHECK(t.text[id].content == t.expected);
+}
+
+TEST_CASE("a replica that starts without space for its restore votes and waits", "[healing]") {
+  Texts t(true);
+  t.take_down(t.third);
+  t.fill();
+  t.text[t.third].is_full = true;
+  t.group.heal();
+  t.restart(t.third);
+  REQUIRE(t.group.run_until([&] { return t.status(t.third).storage_full; }));
+  t.restart(t.third);
+  CHECK(t.status(t.third).storage_full);
+  t.take_down(t.leader);
+  t.group.replica(t.third).peer_lost(t.leader);
+  CHECK(t.group.leader() == t.follower);
+  t.text[t.third].is_full = false;
+  CHECK(t.group.run_until([&] { return t.text[t.third].content == t.expected; }));
+  CHECK_FALSE(t.status(t.third).storage_full);
+}
+
+}  // namespace raft::test::witness_cases
