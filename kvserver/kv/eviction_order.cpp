@@ -1,5 +1,7 @@
 // record := "q" place key -> expires:u64     a key in a queue
-//         | "e" deadline key -> place?       as in records.cpp, with the key's place if it has one
+//         | "e" deadline key -> (place cost:u32?)?
+//                                            as in records.cpp, with the key's place if it has one,
+//                                            and its cost if it got that from version 3 on
 //         | "g" bucket:u64 -> ghost:u32*     oldest first; the lowest bit is the queue
 //         | "h" -> key                       the last "e" key that the sweep has passed
 // place  := queue:u8 used:u64                the index of the entry that used the key last
@@ -38,8 +40,8 @@ constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
 
-// A scan is a run of new keys, an eighth of all, of which fewer than one in eight is used again.
-// It does not take more than a tenth of the keys from `proven`.
+// A scan is a run of new keys, an eighth of all, of which less than an eighth is used again. It
+// does not take more than a tenth of all from `proven`. These are shares of weight: weight_of().
 constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
@@ -94,22 +96,28 @@ Bytes encode_ghosts(const std::vector<std::uint32_t>& ghosts) {
 
 std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
   if (queued() == 0) return std::nullopt;
-  const BytesView place = map_.find(record).value_or(BytesView());
-  if (place.size() != place_bytes) return std::nullopt;
-  const Queue queue = place.front() == probation ? probation : proven;
-  const Bytes in_queue = queue_key(place, read_deadline(record).key);
+  const BytesView value = map_.find(record).value_or(BytesView());
+  if (value.size() < place_bytes) return std::nullopt;
+  const Queue queue = value.front() == probation ? probation : proven;
+  const Bytes in_queue = queue_key(value.substr(0, place_bytes), read_deadline(record).key);
+  state_.order.queued_bytes[queue] -= cost_in(value);
   map_.select(in_queue);
   map_.erase();
   --state_.order.queued[queue];
   return queue;
 }
 
-Bytes EvictionOrder::enter_new(const Deadline& key) {
+std::uint64_t EvictionOrder::cost_in(BytesView value) {
+  return value.size() > place_bytes ? raft::util::Reader(value.substr(place_bytes)).u32() : 0;
+}
+
+Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
   OrderState& order = state_.order;
   const std::optional<Return> ghost = take_ghost(key.key);
   if (!ghost) {
-    order.unused_run = std::min(order.unused_run + 1, 2 * (state_.expiring / scan_share + 1));
-    return enter(key, probation);
+    const std::uint64_t run_max = 2 * (total_weight() / scan_share + weight_of(cost));
+    order.unused_run = std::min(order.unused_run + weight_of(cost), run_max);
+    return enter(key, cost, probation);
   }
   // The fewer keys a queue has lost, the more each return says of it. So the patience comes to rest
   // where the keys that either queue loses are equally likely to return.
@@ -119,17 +127,18 @@ Bytes EvictionOrder::enter_new(const Deadline& key) {
     order.patience = std::min(order.patience + step, patience_max);
   } else {
     order.patience = std::max(order.patience - step, patience_min);
-    note_reuse();
+    note_reuse(cost);
   }
-  return enter(key, proven);
+  return enter(key, cost, proven);
 }
 
-Bytes EvictionOrder::enter_used(const Deadline& key, std::optional<Queue> from) {
-  if (from == probation) note_reuse();
-  return enter(key, proven);
+Bytes EvictionOrder::enter_used(const Deadline& key, std::uint64_t cost,
+                                std::optional<Queue> from) {
+  if (from == probation) note_reuse(cost);
+  return enter(key, cost, proven);
 }
 
-Bytes EvictionOrder::enter(const Deadline& key, Queue queue) {
+Bytes EvictionOrder::enter(const Deadline& key, std::uint64_t cost, Queue queue) {
   Bytes place = place_of(queue, state_.applied.value);
   const Bytes in_queue = queue_key(place, key.key);
   Bytes expires;
@@ -137,17 +146,30 @@ Bytes EvictionOrder::enter(const Deadline& key, Queue queue) {
   map_.select(in_queue);
   map_.put(expires);
   ++state_.order.queued[queue];
+  if (state_.version >= 3) {
+    raft::util::Writer(place).u32(static_cast<std::uint32_t>(cost));
+    state_.order.queued_bytes[queue] += cost_in(place);
+  }
   return place;
 }
 
-void EvictionOrder::note_reuse() {
+void EvictionOrder::note_reuse(std::uint64_t cost) {
   std::uint64_t& run = state_.order.unused_run;
-  run -= std::min(run, new_keys_per_reuse);
+  run -= std::min(run, new_keys_per_reuse * weight_of(cost));
+}
+
+std::uint64_t EvictionOrder::probation_weight() const {
+  return (state_.version >= 3 ? state_.order.queued_bytes : state_.order.queued)[probation];
+}
+
+std::uint64_t EvictionOrder::total_weight() const {
+  const auto& bytes = state_.order.queued_bytes;
+  return state_.version >= 3 ? bytes[probation] + bytes[proven] : state_.expiring;
 }
 
 bool EvictionOrder::is_scanning() const {
-  return state_.order.unused_run > state_.expiring / scan_share &&
-         state_.order.queued[probation] > state_.expiring / probation_share_min;
+  return state_.order.unused_run > total_weight() / scan_share &&
+         probation_weight() > total_weight() / probation_share_min;
 }
 
 void EvictionOrder::note_evicted(const Candidate& victim) {
@@ -192,7 +214,7 @@ void EvictionOrder::set_sweep(OrderState::Sweep sweep, BytesView after) {
 
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   const State& state = order_.state_;
-  if (state.order.sweep != OrderState::finished) {
+  if (state.order.sweep != OrderState::finished && !skips_sweep_) {
     if (auto unqueued = sweep()) return unqueued;
     are_left_ = state.order.sweep != OrderState::finished;
     if (are_left_) return std::nullopt;
@@ -200,7 +222,7 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   const Head* const fresh = head_of(probation);
   const Head* const used = head_of(proven);
   if (fresh == nullptr && used == nullptr) {
-    are_left_ = order_.queued() != 0;
+    are_left_ = order_.queued() != 0 || state.order.sweep != OrderState::finished;
     return std::nullopt;
   }
   Queue queue = fresh != nullptr ? probation : proven;

@@ -15,6 +15,7 @@ namespace kv {
 /// to the end of `proven`. The head of `proven` is evicted only if it has been idle `patience`
 /// times as long as the head of `probation`, and never during a scan. Evicted keys leave a
 /// fingerprint, a ghost; when one returns, `patience` moves in favour of the queue that lost it.
+/// Version 2 measures a scan in keys, and version 3 in bytes: a key's `cost`, see State::cost_of().
 ///
 /// Keys enter the queues only once the data is near its limit. Those that are in none, as all are
 /// when version 2 begins, have not been used since; they are evicted first, by their deadlines.
@@ -43,6 +44,8 @@ class EvictionOrder {
     std::optional<Candidate> next();
     /// After next() gave none: whether a later entry may find one.
     bool are_left() const { return are_left_; }
+    /// Makes next() take from the queues although keys in no queue may be left.
+    void skip_sweep() { skips_sweep_ = true; }
 
    private:
     struct Head {
@@ -57,6 +60,7 @@ class EvictionOrder {
     const LogTime earliest_;
     std::array<std::deque<Head>, 2> heads_;  // Read ahead: on a disk each walk is expensive.
     bool are_left_ = false;
+    bool skips_sweep_ = false;
     std::size_t swept_ = 0;
   };
 
@@ -71,8 +75,10 @@ class EvictionOrder {
   std::optional<Queue> leave(BytesView record);
   /// These put a key that is in no queue at the end of one, and return the value for its deadline's
   /// record. `from` is the queue that it has just left.
-  Bytes enter_new(const Deadline& key);
-  Bytes enter_used(const Deadline& key, std::optional<Queue> from);
+  Bytes enter_new(const Deadline& key, std::uint64_t cost);
+  Bytes enter_used(const Deadline& key, std::uint64_t cost, std::optional<Queue> from);
+  /// The cost that such a value records. 0: the key is in no queue, or entered it in version 2.
+  static std::uint64_t cost_in(BytesView value);
   /// An evictable key was written while the order is not kept.
   void note_unqueued();
   void note_evicted(const Candidate& victim);
@@ -88,8 +94,13 @@ class EvictionOrder {
   std::uint64_t queued() const {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
-  Bytes enter(const Deadline& key, Queue queue);
-  void note_reuse();
+  /// What a scan is measured in: one key, those in probation, and all that may be evicted.
+  std::uint64_t weight_of(std::uint64_t cost) const { return state_.version >= 3 ? cost : 1; }
+  std::uint64_t probation_weight() const;
+  std::uint64_t total_weight() const;
+
+  Bytes enter(const Deadline& key, std::uint64_t cost, Queue queue);
+  void note_reuse(std::uint64_t cost);
   bool is_scanning() const;
   std::optional<Return> take_ghost(BytesView key);
   void set_sweep(OrderState::Sweep sweep, BytesView after = {});

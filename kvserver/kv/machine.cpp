@@ -41,6 +41,13 @@ std::optional<std::int64_t> sum_of(const Operation& operation,
 // Of a record without its value. A key that expires has two, the other one with its deadline.
 std::uint64_t record_bytes(BytesView key) { return State::key_overhead + key.size(); }
 
+// Of a key that expires.
+std::uint64_t cost_of(BytesView key, const ItemView& item) {
+  return State::cost_of(key, item.value.size(), true);
+}
+// The same at least, where the value has not been read.
+std::uint64_t cost_min_of(BytesView key) { return 2 * record_bytes(key); }
+
 bool holds(const Condition& condition, const std::optional<ItemView>& item) {
   if (const auto* unchanged = std::get_if<Unchanged>(&condition)) {
     // No entry has index 0, so 0 is absence.
@@ -109,7 +116,7 @@ Bytes Machine::apply(const raft::AppliedEntry& entry) {
   state_.applied = entry.index;
   state_.time = nanoseconds(entry.time);
   const Replies replies = command ? execute(*command) : Replies{Reply{}};
-  make_room(bytes_before, command && command->empty());
+  make_room(bytes_before, command ? &*command : nullptr);
   if (!entry_.changes.empty()) {
     entry_.index = entry.index;
     history_.add(std::exchange(entry_, {}));
@@ -189,7 +196,8 @@ Reply Machine::carry_out(const Operation& operation, const Found& item) {
   if (same.expires != item->expires) {
     store(operation.key, item, same, encode(same));
   } else {
-    move_deadline(operation.key, same.expires, same.expires, Use::again);
+    move_deadline(operation.key, same.expires, same.expires, Use::again,
+                  cost_of(operation.key, same));
   }
   return reply;
 }
@@ -198,7 +206,11 @@ void Machine::mark_read(BytesView marks) {
   if (!order_.is_kept()) return;
   for (const auto& [key, expires] : decode_marks(marks).value_or(std::vector<Mark>())) {
     const Bytes record = deadline_key(expires, key);
-    if (map_.find(record)) move_deadline(key, expires, expires, Use::again);
+    const auto place = map_.find(record);
+    if (!place) continue;
+    std::uint64_t cost = EvictionOrder::cost_in(*place);
+    if (cost == 0 && state_.version >= 3) cost = cost_of(key, find(key).value_or(ItemView()));
+    move_deadline(key, expires, expires, Use::again, cost);
   }
 }
 
@@ -226,8 +238,9 @@ Reply Machine::erase_prefix(BytesView prefix) {
 
 // If an entry removed all that is due, a million keys with one deadline would hold up every node.
 // Writes make room for what they add, so that the data cannot outgrow the limit; the rest is left
-// to the leader's empty commands, which are not proposed in haste.
-void Machine::make_room(std::uint64_t bytes_before, bool is_tick) {
+// to the leader's empty commands, which are not proposed in haste. A malformed `command` is null.
+void Machine::make_room(std::uint64_t bytes_before, const Command* command) {
+  const bool is_tick = command != nullptr && command->empty();
   const bool has_grown = bytes_before / growth_step < state_.bytes / growth_step;
   if (!is_tick && !has_grown && state_.full == 0) return;
   // From the middle between two multiples it takes a while to pass the next one.
@@ -236,13 +249,12 @@ void Machine::make_room(std::uint64_t bytes_before, bool is_tick) {
   removals_left_ = is_tick || (state_.full != 0 && state_.version >= 2) ? removed_at_once : 0;
   expire();
   if (state_.version == 1) return evict_by_deadline();
-  evict_by_use();
+  evict_by_use(command != nullptr ? std::span(*command) : std::span<const Operation>());
 }
 
-bool Machine::may_remove(BytesView key) {
+bool Machine::may_remove(std::uint64_t bytes) {
   if (bytes_owed_ != 0) {
-    // So much at least.
-    bytes_owed_ -= std::min(bytes_owed_, 2 * record_bytes(key));
+    bytes_owed_ -= std::min(bytes_owed_, bytes);
     return true;
   }
   if (removals_left_ == 0) return false;
@@ -259,7 +271,7 @@ void Machine::expire() {
   std::vector<Bytes> due;
   map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
     const Deadline deadline = read_deadline(record);
-    const bool is_taken = state_.is_over(deadline.at) && may_remove(deadline.key);
+    const bool is_taken = state_.is_over(deadline.at) && may_remove(cost_min_of(deadline.key));
     if (is_taken) {
       due.emplace_back(deadline.key);
     } else {
@@ -284,11 +296,11 @@ void Machine::evict_by_deadline() {
   bool are_all = true;
   map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
     const BytesView key = read_deadline(record).key;
-    are_all = may_remove(key);
+    are_all = may_remove(cost_min_of(key));
     if (!are_all) return false;
     victims.emplace_back(key);
     // So much at least: few more are looked up than are removed.
-    excess -= std::min(excess, 2 * record_bytes(key));
+    excess -= std::min(excess, cost_min_of(key));
     return excess > 0;
   });
   for (const Bytes& key : victims) {
@@ -300,29 +312,74 @@ void Machine::evict_by_deadline() {
 
 // Above the limit, removes keys in the eviction order. Keys that are due go first; while some are
 // left, a full store stays full, or each of them would let further writes in.
-void Machine::evict_by_use() {
-  const auto is_above = [this] { return state_.limit != 0 && state_.bytes > state_.limit; };
-  if (is_above() && state_.next_deadline <= state_.time) return;
+void Machine::evict_by_use(std::span<const Operation> command) {
+  if (is_above_limit() && state_.next_deadline <= state_.time) return;
   state_.full = 0;
   EvictionOrder::Candidates candidates(order_,
                                        later(state_.time, protected_time + raft::Duration(1)));
+  if (evict_from(candidates) || state_.version == 2) return;
+  // The search is bounded, but from version 3 on a write makes room anyway, with worse victims.
+  if (bytes_owed_ != 0) {
+    candidates.skip_sweep();
+    if (evict_from(candidates)) return;
+  }
+  evict_any_but(command);
+}
+
+// False: the search has ended early, and there may be keys left that can be evicted.
+bool Machine::evict_from(EvictionOrder::Candidates& candidates) {
   std::size_t spared = 0;
-  while (is_above() && (bytes_owed_ != 0 || removals_left_ != 0) && spared < spared_at_once) {
+  while (is_above_limit() && (bytes_owed_ != 0 || removals_left_ != 0)) {
+    if (spared == spared_at_once) return false;
     const auto candidate = candidates.next();
     if (!candidate) {
       state_.full = candidates.are_left() ? 0 : 1;
-      return;
+      return !candidates.are_left();
     }
     const Found item = find(candidate->key);
-    if (!item) return;  // The map has failed, and the commit is going to say so.
+    if (!item) return true;  // The map has failed, and the commit is going to say so.
     if (spare(*candidate, *item)) {
       ++spared;
       continue;
     }
-    may_remove(candidate->key);
+    may_remove(state_.version >= 3 ? cost_of(candidate->key, *item) : cost_min_of(candidate->key));
     remove(candidate->key, *item, Event::evict);
     order_.note_evicted(*candidate);
   }
+  return true;
+}
+
+// Version 3. Pays what the entry still owes with the keys that would expire next, which take no
+// search. If only the command's keys are left, the store is full unless it fits without them.
+void Machine::evict_any_but(std::span<const Operation> command) {
+  const Bytes from = deadline_key(later(state_.time, protected_time + raft::Duration(1)), {});
+  std::uint64_t wanted = std::min(bytes_owed_, state_.bytes - state_.limit);
+  std::vector<Bytes> victims;
+  std::vector<Bytes> named;
+  bool are_all = true;
+  map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
+    const BytesView key = read_deadline(record).key;
+    if (std::ranges::find(command, key, &Operation::key) != command.end()) {
+      named.emplace_back(key);
+    } else if (wanted != 0) {
+      victims.emplace_back(key);
+      wanted -= std::min(wanted, cost_min_of(key));
+    } else {
+      are_all = false;
+    }
+    return are_all;
+  });
+  for (const Bytes& key : victims) {
+    if (!is_above_limit() || bytes_owed_ == 0) return;
+    const Found item = find(key);
+    if (!item) return;
+    may_remove(cost_of(key, *item));
+    remove(key, *item, Event::evict);
+  }
+  if (!are_all) return;
+  std::uint64_t pinned = state_.bytes;
+  for (const Bytes& key : named) pinned -= cost_of(key, find(key).value_or(ItemView()));
+  state_.full = pinned > state_.limit ? 1 : 0;
 }
 
 // Keeps a key that has come into its last minute. So it does one that was written more than once,
@@ -337,7 +394,8 @@ bool Machine::spare(const EvictionOrder::Candidate& candidate, const ItemView& i
     return true;
   }
   if (queue || (item.version == 1 && item.change_index != state_.applied)) return false;
-  move_deadline(key, expires, expires, item.version == 1 ? Use::first : Use::again);
+  move_deadline(key, expires, expires, item.version == 1 ? Use::first : Use::again,
+                cost_of(key, item));
   return true;
 }
 
@@ -377,7 +435,8 @@ void Machine::store(BytesView key, const Found& old, const ItemView& item, Bytes
     state_.bytes += record_bytes(key);
   }
   state_.bytes += item.value.size();
-  move_deadline(key, old ? old->expires : LogTime{}, item.expires, old ? Use::again : Use::first);
+  move_deadline(key, old ? old->expires : LogTime{}, item.expires, old ? Use::again : Use::first,
+                cost_of(key, item));
 }
 
 // The key was found last.
@@ -387,12 +446,12 @@ void Machine::remove(BytesView key, const ItemView& item, Event event) {
   state_.bytes -= record_bytes(key) + item.value.size();
   if (event == Event::expire) ++state_.expired;
   if (event == Event::evict) ++state_.evicted;
-  move_deadline(key, item.expires, {}, Use::none);
+  move_deadline(key, item.expires, {}, Use::none, 0);
   entry_.changes.push_back({event, Bytes(key)});
 }
 
 // With its deadline, a key's place in the eviction order changes.
-void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use) {
+void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use, std::uint64_t cost) {
   const bool is_ordered = state_.version >= 2 && is_evictable(to);
   const bool enters = is_ordered && order_.is_kept();
   if (is_ordered && !enters) order_.note_unqueued();
@@ -411,7 +470,8 @@ void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use) {
   if (to != LogTime{}) {
     Bytes place;
     if (enters) {
-      place = use == Use::first ? order_.enter_new({to, key}) : order_.enter_used({to, key}, left);
+      place = use == Use::first ? order_.enter_new({to, key}, cost)
+                                : order_.enter_used({to, key}, cost, left);
     }
     const Bytes record = deadline_key(to, key);
     map_.select(record);

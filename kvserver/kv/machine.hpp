@@ -25,7 +25,7 @@ inline constexpr std::uint64_t growth_step = std::uint64_t{4} << 10;
 /// of the format.
 inline constexpr raft::Duration protected_time = std::chrono::minutes(1);
 
-/// In search of keys to evict, an entry passes over so many others at most. A part of the format.
+/// One search for keys to evict passes over so many others at most. A part of the format.
 inline constexpr std::size_t spared_at_once = 1024;
 
 /// The map's writer. One thread at a time but for what says "any thread".
@@ -75,11 +75,14 @@ class Machine {
   Reply check(const Operation& operation, const Found& item) const;
   Reply carry_out(const Operation& operation, const Found& item);
   Reply erase_prefix(BytesView prefix);
-  void make_room(std::uint64_t bytes_before, bool is_tick);
-  bool may_remove(BytesView key);
+  void make_room(std::uint64_t bytes_before, const Command* command);
+  bool may_remove(std::uint64_t bytes);
+  bool is_above_limit() const { return state_.limit != 0 && state_.bytes > state_.limit; }
   void expire();
   void evict_by_deadline();
-  void evict_by_use();
+  void evict_by_use(std::span<const Operation> command);
+  bool evict_from(EvictionOrder::Candidates& candidates);
+  void evict_any_but(std::span<const Operation> command);
   bool spare(const EvictionOrder::Candidate& candidate, const ItemView& item);
   void mark_read(BytesView marks);
 
@@ -87,7 +90,7 @@ class Machine {
   Reply write(BytesView key, const Found& old, BytesView value, LogTime expires);
   void store(BytesView key, const Found& old, const ItemView& item, BytesView bytes);
   void remove(BytesView key, const ItemView& item, Event event);
-  void move_deadline(BytesView key, LogTime from, LogTime to, Use use);
+  void move_deadline(BytesView key, LogTime from, LogTime to, Use use, std::uint64_t cost);
   bool is_evictable(LogTime expires) const;
   LogTime later_or_never(raft::Duration ttl) const;
   raft::Duration left_until(LogTime deadline) const;

@@ -53,8 +53,11 @@ struct OrderState {
   std::array<std::uint64_t, 2> heads{};   ///< No key in that queue was used before this entry.
   std::uint64_t ghost_records = 0;
   std::uint64_t patience = std::uint64_t{1} << 32;  ///< In units of 2^-32.
-  std::uint64_t unused_run = 0;                     ///< New keys that no reuse has made up for.
+  /// New keys that no reuse has made up for: their number, and from version 3 on their bytes.
+  std::uint64_t unused_run = 0;
   std::uint64_t sweep = not_begun;
+  /// From version 3 on: the bytes in each queue, without the keys that entered it before.
+  std::array<std::uint64_t, 2> queued_bytes{};
   bool operator==(const OrderState&) const = default;
 };
 

@@ -1,5 +1,5 @@
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
-  raft_test(kv_test QUICK SOURCES change_history_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
+  raft_test(kv_test QUICK SOURCES change_history_test.cpp data_bound_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
     rocks_store_test.cpp USES kvserver_store raft_rocks raft_util)
 endif()
 

@@ -1,67 +1,15 @@
-// Eviction by use, the rule of version 2, over both stores.
+// Eviction by use, the rule from version 2 on, over both stores.
 #include <boost/algorithm/hex.hpp>
 #include <list>
 #include <set>
 
-#include "support.hpp"
+#include "bounded.hpp"
 
 namespace kv::eviction_cases {
 namespace {
 
-using namespace std::chrono_literals;
-using test::Driver;
-using test::TemporaryFolder;
-
-constexpr std::size_t value_bytes = 1000;
-constexpr std::uint64_t key_cost = 2 * (State::key_overhead + 7) + value_bytes;
-
-Bytes name(std::uint64_t number) { return std::to_string(1'000'000 + number); }
-
-/// A store that is used as a cache, with one entry after the other.
-class Bounded {
- public:
-  Bounded(bool is_durable, std::uint64_t room, std::uint32_t version = 2)
-      : driver(is_durable ? test::open_store(folder / "kv") : Store::in_memory()) {
-    driver.version = version;
-    apply({{Kind::set_limit, {}, std::to_string(room * key_cost)}});
-  }
-
-  Replies apply(const Command& command) {
-    index = index.next();
-    Replies replies = driver.apply_all(command, index, time);
-    driver.commit(index);
-    return replies;
-  }
-  void put(const Bytes& key, raft::Duration ttl = 24h, std::size_t bytes = value_bytes) {
-    apply({{Kind::put, key, Bytes(bytes, 'v'), Always{}, ttl}});
-  }
-  void fill(std::uint64_t first, std::uint64_t end, raft::Duration ttl = 24h) {
-    for (; first < end; ++first) put(name(first), ttl);
-  }
-  /// Adds the key to `marks`, if it is there.
-  bool read(const Bytes& key) {
-    const std::optional<Item> item = driver.store().get(key).value();
-    if (item) append_mark({key, item->expires}, marks);
-    return item.has_value();
-  }
-  void propose_marks() { apply({{Kind::mark_read, {}, std::exchange(marks, {})}}); }
-  std::uint64_t count(std::uint64_t first, std::uint64_t end) {
-    std::uint64_t held = 0;
-    for (; first < end; ++first) held += driver.store().get(name(first)).value() ? 1U : 0U;
-    return held;
-  }
-  State state() { return driver.store().state(); }
-  Bytes snapshot() { return test::read_all(*driver.store().machine().capture()); }
-
-  const TemporaryFolder folder;
-  Driver driver;
-  Index index;
-  raft::Duration time = 1s;
-  Bytes marks;
-};
-
 TEST_CASE("a scan does not flush keys that were read or written again", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 100);
+  Bounded cache(GENERATE(false, true), 100, GENERATE(2U, 3U));
   cache.fill(0, 60);
   cache.fill(0, 10);  // While it is near its limit.
   for (std::uint64_t key = 20; key < 30; ++key) cache.read(name(key));
@@ -75,8 +23,45 @@ TEST_CASE("a scan does not flush keys that were read or written again", "[kv][ev
   CHECK(cache.count(1950, 2000) == 50);
 }
 
+// The raise to version 3 finds the used keys in a queue already, and does not know their sizes.
+TEST_CASE("a scan of larger or smaller values does not flush used keys", "[kv][evict]") {
+  const auto [used_bytes, scanned_bytes] = GENERATE(
+      table<std::size_t, std::size_t>({{200, 200}, {200, 8000}, {0, 15'000}, {15'000, 200}}));
+  const std::uint32_t first_version = GENERATE(2U, 3U);
+  CAPTURE(used_bytes, scanned_bytes, first_version);
+  Bounded cache(false, 200, first_version);
+  const std::uint64_t limit = cache.state().limit;
+  const std::uint64_t used = limit * 3 / 5 / State::cost_of(name(0), used_bytes, true);
+  for (std::uint64_t write = 0; write < 2 * used; ++write) {
+    cache.put(name(write % used), 24h, used_bytes);
+  }
+  cache.driver.version = 3;
+  for (std::uint64_t key = 0; key < 3 * limit / (scanned_bytes + 270); ++key) {
+    cache.put(name(10'000 + key), 24h, scanned_bytes);
+  }
+  CHECK(cache.count(0, used) == used);
+}
+
+TEST_CASE("a key of version 2 is weighed when it is next used", "[kv][evict][version]") {
+  using Pair = std::array<std::uint64_t, 2>;
+  Bounded cache(GENERATE(false, true), 10, 2);
+  cache.fill(0, 8);
+  const Pair queued = cache.state().order.queued;
+  REQUIRE(queued[EvictionOrder::probation] >= 2);
+  cache.driver.version = 3;
+  cache.apply({{Kind::erase, name(7)}});
+  CHECK(cache.state().order.queued_bytes == Pair{0, 0});
+  for (const std::uint64_t key : {0U, 6U, 6U}) cache.read(name(key));  // The first is in no queue.
+  cache.propose_marks();
+  cache.put(name(8), 24h, 5);
+  CHECK(cache.state().order.queued_bytes == Pair{key_cost - value_bytes + 5, 2 * key_cost});
+  cache.apply({{Kind::erase_prefix}});
+  CHECK(cache.state().order.queued == Pair{0, 0});
+  CHECK(cache.state().order.queued_bytes == Pair{0, 0});
+}
+
 TEST_CASE("far from the limit no order is kept, but repeated writes still count", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 100);
+  Bounded cache(GENERATE(false, true), 100, GENERATE(2U, 3U));
   cache.fill(0, 20);
   cache.fill(0, 10);
   cache.read(name(15));
@@ -88,7 +73,7 @@ TEST_CASE("far from the limit no order is kept, but repeated writes still count"
 }
 
 TEST_CASE("a write never evicts itself", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 50);
+  Bounded cache(GENERATE(false, true), 50, GENERATE(2U, 3U));
   SECTION("with the shortest time to live") {
     cache.fill(0, 60);
     for (std::uint64_t key = 100; key < 200; ++key) {
@@ -109,7 +94,7 @@ TEST_CASE("a write never evicts itself", "[kv][evict]") {
 }
 
 TEST_CASE("keys without a time to live or in their last minute are never evicted", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 50);
+  Bounded cache(GENERATE(false, true), 50, GENERATE(2U, 3U));
   cache.fill(0, 25, 0s);
   cache.fill(25, 35, 90s);  // They are queued, and come into their last minute there.
   cache.time += 30s;
@@ -127,7 +112,7 @@ TEST_CASE("keys without a time to live or in their last minute are never evicted
 // Each key that is due must not open the gate for another write.
 TEST_CASE("a full store stays full while keys expire", "[kv][evict]") {
   const std::uint64_t at_once = GENERATE(1U, 100U);
-  Bounded cache(GENERATE(false, true), 400);
+  Bounded cache(GENERATE(false, true), 400, GENERATE(2U, 3U));
   for (std::uint64_t key = 0; key < 10 * at_once; ++key) {
     cache.put(name(key), std::chrono::seconds(1 + key / at_once), 0);
   }
@@ -162,7 +147,7 @@ TEST_CASE("version 2 begins without a look at the keys of version 1", "[kv][evic
 TEST_CASE("the sweep passes over a bounded number of queued keys in each entry", "[kv][evict]") {
   Bounded cache(false, 3000, 1);
   cache.fill(0, 3000);
-  cache.driver.version = 2;
+  cache.driver.version = GENERATE(2U, 3U);
   for (std::uint64_t key = 0; key < 2999; ++key) {
     cache.read(name(key));
     if (key % 500 == 498) cache.propose_marks();
@@ -212,7 +197,7 @@ TEST_CASE("both stores evict the same keys, also across snapshots and restarts",
     }
     std::set<Bytes> replies;
     for (std::optional<Driver>& driver : drivers) {
-      driver->version = index.value > 1000 ? 2 : 1;
+      driver->version = index.value > 3100 ? 3 : index.value > 1000 ? 2 : 1;
       replies.insert(driver->apply_bytes(encode(command), index, time));
     }
     REQUIRE(replies.size() == 1);
@@ -292,6 +277,40 @@ TEST_CASE("the hit ratio is at or above that of LRU, with scans and with drift",
   CHECK(hits / static_cast<double>(trace.size()) >= hits_of_lru(trace, 400) + gain);
 }
 
+// Popular keys of 100 bytes to 25 kB, with scans of the largest values.
+TEST_CASE("with mixed sizes both hits and bytes are above those of LRU", "[kv][evict]") {
+  test::Random random(1);
+  Bounded cache(false, 1000);
+  std::list<std::uint64_t> order;
+  std::map<std::uint64_t, std::list<std::uint64_t>::iterator> held;
+  std::uint64_t held_bytes = 0;
+  const auto size_of = [](std::uint64_t key) { return 100U << (key < 100'000 ? key % 9 : 8); };
+  const auto cost = [&](std::uint64_t key) { return key_cost - value_bytes + size_of(key); };
+  std::array<double, 2> ours{};  // Hits, and their bytes.
+  std::array<double, 2> of_lru{};
+  for (std::uint64_t at = 0; at < 10'000; ++at) {
+    const bool is_scan = at % 1000 >= 900;
+    const std::uint64_t key = is_scan ? 100'000 + at : random.below(2U << random.below(11));
+    const auto count = [&](std::array<double, 2>& hits) {
+      hits = {hits[0] + 1, hits[1] + size_of(key)};
+    };
+    cache.read(name(key)) ? count(ours) : cache.put(name(key), 24h, size_of(key));
+    if (at % 10 == 0) cache.propose_marks();
+    if (const auto found = held.find(key); found != held.end()) {
+      count(of_lru);
+      order.splice(order.end(), order, found->second);
+      continue;
+    }
+    held[key] = order.insert(order.end(), key);
+    for (held_bytes += cost(key); held_bytes > 1000 * key_cost; order.pop_front()) {
+      held_bytes -= cost(order.front());
+      held.erase(order.front());
+    }
+  }
+  CHECK(ours[0] > 1.08 * of_lru[0]);
+  CHECK(ours[1] > 1.08 * of_lru[1]);
+}
+
 // If this fails, the format has changed: that needs a new version of the machine, not a new sample.
 TEST_CASE("the command and the records of version 2 are these bytes", "[kv][evict][golden]") {
   Bounded cache(GENERATE(false, true), 0, 1);
@@ -325,16 +344,29 @@ TEST_CASE("the command and the records of version 2 are these bytes", "[kv][evic
 
 TEST_CASE("the records of version 3 are these bytes", "[kv][evict][golden]") {
   Bounded cache(GENERATE(false, true), 0, 2);
-  cache.driver.version = 3;
+  cache.apply({{Kind::set_limit, {}, "1000"}});
+  for (const char* key : {"a", "a", "b"}) cache.put(key, 1h, 300);
   cache.put("a", 1h, 1);
+  cache.put("b", 1h, 1);
+  cache.driver.version = 3;
+  cache.put("a", 1h, 2);
+  cache.put("c", 1h, 1);
   CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
         "726166746d617001"
-        "0200210000006461020000000000000002000000000000000100000000000000006a536c4603000076"
-        "0a000000000065000003466c536a0061"
-        "0100910000007303020000000000000000ca9a3b00000000006a536c460300000100000000000000030100"
-        "00000000000100000000000000000000000000000000000000000000000000000000000000000000000000"
-        "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000"
-        "000000010000000000000000000000000000000000000000000300000000000000");
+        "0200220000006461030000000000000008000000000000000400000000000000006a536c460300007676"
+        "0200210000006462050000000000000007000000000000000200000000000000006a536c4603000076"
+        "0200210000006463090000000000000009000000000000000100000000000000006a536c4603000076"
+        "0a000d00000065000003466c536a006101000000000000000804010000"
+        "0a000900000065000003466c536a0062010000000000000007"
+        "0a000d00000065000003466c536a006300000000000000000903010000"
+        "0b00080000007100000000000000000963006a536c46030000"
+        "0b00080000007101000000000000000762006a536c46030000"
+        "0b00080000007101000000000000000861006a536c46030000"
+        "0100a10000007303090000000000000000ca9a3b00000000006a536c4603000003000000000000000a0300"
+        "0000000000030000000000000000000000000000000000000000000000e803000000000000000000000000"
+        "00000100000000000000020000000000000000000000000000000000000000000000000000000000000000"
+        "000000010000000301000000000000000000000000000003010000000000000401000000000000"
+        "00000a00000000000000");
 }
 
 }  // namespace
