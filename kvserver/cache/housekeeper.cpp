@@ -1,12 +1,18 @@
 #include "kvserver/cache/housekeeper.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
+#include <fstream>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -28,6 +34,9 @@ constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // While the data still shrinks, a rewrite waits for so many looks.
 constexpr unsigned shrinking_looks_max = 10;
 
+// Where the gaps are small, the first pass only joins them and the second one frees pages.
+constexpr unsigned futile_passes_max = 2;
+
 }  // namespace
 
 bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
@@ -42,6 +51,51 @@ bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
   return true;
 }
 
+std::uint64_t SpareMemory::measure() const {
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  std::uint64_t of_files = 0;
+  if (!(std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files)) return 0;
+  const std::uint64_t bytes = (resident - of_files) * static_cast<std::uint64_t>(::getpagesize());
+  return bytes - std::min(bytes, store_.state().bytes);
+}
+
+// A trim locks the heap, so it comes after each margin's worth and not once at the end. What trims
+// do not return lies in gaps of less than a page, which repacking closes.
+SpareMemory::Next SpareMemory::step() {
+  const std::uint64_t spare = measure();
+  const bool has_trimmed = !lowest_;
+  lowest_ = std::min(lowest_.value_or(spare), spare);
+  if (std::max(spare, settled_) - std::min(spare, settled_) >= margin_) {
+    settled_ = spare;
+    passes_ = 0;
+  }
+  if (spare <= allowance_) {
+    cursor_.reset();
+    lowest_ = 0;
+    passes_ = 0;
+    return Next::rest;
+  }
+  if (has_trimmed && !cursor_ && passes_ < futile_passes_max) {
+    cursor_.emplace();
+    ++passes_;
+  }
+  const Next next = spare >= *lowest_ + margin_ ? Next::trim : repack();
+  if (next == Next::trim) {
+    lowest_.reset();
+    moved_ = 0;
+  }
+  return next;
+}
+
+SpareMemory::Next SpareMemory::repack() {
+  const std::optional<std::size_t> moved = cursor_ ? store_.repack(*cursor_) : std::nullopt;
+  if (!moved) return Next::rest;
+  moved_ += *moved;
+  if (cursor_->empty()) cursor_.reset();
+  return cursor_ && moved_ < margin_ ? Next::go_on : Next::trim;
+}
+
 Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes)
     : cache_(cache), backend_(cache.backend()), dead_space_(stored_bytes) {}
 
@@ -49,6 +103,7 @@ void Housekeeper::start() {
   asio::co_spawn(backend_.executor(), tick(), asio::detached);
   asio::co_spawn(backend_.executor(), propose_marks(), asio::detached);
   asio::co_spawn(backend_.executor(), reclaim_space(), asio::detached);
+  asio::co_spawn(backend_.executor(), reclaim_memory(), asio::detached);
   asio::co_spawn(backend_.executor(), watch_contact(), asio::detached);
 }
 
@@ -128,6 +183,30 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
     dead_space_.note_peak(backend_.store().take_peak_bytes());
     const std::uint64_t bytes = backend_.store().state().bytes;
     if (dead_space_.look(bytes, needs_space(bytes))) co_await backend_.rewrite_files();
+  }
+}
+
+// Repacking takes a tenth of this thread's time at most, and trims run on another one.
+asio::awaitable<void> Housekeeper::reclaim_memory() {
+  if (backend_.store().machine().may_block()) co_return;  // On disk, caches bound the memory.
+  SpareMemory spare(backend_.store());
+  const auto is_trimming = std::make_shared<std::atomic<bool>>(false);
+  raft::Duration pause = look_interval;
+  for (;;) {
+    co_await rest(std::exchange(pause, look_interval));
+    if (has_stopped_) co_return;
+    if (*is_trimming) continue;
+    const auto begun = std::chrono::steady_clock::now();
+    const SpareMemory::Next next = spare.step();
+    if (next == SpareMemory::Next::go_on) {
+      pause = std::min(9 * (std::chrono::steady_clock::now() - begun), look_interval);
+    } else if (next == SpareMemory::Next::trim) {
+      *is_trimming = true;
+      asio::post(backend_.readers(), [is_trimming] {
+        trim_heap();
+        *is_trimming = false;
+      });
+    }
   }
 }
 

@@ -1,11 +1,12 @@
 // What a node does for the cache without a client: it proposes which keys were read here and, as
 // the leader, the entries that let keys expire and put its limit in force; it frees the disk
-// space of deleted keys; and it notices when the node is cut off.
+// space and the memory of deleted keys; and it notices when the node is cut off.
 #pragma once
 
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
 #include <cstdint>
+#include <optional>
 
 #include "kvserver/cache/cache.hpp"
 
@@ -29,6 +30,40 @@ class DeadSpace {
   bool was_short_ = false;
 };
 
+/// Keeps the memory of the process near the size of a store in memory. Freed records leave gaps in
+/// the heap, which larger values do not fit and which the allocator does not return by itself.
+class SpareMemory {
+ public:
+  enum class Next : std::uint8_t {
+    rest,   ///< Nothing is to be done now.
+    go_on,  ///< A pass of Store::repack() is under way.
+    trim,   ///< Call trim_heap() before the next step.
+  };
+
+  /// Nothing is done while the process takes at most `allowance` bytes more than the data.
+  explicit SpareMemory(Store& store, std::uint64_t allowance = std::uint64_t{160} << 20)
+      : store_(store), allowance_(allowance), margin_(allowance / 5) {}
+
+  /// The memory of the process, without mapped files, beyond the size of the data. 0 if unknown.
+  std::uint64_t measure() const;
+  /// Works for less than a millisecond, on the thread that applies.
+  Next step();
+
+ private:
+  Next repack();
+
+  Store& store_;
+  const std::uint64_t allowance_;
+  const std::uint64_t margin_;  // A smaller change is not worth any work.
+  // The least that was spare since the last trim. Absent: that trim is the last thing that
+  // happened.
+  std::optional<std::uint64_t> lowest_ = 0;
+  std::optional<Bytes> cursor_;  // Of the pass that is under way.
+  std::uint64_t moved_ = 0;      // By repacking, since the last trim.
+  std::uint64_t settled_ = 0;    // What was spare when it last changed by the margin,
+  unsigned passes_ = 0;          // and the passes that have begun since.
+};
+
 /// Used on the backend's executor only, which runs no handler after this is destroyed.
 class Housekeeper {
  public:
@@ -42,6 +77,7 @@ class Housekeeper {
   boost::asio::awaitable<void> tick();
   boost::asio::awaitable<void> propose_marks();
   boost::asio::awaitable<void> reclaim_space();
+  boost::asio::awaitable<void> reclaim_memory();
   boost::asio::awaitable<void> watch_contact();
   bool needs_space(std::uint64_t live_bytes) const;
   boost::asio::awaitable<void> rest(raft::Duration pause);

@@ -3,6 +3,7 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <mutex>
 #include <span>
 #include <utility>
 #include <vector>
@@ -14,6 +15,12 @@ namespace {
 constexpr raft::Duration tick_interval = std::chrono::minutes(1);
 
 constexpr std::size_t passed_over_max = 50'000;
+
+// One step of repacking takes less than a millisecond. Gaps beside large values are whole pages,
+// which trim_heap() returns.
+constexpr std::size_t repacked_records_max = 256;
+constexpr std::size_t repacked_bytes_max = std::size_t{512} << 10;
+constexpr std::size_t repacked_value_bytes_max = std::size_t{32} << 10;
 
 // A snapshot that lacks records must neither leave this node nor be installed.
 Result<std::uint64_t> count_records(BytesView key, BytesView value) {
@@ -53,6 +60,51 @@ Bytes remembered_part(const raft::AppliedEntry& entry, BytesView replies) {
   return entry.version.machine >= 2 ? abridge(entry.command, replies) : Bytes(replies);
 }
 
+// All records are freed before the first is allocated again: then the allocator joins their gaps,
+// and fills the smallest ones first. An exception in between would lose records.
+std::size_t repack_slice(raft::OrderedMap& map, Bytes& cursor) noexcept {
+  Bytes held;
+  held.reserve(repacked_bytes_max + 2 * repacked_value_bytes_max);  // So the views stay valid.
+  const auto hold = [&held](BytesView bytes) {
+    held.append(bytes);
+    return BytesView(held).substr(held.size() - bytes.size());
+  };
+  std::vector<std::pair<BytesView, BytesView>> records;
+  records.reserve(repacked_records_max);
+  std::size_t seen = 0;
+  const Bytes after = std::exchange(cursor, {});
+  map.walk({{}, after}, [&](BytesView key, BytesView value) {
+    if (key.size() + value.size() <= repacked_value_bytes_max) {
+      records.emplace_back(hold(key), hold(value));
+    }
+    if (++seen < repacked_records_max && held.size() < repacked_bytes_max) return true;
+    cursor = key;
+    return false;
+  });
+  for (const auto& [key, value] : records) {
+    map.select(key);
+    map.erase();
+  }
+  for (const auto& [key, value] : records) {
+    map.select(key);
+    map.put(value);
+  }
+  return held.size();
+}
+
+// A capture that its machine knows of, by the owners of `token`.
+class CountedCapture final : public raft::SnapshotReader {
+ public:
+  CountedCapture(std::unique_ptr<SnapshotReader> reader, std::shared_ptr<const void> token)
+      : token_(std::move(token)), reader_(std::move(reader)) {}
+
+  Result<Bytes> read(std::size_t max) override { return reader_->read(max); }
+
+ private:
+  const std::shared_ptr<const void> token_;
+  const std::unique_ptr<SnapshotReader> reader_;
+};
+
 // The machine's two faces to libraft. They differ only in who keeps the state over a restart.
 
 class VolatileMachine final : public raft::StateMachine {
@@ -67,31 +119,39 @@ class VolatileMachine final : public raft::StateMachine {
   }
   std::unique_ptr<raft::SnapshotReader> capture() override {
     machine_.save(machine_.state().applied);
-    return map_.capture(count_records);
+    return std::make_unique<CountedCapture>(map_.capture(count_records), captures_);
   }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
     machine_.save(machine_.state().applied);
-    return comparable_bytes(map_);
+    return std::make_unique<CountedCapture>(comparable_bytes(map_), captures_);
   }
   Result<void> restore(raft::SnapshotReader& snapshot) override {
+    const std::lock_guard lock(restoring_);
     auto restored = map_.restore(snapshot, {}, {}, count_records);
     return restored ? machine_.load() : restored;
   }
   void on_restored(Index last) override {
     machine_.note_restored(last);
-#ifdef __GLIBC__
     // Each thread has its own heap, so the next restore might not reuse the replaced map's memory.
-    ::malloc_trim(0);
-#endif
+    trim_heap();
   }
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
     return remembered_part(entry, reply);
   }
   bool may_block() const override { return false; }
 
+  // An open capture would keep a copy of each record that moves.
+  std::optional<std::size_t> repack(Bytes& cursor) {
+    const std::unique_lock lock(restoring_, std::try_to_lock);
+    if (!lock || captures_.use_count() > 1) return std::nullopt;
+    return repack_slice(map_, cursor);
+  }
+
  private:
   Machine& machine_;
   raft::OrderedMap& map_;
+  const std::shared_ptr<const void> captures_ = std::make_shared<char>();
+  std::mutex restoring_;  // A restore runs on another thread.
 };
 
 class DurableMachine final : public raft::DurableStateMachine {
@@ -245,6 +305,11 @@ void Store::request_compaction() {
   if (auto* on_disk = dynamic_cast<raft::DurableMap*>(map_.get())) on_disk->request_compaction();
 }
 
+std::optional<std::size_t> Store::repack(Bytes& cursor) {
+  auto* const in_memory = dynamic_cast<VolatileMachine*>(face_.get());
+  return in_memory != nullptr ? in_memory->repack(cursor) : std::nullopt;
+}
+
 /// On disk the state is read with the keys, as of the same moment: entries are applied meanwhile.
 /// In memory none are, and this record is written for snapshots only. False: it is damaged.
 bool Store::take_state(BytesView bytes, Result<State>& known) const {
@@ -276,6 +341,12 @@ Result<std::unique_ptr<Store>> Store::on_disk(const std::string& folder,
 
 Result<Index> Store::verify(const std::string& folder) {
   return raft::verify_disk_map(folder, count_records);
+}
+
+void trim_heap() {
+#ifdef __GLIBC__
+  ::malloc_trim(0);
+#endif
 }
 
 std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t limit) {

@@ -65,6 +65,11 @@ class Store {
 
   /// A store on disk begins to free the space of the keys that are gone. Any thread.
   void request_compaction();
+  /// A store in memory allocates the next few hundred records after `cursor` anew, which closes the
+  /// gaps between them in the heap. An empty cursor begins a pass, and is what its end leaves.
+  /// Returns the bytes moved. Absent: the store is on disk, or is being captured or restored. On
+  /// the thread that applies.
+  std::optional<std::size_t> repack(Bytes& cursor);
 
   /// As reads see it.
   State state() const { return machine_.state(); }
@@ -89,6 +94,10 @@ class Store {
   Machine machine_;
   std::unique_ptr<raft::StateMachine> face_;
 };
+
+/// Returns the heap's free pages to the system. Any thread; others that allocate meanwhile may
+/// wait, about a millisecond for 8 MiB.
+void trim_heap();
 
 /// What the leader has to propose so that time passes for the store when nothing else is written:
 /// keys are due, or above the bound; for a minute no entry has told the time; or the bound is

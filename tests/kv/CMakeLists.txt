@@ -3,6 +3,11 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
     rocks_store_test.cpp USES kvserver_store raft_rocks raft_util)
 endif()
 
+# Apart, since it measures the memory of its process, which a sanitizer would multiply.
+if(NOT LIBRAFT_SANITIZE)
+  raft_test(kv_memory_test SOURCES spare_memory_test.cpp USES kvserver_http libraft::raft)
+endif()
+
 # Apart, so that it can run under the thread sanitizer without RocksDB's uninstrumented threads.
 raft_test(kv_threads_test QUICK SOURCES memory_store_threads_test.cpp watch_threads_test.cpp
   USES kvserver_http libraft::raft)
