@@ -6,6 +6,7 @@ endif()
 # Apart, since it measures the memory of its process, which a sanitizer would multiply.
 if(NOT LIBRAFT_SANITIZE)
   raft_test(kv_memory_test SOURCES spare_memory_test.cpp USES kvserver_http libraft::raft)
+  add_subdirectory(../sim/kv sim)
 endif()
 
 # Apart, so that it can run under the thread sanitizer without RocksDB's uninstrumented threads.

@@ -1,0 +1,178 @@
+// kvserver's store as one simulated process has it, with the invariants that README.md lists.
+#pragma once
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kv/data_bound.hpp"
+#include "sim/kv/clients.hpp"
+
+namespace kv::simulated {
+
+/// Changes what a store is told of an entry, to plant a bug without a hook in the product.
+using Tamper = std::function<void(Store& store, raft::AppliedEntry& entry, Bytes& command)>;
+
+class CheckedStore {
+ public:
+  /// So little that the watcher sometimes falls behind.
+  static constexpr std::size_t history_bytes = 6000;
+
+  CheckedStore(std::unique_ptr<Store> store, Tamper tamper)
+      : store_(std::move(store)),
+        twin_(store_->machine().may_block() ? Store::in_memory(history_bytes) : nullptr),
+        tamper_(std::move(tamper)) {
+    if (store_->applied() != Index{}) restored();
+  }
+
+  Store& store() const { return *store_; }
+  /// The first violation.
+  const std::optional<std::string>& violation() const { return violation_; }
+
+  Bytes apply(const raft::AppliedEntry& entry) {
+    const Items before = items_of(judged());
+    const std::uint64_t bytes_before = judged().state().bytes;
+    Bytes bytes = with_deadlines(entry.command, judged());
+    raft::AppliedEntry told = entry;
+    if (tamper_) tamper_(*store_, told, bytes);
+    told.command = bytes;
+    Bytes reply = store_->machine().apply(told);
+    if (twin_ && twin_->machine().apply(told) != reply) fail("the two stores reply differently");
+    const auto decoded = decode_command(bytes);
+    const Command command = decoded ? *decoded : Command();
+    check_keys(before, command, entry.time);
+    check_replies(before, told, command, reply);
+    if (entry.version.machine >= 3) {
+      if (auto wrong = test::check_bound(judged(), command, bytes_before)) fail(*wrong);
+    }
+    if (!twin_ && entry.index.value % 3 == 0) watch();
+    return reply;
+  }
+
+  /// A store on disk has committed.
+  void committed() {
+    const auto ours = raft::read_all(*store_->machine().capture_for_digest());
+    const Bytes twins = raft::read_all(*twin_->machine().capture_for_digest()).value();
+    if (ours && *ours != twins) fail("the two stores hold different records");
+    watch();
+  }
+
+  /// The store has been opened or restored.
+  void restored() {
+    if (store_->changes().oldest() != store_->applied().next()) {
+      fail("the history goes on across a restore");
+    }
+    if (twin_) {
+      if (!twin_->machine().restore(*store_->machine().capture())) fail("a capture is damaged");
+      twin_->machine().on_restored(store_->applied());
+    }
+    watch_anew();
+  }
+
+ private:
+  using Items = std::map<Bytes, Item, std::less<>>;
+
+  static Items items_of(const Store& store) {
+    Items items;
+    const auto visit = [&](BytesView key, const ItemView& item) {
+      return items.emplace(key, copy(item)).second;
+    };
+    store.scan({}, visit).value();
+    return items;
+  }
+
+  // A store on disk shows its entries only after a commit, so its twin is judged after each one.
+  Store& judged() const { return twin_ ? *twin_ : *store_; }
+
+  void fail(const std::string& what) {
+    if (!violation_) violation_ = what + " at " + raft::to_string(judged().applied());
+  }
+
+  void check_keys(const Items& before, const Command& command, LogTime now) {
+    const Items after = items_of(judged());
+    const auto is_over = [&](const Item& item) {
+      return item.expires != LogTime{} && item.expires <= now;
+    };
+    for (const auto& [key, item] : after) {
+      if (is_over(item)) fail(key + " is due and still there");
+    }
+    for (const auto& entry : before) {
+      const auto names_it = [&](const Operation& operation) {
+        return operation.kind == Kind::erase_prefix ? entry.first.starts_with(operation.key)
+                                                    : entry.first == operation.key;
+      };
+      const auto& [key, item] = entry;
+      const bool is_evictable = item.expires.since_founding > now.since_founding + protected_time;
+      const bool may_go = is_over(item) || is_evictable || std::ranges::any_of(command, names_it);
+      if (!may_go && !after.contains(key)) fail(key + " is protected and gone");
+    }
+  }
+
+  void check_replies(const Items& before, const raft::AppliedEntry& entry, const Command& command,
+                     BytesView bytes) {
+    const auto replies = decode_replies(bytes);
+    const auto kept = decode_replies(store_->machine().reply_to_remember(entry, bytes));
+    if (!replies || !kept || kept->size() != replies->size()) return fail("a reply is malformed");
+    for (std::size_t at = 0; at < std::min(command.size(), replies->size()); ++at) {
+      const Reply& reply = (*replies)[at];
+      if ((*kept)[at].outcome != reply.outcome) fail("a session remembers another outcome");
+      const bool reads = command[at].kind == Kind::get || command[at].kind == Kind::touch;
+      if (!reads || reply.outcome != Outcome::found) continue;
+      const auto item = before.find(command[at].key);
+      if (item == before.end() || item->second.value != reply.value) fail("a wrong value is read");
+      const bool must_forget = entry.version.machine >= 2;
+      if (must_forget && !(*kept)[at].value.empty()) fail("a session remembers a value");
+    }
+  }
+
+  // Follows the history as a watcher of all keys does, and compares what it has learnt.
+  void watch() {
+    for (bool is_at_end = false; !is_at_end;) {
+      const auto page = store_->changes().read(next_, {{}, true}, 500);
+      if (!page) return watch_anew();
+      for (const ChangeHistory::EntryPtr& entry : page->entries) {
+        for (const Change& change : entry->changes) learn(change);
+      }
+      next_ = page->next;
+      is_at_end = page->at_end;
+    }
+    if (watched_.size() != store_->state().keys) fail("a watcher knows of other keys");
+    for (const auto& [key, item] : items_of(judged())) {
+      const auto known = watched_.find(key);
+      if (known == watched_.end() || known->second != item.value) fail("a watcher misses " + key);
+    }
+  }
+
+  void learn(const Change& change) {
+    if (change.event == Event::put) {
+      watched_[change.key] = read_item(change.item).value;
+    } else if (watched_.erase(change.key) == 0) {
+      fail("the history removes the absent key " + change.key);
+    }
+  }
+
+  // From a capture, since reads do not show the expired keys whose events are still to come.
+  void watch_anew() {
+    const auto records = raft::make_memory_map();
+    records->restore(*judged().machine().capture()).value();
+    watched_.clear();
+    records->walk({data_prefix}, [&](BytesView record, BytesView item) {
+      return watched_.emplace(record.substr(data_prefix.size()), read_item(item).value).second;
+    });
+    next_ = store_->changes().next();
+  }
+
+  const std::unique_ptr<Store> store_;
+  const std::unique_ptr<Store> twin_;  // In memory. Null unless the store is on disk.
+  const Tamper tamper_;
+  std::optional<std::string> violation_;
+  // The watcher: the values that it knows, and where it reads on.
+  std::map<Bytes, Bytes> watched_;
+  Index next_{1};
+};
+
+}  // namespace kv::simulated

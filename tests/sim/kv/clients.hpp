@@ -1,0 +1,131 @@
+// What simulated clients and nodes ask of kvserver's store. A function of the draws alone.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <string>
+
+#include <libraft/sim.hpp>
+#include "kvserver/kv/store.hpp"
+
+namespace kv::simulated {
+
+using raft::sim::Draw;
+
+/// Each register is replaced as a whole and never expires, so that the simulator can judge what
+/// clients read. Everything else happens to the other keys.
+inline constexpr std::uint64_t registers = 4;
+inline constexpr std::uint64_t other_keys = 12;
+
+inline Bytes register_key(std::uint64_t number) { return "r" + std::to_string(number); }
+inline Bytes other_key(std::uint64_t number) { return "k" + std::to_string(number % other_keys); }
+
+inline Condition some_condition(const Draw& draw) {
+  switch (draw(0, 20)) {
+    case 0:
+      return Exists{};
+    case 1:
+      return Unchanged{};  // Absent.
+    case 2:
+      return Unchanged{Index{draw(1, 200)}};
+    default:
+      return Always{};
+  }
+}
+
+/// None, soon, such that the key comes into its last minute during the run, or late.
+inline raft::Duration some_ttl(const Draw& draw) {
+  switch (draw(0, 8)) {
+    case 0:
+      return {};
+    case 1:
+    case 2:
+      return std::chrono::milliseconds(draw(1, 3000));
+    case 3:
+      return protected_time + std::chrono::milliseconds(draw(1, 3000));
+    default:
+      return std::chrono::seconds(draw(100, 600));
+  }
+}
+
+inline Bytes some_batch(const Draw& draw, std::uint64_t number, std::uint32_t version) {
+  constexpr std::array kinds{Kind::put,   Kind::put,   Kind::put, Kind::put,
+                             Kind::erase, Kind::touch, Kind::get, Kind::increment};
+  const std::uint64_t first = draw(0, other_keys);
+  const std::uint64_t count = draw(1, 4);
+  std::array<Bytes, 3> keys;
+  std::array<Bytes, 3> values;
+  Command command;
+  for (std::uint64_t at = 0; at < count; ++at) {
+    const Kind kind = kinds.at(draw(0, kinds.size()));
+    keys.at(at) = other_key(first + at);
+    if (kind == Kind::increment) values.at(at) = "7";
+    if (kind == Kind::put) {
+      const std::uint64_t padding = draw(0, std::array{1U, 200U, 200U, 3000U}.at(draw(0, 4)));
+      values.at(at) = std::to_string(number) + Bytes(padding, 'v');
+    }
+    command.push_back({kind, keys.at(at), values.at(at), some_condition(draw), some_ttl(draw)});
+  }
+  const bool has_fingerprint = version >= 2 && draw(0, 4) == 0;
+  return encode(command, has_fingerprint ? Fingerprint(number) : Fingerprint());
+}
+
+/// A command of `version` at most. Its marks have no deadlines yet: see with_deadlines().
+inline Bytes some_command(const Draw& draw, std::uint64_t number, std::uint32_t version) {
+  const std::uint64_t what = draw(0, 40);
+  if (what < 3) return encode(Command{});
+  if (what < 7) return encode(Command{{Kind::set_limit, {}, std::to_string(draw(2000, 7000))}});
+  if (what < 8) return encode(Command{{Kind::erase_prefix, "k1"}});
+  if (what < 18) {
+    return encode(Command{{Kind::put, register_key(draw(0, registers)), std::to_string(number)}});
+  }
+  if (what >= 22 || version == 1) return some_batch(draw, number, version);
+  Bytes marks;
+  for (std::uint64_t left = draw(1, 4); left > 0; --left) {
+    append_mark({other_key(draw(0, other_keys)), {}}, marks);
+  }
+  return encode(Command{{Kind::mark_read, {}, marks}});
+}
+
+/// The command as a node that has just read its marked keys would propose it. A simulated client
+/// cannot know their deadlines, and all replicas find the same ones.
+inline Bytes with_deadlines(BytesView bytes, const Store& store) {
+  const auto command = decode_command(bytes);
+  if (!command || command->size() != 1 || command->front().kind != Kind::mark_read) {
+    return Bytes(bytes);
+  }
+  Bytes marks;
+  for (const Mark& mark : decode_marks(command->front().value).value_or(std::vector<Mark>())) {
+    append_mark({mark.key, store.get(mark.key).value().value_or(Item()).expires}, marks);
+  }
+  return encode(Command{{Kind::mark_read, {}, marks}});
+}
+
+/// Lists keys in either direction, or reads two at once.
+inline Bytes some_read(const Store& store, const Draw& draw) {
+  const Bytes key = other_key(draw(0, other_keys));
+  Bytes answer;
+  const auto show = [&](BytesView name, const ItemView& item) {
+    answer.append(name).append(encode(item));
+    return true;
+  };
+  if (draw(0, 2) == 0) {
+    const auto listed = store.scan({"k", key, draw(0, 2) == 0}, show);
+    return listed ? answer : listed.error().detail;
+  }
+  const auto items = store.get(std::vector<Bytes>{key, register_key(0)});
+  if (!items) return items.error().detail;
+  for (const std::optional<Item>& item : *items) {
+    answer += item ? item->value + raft::to_string(item->change_index) : "absent";
+  }
+  return answer;
+}
+
+/// The first version that can execute a command.
+inline std::uint32_t version_needed_by(BytesView command) {
+  std::uint32_t version = 1;
+  while (version < machine_version && !decode_command(command, version)) ++version;
+  return version;
+}
+
+}  // namespace kv::simulated
