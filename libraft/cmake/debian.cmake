@@ -36,6 +36,8 @@ if(TARGET kvserver)
     install(FILES ${PROJECT_BINARY_DIR}/${name} DESTINATION lib/systemd/system ${in_package})
   endforeach()
   install(FILES ${ops}/alerts.yaml ${ops}/dashboard.json DESTINATION share/kvserver ${in_package})
+  install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ ${PROJECT_SOURCE_DIR}/kvserver/clients
+    DESTINATION share/doc/kvserver ${in_package} PATTERN __pycache__ EXCLUDE)
 
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)

@@ -1,6 +1,6 @@
-// The programs of docs/clients.md, taken from there, while one leader after the other is killed.
-// Catches a client that counts a write twice or loses one, and a recipe that is right only as long
-// as nothing fails.
+// The clients of kvserver/clients and the examples of docs/clients.md, while one leader after the
+// other is killed. Catches a client that counts a write twice or loses one, and a recipe that is
+// right only as long as nothing fails.
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <fstream>
@@ -20,18 +20,17 @@ class Clients {
  public:
   explicit Clients(const Cluster& cluster) : cluster_(cluster) {
     const std::string text = read_all(fs::path(repository()) / "docs" / "clients.md");
-    // The first block of a language is the client, what follows uses it.
-    const auto write_blocks = [&](const char* language, const char* client, const char* uses) {
+    fs::copy(fs::path(repository()) / "kvserver" / "clients", folder_.path());
+    const auto write_examples = [&](const char* language, const char* name) {
       const std::vector<std::string> blocks = code_in(text, language);
-      REQUIRE(blocks.size() > 1);
-      write(client, blocks.front());
-      std::string rest;
-      for (std::size_t i = 1; i < blocks.size(); ++i) rest += blocks[i] + "\n";
-      write(uses, rest);
+      REQUIRE(!blocks.empty());
+      std::string examples;
+      for (const std::string& block : blocks) examples += block + "\n";
+      write(name, examples);
     };
-    write_blocks("python", "cache.py", "recipes.py");
-    write_blocks("js", "cache.mjs", "show.mjs");
-    write_blocks("sh", "cache.sh", "show.sh");
+    write_examples("python", "show.py");
+    write_examples("js", "show.mjs");
+    write_examples("sh", "show.sh");
   }
 
   /// Starts a program of tests/system/clients, which get the nodes as arguments.

@@ -1,8 +1,9 @@
-// As client.py. The build takes clients.hpp from docs/clients.md.
-#include "clients.hpp"
-
+// As client.py.
 #include <filesystem>
 #include <iostream>
+
+#include "../../../kvserver/clients/cache.hpp"
+#include "clients.hpp"  // The example, which the build takes from docs/clients.md.
 
 namespace {
 

@@ -1,7 +1,9 @@
 # recipes_client.py NAME NODE...: works until the file "enough" is there. Adding under a lock must
 # give the same sum as counting does; twenty requests are allowed, whoever asks.
-import os, sys
-from recipes import *
+import os, sys, time
+import show  # The examples of docs/clients.md.
+from cache import Cache
+from recipes import Lock, NearCache, is_allowed
 
 cache = Cache(*sys.argv[2:], patience=60)
 near = NearCache("sum/", *sys.argv[2:])
