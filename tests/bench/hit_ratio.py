@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
 """Replays a trace of keys against three nodes, and compares the hit ratio with three references.
 
-    tests/bench/hit_ratio.py KVSERVER [--trace FILE] [--keys 1200] [-- FLAG...]
+    tests/bench/hit_ratio.py KVSERVER [--trace FILE] [--mixed] [--keys 1200] [-- FLAG...]
 
 Each request is a GET, sent to the nodes in turn; a miss is followed by a PUT with a ttl of a day.
 --max-data has room for --keys keys, and the references hold as many: FIFO, exact LRU, and Belady's
 optimum, which knows the future. A trace is a gzipped sequence of big-endian 32-bit key numbers.
 Without one, the requests follow a Zipf distribution over ten times as many keys as there is room.
+
+Values have 2,000 bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the limit
+has room for --keys keys of the mean size, and the default trace has scans of the largest values.
+Then the share of the requested bytes that were hits is given too. The optimum is left out, since
+Belady's rule does not find it for unequal sizes.
 """
 import argparse
 import collections
@@ -21,8 +26,9 @@ import tempfile
 
 import cluster
 
-VALUE = b"v" * 2000
-KEY_BYTES = 2 * (128 + 9) + len(VALUE)  # What --max-data counts for a key with a ttl.
+OVERHEAD = 2 * (128 + 9)  # What --max-data counts for a key with a ttl, beside its value.
+MIXED_SIZES = [100 << doublings for doublings in range(9)]
+Sizes = dict[int, int]  # Of the value of each key.
 
 
 def read_trace(path: str) -> list[int]:
@@ -35,18 +41,32 @@ def zipf_trace(keys: int) -> list[int]:
     return random.Random(1).choices(range(keys), weights, k=5 * keys)
 
 
-def queue_hits(trace: list[int], room: int, renews: bool) -> float:
-    """The hit ratio of LRU if a hit renews a key, else that of FIFO."""
-    held: collections.OrderedDict[int, None] = collections.OrderedDict()
-    hits = 0
+def with_scans(trace: list[int], sizes: Sizes, limit: int) -> list[int]:
+    """Adds five runs of large new keys, each of half the limit, and their sizes."""
+    mixed, part = [], -(-len(trace) // 5)
+    for begin in range(0, len(trace), part):
+        first = max(sizes) + 1
+        scan = range(first, first + limit // 2 // MIXED_SIZES[-1])
+        sizes.update(dict.fromkeys(scan, MIXED_SIZES[-1]))
+        mixed += [*trace[begin:begin + part], *scan]
+    return mixed
+
+
+def queue_hits(trace: list[int], sizes: Sizes, limit: int, renews: bool) -> list[int]:
+    """The requests that LRU hits if a hit renews a key, else those of FIFO."""
+    held: collections.OrderedDict[int, int] = collections.OrderedDict()
+    hits, held_bytes = [], 0
     for key in trace:
-        hits += key in held
-        if key in held and renews:
-            held.move_to_end(key)
-        held[key] = None
-        if len(held) > room:
-            held.popitem(last=False)
-    return hits / len(trace)
+        if key in held:
+            hits.append(key)
+            if renews:
+                held.move_to_end(key)
+            continue
+        held[key] = OVERHEAD + sizes[key]
+        held_bytes += held[key]
+        while held_bytes > limit:
+            held_bytes -= held.popitem(last=False)[1]
+    return hits
 
 
 def optimum_hits(trace: list[int], room: int) -> float:
@@ -68,8 +88,8 @@ def optimum_hits(trace: list[int], room: int) -> float:
     return hits / len(trace)
 
 
-def replay(trace: list[int], ports: list[int]) -> tuple[float, int]:
-    """The hit ratio, and the number of keys that the cluster holds at the end."""
+def replay(trace: list[int], sizes: Sizes, ports: list[int]) -> tuple[list[int], int]:
+    """The requests that were hits, and the number of keys that the cluster holds at the end."""
     nodes = [http.client.HTTPConnection("127.0.0.1", port, timeout=30) for port in ports]
 
     def ask(turn: int, method: str, target: str, body: bytes | None = None) -> tuple[int, bytes]:
@@ -78,16 +98,16 @@ def replay(trace: list[int], ports: list[int]) -> tuple[float, int]:
         response = node.getresponse()
         return response.status, response.read()
 
-    hits = 0
+    hits = []
     for at, key in enumerate(trace):
         status, _ = ask(at, "GET", f"/v1/kv/k{key:08x}")
         if status == 404:
-            status, _ = ask(at, "PUT", f"/v1/kv/k{key:08x}?ttl=24h", VALUE)
+            status, _ = ask(at, "PUT", f"/v1/kv/k{key:08x}?ttl=24h", b"v" * sizes[key])
         else:
-            hits += 1
+            hits.append(key)
         if status not in (200, 201):
             raise SystemExit(f"request {at} was answered with {status}")
-    return hits / len(trace), json.loads(ask(0, "GET", "/v1/kv?prefix=k&count=true")[1])["count"]
+    return hits, json.loads(ask(0, "GET", "/v1/kv?prefix=k&count=true")[1])["count"]
 
 
 def main() -> None:
@@ -95,6 +115,7 @@ def main() -> None:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kvserver", type=os.path.abspath)
     parser.add_argument("--trace")
+    parser.add_argument("--mixed", action="store_true")
     parser.add_argument("--keys", type=int, default=1200)
     parser.add_argument("flags", nargs="*", help="further flags for the nodes")
     args = parser.parse_intermixed_args()
@@ -104,14 +125,24 @@ def main() -> None:
         parser.error(f"cannot read the trace: {error}")
     if args.keys < 1 or not trace:
         parser.error("--keys must be positive, and the trace must not be empty")
-    flags = [f"--max-data={args.keys * KEY_BYTES}", *args.flags]
+    choices, draw = MIXED_SIZES if args.mixed else [2000], random.Random(2)
+    sizes = {key: draw.choice(choices) for key in sorted(set(trace))}
+    limit = args.keys * (OVERHEAD + sum(choices) // len(choices))
+    if args.mixed and not args.trace:
+        trace = with_scans(trace, sizes, limit)
+
+    def ratio(hits: list[int]) -> str:
+        of_bytes = sum(sizes[key] for key in hits) / sum(sizes[key] for key in trace)
+        return f"{len(hits) / len(trace):.1%}" + (f" ({of_bytes:.1%} of bytes)" * args.mixed)
+
+    flags = [f"--max-data={limit}", *args.flags]
     with tempfile.TemporaryDirectory() as folder:
         with cluster.Cluster(args.kvserver, folder, flags=flags) as nodes:
-            ours, held = replay(trace, list(nodes.http.values()))
-    print(f"kvserver {ours:.1%} with {held} keys at the end; with {args.keys} keys: "
-          f"FIFO {queue_hits(trace, args.keys, renews=False):.1%}, "
-          f"LRU {queue_hits(trace, args.keys, renews=True):.1%}, "
-          f"optimum {optimum_hits(trace, args.keys):.1%}")
+            ours, held = replay(trace, sizes, list(nodes.http.values()))
+    optimum = "" if args.mixed else f", optimum {optimum_hits(trace, args.keys):.1%}"
+    print(f"kvserver {ratio(ours)} with {held} keys at the end; with {limit} bytes: "
+          f"FIFO {ratio(queue_hits(trace, sizes, limit, renews=False))}, "
+          f"LRU {ratio(queue_hits(trace, sizes, limit, renews=True))}{optimum}")
 
 
 if __name__ == "__main__":
