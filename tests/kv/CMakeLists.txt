@@ -1,6 +1,12 @@
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
-  raft_test(kv_test QUICK SOURCES change_history_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
+  raft_test(kv_test QUICK SOURCES change_history_test.cpp data_bound_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
     rocks_store_test.cpp USES kvserver_store raft_rocks raft_util)
+endif()
+
+# Apart, since it measures the memory of its process, which a sanitizer would multiply.
+if(NOT LIBRAFT_SANITIZE)
+  raft_test(kv_memory_test SOURCES spare_memory_test.cpp USES kvserver_http libraft::raft)
+  add_subdirectory(../sim/kv sim)
 endif()
 
 # Apart, so that it can run under the thread sanitizer without RocksDB's uninstrumented threads.
