@@ -3,7 +3,7 @@
 # and /var.
 mkdir -p build/packages var/lib/kvserver
 touch build/packages/kvserver_0_all.deb
-awk '/^```sh/ {on = 1; next} /^```/ {if (on) exit} on' "$REPOSITORY/docs/clients.md" >cache.sh
+cp "$REPOSITORY/kvserver/clients/cache.sh" .
 
 # What the guide needs of the package, which tests/package/debs.sh checks.
 apt-get() { [ "$1" = update ] || { [ -f "${!#}" ] && mkdir -p etc/kvserver; }; }

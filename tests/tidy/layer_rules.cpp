@@ -176,6 +176,7 @@ std::optional<std::string> included(const std::string& line) {
 
 std::optional<std::string> why_not_include(const fs::path& file, const std::string& header) {
   if (is_below(file, "libraft/include")) return why_not_public(file, header);
+  if (is_below(file, "kvserver/clients")) return {};  // Users' code, no part of the server.
   if (is_below(file, "kvserver")) return why_not_server(file, header);
   if (const std::string layer = layer_of(file); !layer.empty()) {
     return why_not_layer(layer, file, header);
