@@ -5,6 +5,7 @@ add_executable(raft-sim
   campaign.cpp
   main.cpp
   plan.cpp
+  reach.cpp
   record.cpp
   report.cpp
   summary_text.cpp)

@@ -3,6 +3,7 @@
 #include <sys/wait.h>
 
 #include <csignal>
+#include <fstream>
 #include <iostream>
 #include <sstream>
 #include <stdexcept>
@@ -73,10 +74,13 @@ Violation understand_death(std::uint64_t seed, const std::string& said, int stat
 
 }  // namespace
 
-Attempt::Attempt(const std::string& script, bool prints)
+Attempt::Attempt(const std::string& script, bool prints, const std::string& timeline)
     : seed_(seed_of(script)), process_([&](std::ostream& out) {
         raft::sim::Options options;
         if (prints) options.trace = &std::cout;
+        std::ofstream picture;
+        if (!timeline.empty()) picture.open(timeline);
+        if (picture.is_open()) options.timeline = &picture;
         simulate(script, options, out);
       }) {}
 
@@ -103,8 +107,9 @@ Summary Attempt::summary() {
   return summary;
 }
 
-Summary attempt(const std::string& script, bool prints) {
-  Attempt one(script, prints);
+Summary attempt(const std::string& script, bool prints, const std::string& timeline) {
+  if (!timeline.empty() && !std::ofstream(timeline)) throw std::runtime_error("cannot write " + timeline);
+  Attempt one(script, prints, timeline);
   while (one.goes_on()) continue;
   return one.summary();
 }

@@ -89,6 +89,9 @@ class Campaign {
       outcome_.found.insert(outcome_.found.end(), summary.violations.begin(),
                             summary.violations.end());
       ++done_;
+      if (summary.reached.contains(plan_.reaching)) {
+        std::cout << "seed " << ended->first << " reaches " << plan_.reaching << '\n';
+      }
       if (plan_.prints_hashes) std::cout << ended->first << ' ' << summary.trace_hash << '\n';
     }
   }

@@ -25,11 +25,13 @@ options::options_description description() {
   add("seed", options::value<std::uint64_t>(), "runs one seed");
   add("seeds", options::value<std::string>(), "runs the seeds A..B");
   add("jobs", options::value<std::uint64_t>()->default_value(1), "seeds that run in parallel");
-  add("nodes", options::value<std::uint64_t>()->default_value(5), "initial number of nodes");
+  add("nodes", options::value<std::uint64_t>(), "initial number of nodes; else each seed draws 1 to 7");
   add("steps", options::value<std::uint64_t>()->default_value(500), "number of client operations");
   add("only", options::value<std::string>(), "only these faults: crash,drop,...; see --faults");
   add("faults", "lists the faults");
   add("trace", "prints every event of one seed: time in us, node, role, term, commit/applied");
+  add("timeline", options::value<std::string>(), "draws one seed, or script, into this SVG file");
+  add("reaching", options::value<std::string>(), "names the seeds that reach this situation");
   add("hashes", "prints the hash of each seed's trace and nothing else");
   add("shrink", "reduces a failing seed, or script, to a small script");
   add("shrink-runs", options::value<std::uint64_t>()->default_value(1000),
@@ -64,13 +66,15 @@ void read_seeds(const std::string& range, raft_sim::Plan& plan) {
 raft_sim::Plan plan_from(const options::variables_map& given) {
   raft_sim::Plan plan;
   plan.jobs = std::max<std::uint64_t>(given["jobs"].as<std::uint64_t>(), 1);
-  plan.options.nodes = given["nodes"].as<std::uint64_t>();
+  plan.options.draws_nodes = !given.contains("nodes");
+  if (given.contains("nodes")) plan.options.nodes = given["nodes"].as<std::uint64_t>();
   plan.options.operations = given["steps"].as<std::uint64_t>();
   if (given.contains("only")) plan.options.faults = faults_from(given["only"].as<std::string>());
   if (given.contains("resume")) plan.resume_file = given["resume"].as<std::string>();
   if (given.contains("label")) plan.label = given["label"].as<std::string>();
   if (given.contains("seeds")) read_seeds(given["seeds"].as<std::string>(), plan);
   if (given.contains("seed")) plan.first = plan.last = given["seed"].as<std::uint64_t>();
+  if (given.contains("reaching")) plan.reaching = given["reaching"].as<std::string>();
   plan.prints_hashes = given.contains("hashes");
   return plan;
 }
@@ -134,13 +138,15 @@ int run(int argc, char** argv) {
   raft_sim::Plan plan = plan_from(given);
   const bool prints = given.contains("trace");
   if (prints && plan.first != plan.last) throw std::runtime_error("--trace is for one seed");
+  const std::string timeline = given.contains("timeline") ? given["timeline"].as<std::string>() : "";
+  if (!timeline.empty() && plan.first != plan.last) throw std::runtime_error("--timeline is for one seed");
   if (given.contains("shrink")) {
     return shrink(run_from(given, plan), given["shrink-runs"].as<std::uint64_t>());
   }
-  if (prints || given.contains("replay")) {
+  if (prints || !timeline.empty() || given.contains("replay")) {
     raft_sim::OneRun one = run_from(given, plan);
     one.is_printed = prints;
-    one.summary = raft_sim::attempt(one.script, prints);
+    one.summary = raft_sim::attempt(one.script, prints, timeline);
     return raft_sim::report(plan, one);
   }
   const raft_sim::Outcome outcome = raft_sim::run(plan);

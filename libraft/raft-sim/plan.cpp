@@ -19,15 +19,15 @@ std::string list_of(const std::set<Fault>& faults) {
 }  // namespace
 
 std::string describe(const Options& options) {
-  return std::to_string(options.nodes) + " nodes, " + std::to_string(options.operations) +
+  return (options.draws_nodes ? "1 to 7" : std::to_string(options.nodes)) + " nodes, " + std::to_string(options.operations) +
          " operations, " +
          (has_all_faults(options) ? "all faults" : "faults " + list_of(options.faults));
 }
 
 std::string command_for(std::uint64_t seed, const Options& options) {
-  std::string command = "raft-sim --seed " + std::to_string(seed) + " --nodes " +
-                        std::to_string(options.nodes) + " --steps " +
-                        std::to_string(options.operations);
+  std::string command = "raft-sim --seed " + std::to_string(seed);
+  if (!options.draws_nodes) command += " --nodes " + std::to_string(options.nodes);
+  command += " --steps " + std::to_string(options.operations);
   if (!has_all_faults(options)) command += " --only " + list_of(options.faults);
   return command + " --trace";
 }

@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "attempt.hpp"
+#include "reach.hpp"
 
 namespace raft_sim {
 namespace {
@@ -75,9 +76,12 @@ int report(const Plan& plan, const Outcome& outcome) {
   }
   print_heading(plan.label, describe(plan.options));
   std::cout << summary;
+  if (summary.seeds > 1) print_reached(std::cout, summary);
   if (summary.seeds == 1)
     std::cout << "  trace " << std::hex << summary.trace_hash << std::dec << '\n';
   const bool were_effective = were_faults_effective(plan, summary);
+  const std::vector<std::string> missed = never_reached(plan.options, summary);
+  for (const std::string& situation : missed) std::cout << "never reached: " << situation << '\n';
   std::size_t known = summary.violations.size() - outcome.found.size();
   for (const Summary::Violation& violation : summary.violations) {
     if (known > 0) {
@@ -87,7 +91,7 @@ int report(const Plan& plan, const Outcome& outcome) {
     }
     print_failure(violation, command_for(violation.seed, plan.options));
   }
-  return were_effective && summary.violations.empty() ? 0 : exit_violation;
+  return were_effective && missed.empty() && summary.violations.empty() ? 0 : exit_violation;
 }
 
 int report(const Plan& plan, const OneRun& run) {

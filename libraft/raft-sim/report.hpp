@@ -11,7 +11,7 @@ namespace raft_sim {
 constexpr int exit_violation = 1;
 
 /// Of a campaign. Returns the exit code: it also fails if a fault that was allowed never took
-/// effect, though there were seeds enough.
+/// effect or a listed situation was never reached, though there were seeds enough.
 int report(const Plan& plan, const Outcome& outcome);
 
 /// One run, and how it can be had again.

@@ -45,6 +45,9 @@ void write(std::ostream& out, const Summary& summary) {
   for (const auto& [fault, hits] : summary.hits) {
     out << "fault " << hits << ' ' << raft::sim::to_string(fault) << '\n';
   }
+  for (const auto& [situation, runs] : summary.reached) {
+    out << "reached " << runs << ' ' << situation << '\n';
+  }
   for (const Summary::Violation& violation : summary.violations) {
     out << "violation " << violation.seed << ' ' << violation.invariant << ' '
         << on_one_line(violation.what) << '\n';
@@ -63,6 +66,8 @@ void read_line(const std::string& line, Summary& summary) {
   std::string word;
   if (name == "fault" && words >> word) {
     if (const auto fault = raft::sim::fault_from(word)) summary.hits[*fault] = value;
+  } else if (name == "reached" && std::getline(words >> std::ws, word)) {
+    summary.reached[word] = value;
   } else if (name == "violation" && words >> word) {
     std::string what;
     std::getline(words >> std::ws, what);

@@ -1,6 +1,6 @@
 // The two checks of histories, on histories that are known to be right or wrong: made by registers
 // that really change at one instant, and then with one lie planted in them.
-#include "sim/linearizability.hpp"
+#include "sim/clients/linearizability.hpp"
 
 #include <algorithm>
 #include <array>

@@ -21,7 +21,7 @@ class Yard {
         calls_(world_),
         operator_(world_, calls_),
         clients_(clients_of_all_groups(world_, calls_)),
-        nemesis_(world_, operator_, clients_.front()),
+        nemesis_(world_, operator_, clients_),
         liveness_({world_, operator_, clients_, calls_, nemesis_}) {
     REQUIRE(operator_.set_up());
     liveness_.converges();

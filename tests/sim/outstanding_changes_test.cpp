@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "sim/outstanding_changes.hpp"
+#include "sim/clients/outstanding_changes.hpp"
 
 namespace raft::sim {
 namespace {

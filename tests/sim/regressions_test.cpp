@@ -39,7 +39,7 @@ struct Scene {
   Calls calls{world};
   Operator its_operator{world, calls};
   std::deque<Clients> clients = clients_of_all_groups(world, calls);
-  Nemesis nemesis{world, its_operator, clients.front()};
+  Nemesis nemesis{world, its_operator, clients};
   Liveness liveness{{world, its_operator, clients, calls, nemesis}};
 };
 

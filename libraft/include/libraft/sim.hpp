@@ -70,11 +70,22 @@ enum class Fault : std::uint8_t {
                  ///< right.
   move,          ///< Nodes come back at other addresses, alone, together or in each other's place.
   upgrade,       ///< Nodes run two releases, and are upgraded and downgraded one by one.
-  damage,        ///< A replica's state differs or cannot be read; it is found and heals.
+  damage,        ///< A replica's state is wrong or cannot be read; it is found and heals.
   priorities,    ///< Nodes have different priorities, and leadership follows them.
   group_stop,    ///< One group of a running node stops and starts again.
   group_erase,   ///< A replica is erased and joins again, as a member or after its removal.
-  count_         ///< Not a fault.
+  // State machines, of any subject.
+  machine_full,   ///< A commit, restore or quarantine finds no space; the restore may be torn.
+  machine_error,  ///< A call returns an error or throws.
+  machine_hang,   ///< Calls hang for seconds, or lag.
+  // Resources and time.
+  low_space,       ///< A disk is nearly full, or all are.
+  running_rot,     ///< A bit of a snapshot or of an old entry changes while its node runs.
+  no_memory,       ///< An allocation fails when a replica sends a message or starts a job.
+  large_commands,  ///< Commands have up to Limits::command_bytes_max, or a byte more.
+  idle_hours,      ///< Hours pass, so that sessions expire.
+  aimed,           ///< Other faults strike just when a replica enters a short phase.
+  count_           ///< Not a fault.
 };
 
 /// As in the command line and in reports: "late-replay".
@@ -144,6 +155,10 @@ struct LIBRAFT_STD_ABI Options {
   std::set<Fault> faults = every_fault();
   /// Receives one line per event: time, node, role, term, commit/applied, what happened.
   std::ostream* trace = nullptr;
+  /// Each seed draws 1 to 7 nodes, in place of `nodes`.
+  bool draws_nodes = false;
+  /// Receives a picture of the run as SVG: a lane for each node, with its roles and its faults.
+  std::ostream* timeline = nullptr;
 
   static std::set<Fault> every_fault();
 };
@@ -169,7 +184,7 @@ struct Summary {
 
   struct Violation {
     std::uint64_t seed = 0;
-    std::string invariant{};  ///< As in docs/simulator.md: "C2".
+    std::string invariant{};  ///< As in docs/invariants.md: "C2".
     std::string what{};
     /// Where machines differ (D8, P3): the command, the replies, and how what they save differs, in
     /// some lines. For a store that breaks its contract (S1, S2): what it held, and the remedy.
@@ -178,6 +193,8 @@ struct Summary {
   std::vector<Violation> violations;
   /// Of the whole trace of the last run: equal for equal seeds, on every machine and compiler.
   std::uint64_t trace_hash = 0;
+  /// How many runs have reached each situation, such as "crash while restoring".
+  std::map<std::string, std::uint64_t> reached{};
 
   void add(const Summary& other);
 };
@@ -192,7 +209,8 @@ Summary run(std::uint64_t seed, const Options& options, const Subject& subject);
 /// The same run as a script for replay() and shrink().
 std::string script_of(std::uint64_t seed, const Options& options);
 
-/// Runs a script. Of the options it takes the trace only. Errors: invalid_argument names the line.
+/// Runs a script. Of the options it takes the trace and the timeline only. Errors:
+/// invalid_argument names the line.
 Result<Summary> replay(std::string_view script, const Options& options, const Subject& subject);
 
 /// Runs a script wherever it likes and returns the id of the invariant that is violated, if any.
@@ -208,7 +226,8 @@ std::string shrink(std::uint64_t seed, const Options& options, const Subject& su
 /// The body of main() for a simulation of your own. `PROGRAM` runs two hundred seeds,
 /// `PROGRAM 1..5000` these, and `PROGRAM 42` one, event by event. Prints a table. Stops at a
 /// violation and prints the last events before it and, as the last line, the command that shows
-/// them all. Returns the exit code.
+/// them all. `PROGRAM 42 --timeline FILE` draws that seed, and with a range the seed that fails.
+/// Returns the exit code.
 int simulate(const Subject& subject, int argc, char** argv, Options options = {});
 
 }  // namespace raft::sim

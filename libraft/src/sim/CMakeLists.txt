@@ -1,8 +1,6 @@
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
 raft_layer(sim TOGETHER
   SOURCES
-    action.cpp
-    calls.cpp
     checkers/checkers.cpp
     checkers/claims.cpp
     checkers/clients.cpp
@@ -20,44 +18,52 @@ raft_layer(sim TOGETHER
     checkers/memberships.cpp
     checkers/reads.cpp
     checkers/receipts.cpp
-    clients.cpp
-    fault.cpp
-    flushed_machine.cpp
-    group_life.cpp
-    liveness.cpp
-    nemesis.cpp
-    observed_machine.cpp
-    operator.cpp
-    outstanding_changes.cpp
-    process.cpp
-    profile.cpp
-    register_machine.cpp
-    releases.cpp
-    script.cpp
-    shrink.cpp
-    sim.cpp
-    simulate.cpp
-    simulated_storage.cpp
-    simulation.cpp
-    summary.cpp
-    world.cpp
+    clients/calls.cpp
+    clients/clients.cpp
+    clients/history.cpp
+    clients/inquiries.cpp
+    clients/linearizability_search.cpp
+    clients/linearizability_witness.cpp
+    clients/operator.cpp
+    clients/outstanding_changes.cpp
+    clients/register_search.cpp
+    clients/status_check.cpp
     disk_faults.cpp
     events.cpp
-    history.cpp
-    linearizability_search.cpp
-    linearizability_witness.cpp
+    faults/action.cpp
+    faults/damage.cpp
+    faults/fault.cpp
+    faults/nemesis.cpp
+    faults/priorities.cpp
+    faults/releases.cpp
+    faults/schedule.cpp
+    group_life.cpp
+    liveness.cpp
+    machine/comparison.cpp
+    machine/faulty_machine.cpp
+    machine/flushed_machine.cpp
+    machine/register_machine.cpp
     network.cpp
     network/packet.cpp
     network/path.cpp
     network/pipe.cpp
     network/stream.cpp
-    register_search.cpp
+    observed_machine.cpp
+    process.cpp
+    profile.cpp
+    report/summary.cpp
+    report/timeline.cpp
+    script.cpp
+    shrink.cpp
+    sim.cpp
+    simulate.cpp
     simulated_engine.cpp
     simulated_files.cpp
+    simulated_storage.cpp
     simulated_transport.cpp
-    transport/connection.cpp
-    comparison.cpp
+    simulation.cpp
     stored_machine.cpp
-    damage.cpp
-    priorities.cpp
+    transport/connection.cpp
+    trials.cpp
+    world.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/founding.hpp"
+#include "sim/clients/status_check.hpp"
 #include "sim/process.hpp"
 #include "sim/world.hpp"
 #include "storage/snapshot_format.hpp"
@@ -14,6 +16,12 @@ namespace {
 
 /// A status is large: only some steps copy and check it.
 constexpr std::uint64_t looked_at_every = 16;
+/// A hang may end early, so a job that waits for its end looks again so often.
+constexpr Duration hang_poll = std::chrono::milliseconds(100);
+/// After so long on a working disk, a replica must have stored that its state is wrong.
+constexpr Duration verdict_stored_within = std::chrono::seconds(1);
+/// The last entry of the backup with which some clusters are founded.
+constexpr EntryId backup_last{Term{3}, Index{40}};
 
 }  // namespace
 
@@ -32,16 +40,60 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
                                                       [this](Index applied, std::uint64_t meta) {
                                                         checkers_.meta(node_.id, applied, meta);
                                                       })),
+      faulty_(machine(), world_, node_, id_),
       store_(node_.disk->engine(), id_),
       files_(node_.disk->files(), id_),
       storage_(id_, store_, parts.thread, pending_),
       watched_log_(store_, *node_.disk),
       hosted_(parts.host, options,
-              {machine(), storage_, *this, store_, node_.disk->engine(), files_,
-               world_.seed_for(node_.id, node_.lives, id_) + (parts.earlier_runs << 48)}) {}
+              {faulty_.port(), storage_, *this, store_, node_.disk->engine(), files_,
+               world_.seed_for(node_.id, node_.lives, id_) + (parts.earlier_runs << 48),
+               [this](const std::string&, const std::vector<Member>& founders) {
+                 return take_backup(founders);
+               }}) {}
 
+/// The backup is that of an empty state, of a cluster that has run for a day.
+Result<SnapshotMeta> GroupLife::take_backup(const std::vector<Member>& founders) {
+  SnapshotMeta meta;
+  meta.last = backup_last;
+  meta.time.since_founding = std::chrono::hours(24);
+  const std::unique_ptr<SnapshotReader> state = observed_.capture();
+  const Bytes no_sessions(4, '\0');
+  return files_.write(replica::with_founders(meta, founders), no_sessions,
+                      [&](std::size_t max) { return state->read(max); });
+}
+
+// A job runs in one event. If it has called a machine that hangs or lags, its end is delayed.
 void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {
-  worker_.run(std::move(job), pending_.count(std::move(done)));
+  node_.process->allocate();
+  struct Job {
+    util::UniqueFunction<void()> function;
+    bool has_called_machine = false;
+  };
+  const auto shared = std::make_shared<Job>(Job{std::move(job)});
+  auto counted = [shared, done = pending_.count(std::move(done))]() mutable { done(); };
+  worker_.run(
+      [this, shared] {
+        const std::uint64_t calls = faulty_.calls();
+        shared->function();
+        shared->has_called_machine = faulty_.calls() != calls;
+      },
+      [this, shared, finish = util::UniqueFunction<void()>(std::move(counted))]() mutable {
+        const MachineFaults& faults = node_.machine_faults;
+        if (!shared->has_called_machine) return finish();
+        if (world_.now() >= faults.slow_until) return finish_job(std::move(finish));
+        world_.effects().hit(Fault::machine_hang);
+        world_.on_node(node_.id, faults.lag, std::move(finish));
+      });
+}
+
+void GroupLife::finish_job(util::UniqueFunction<void()> done) {
+  const Duration left = node_.machine_faults.hung_until - world_.now();
+  if (left <= Duration{0}) return done();
+  world_.effects().hit(Fault::machine_hang);
+  world_.meets_phases(node_.id, "hang");
+  world_.on_node(node_.id, std::min(left, hang_poll),
+                 [this, done = std::move(done)]() mutable { finish_job(std::move(done)); });
 }
 
 void GroupLife::later(Duration delay, Events::Function function) {
@@ -60,6 +112,7 @@ void GroupLife::close() {
   pending_.close();
   closed();
   if (replica()) checkers_.life_ended(node_.id);
+  if (world_.timeline != nullptr) world_.timeline->saw(world_.now(), node_.id, id_, {});
 }
 
 /// Null unless the subject has a durable machine.
@@ -139,24 +192,37 @@ void GroupLife::opened() {
   RAFT_ASSERT(recovered, recovered.error().detail);
   // The founding entry is written directly to the engine, before there is a storage that could
   // report it.
-  if (view_of_disk.last().index.value == 0 && recovered->last.value == 1) {
+  const SnapshotMeta& base = recovered->base;
+  if (view_of_disk.last().index.value == 0 && recovered->last == base.last.index.next() &&
+      (base.last.index == Index{} || checkers_.log().empty())) {
     PersistWork founding;
     founding.hard_state = recovered->hard_state;
-    const auto entries = watched_log_.read(Index{1}, Index{1}, 0);
+    if (base.last.index > Index{}) {
+      founding.base = base;
+      checkers_.founded_on(base);
+      world_.effects().reach(hosted_.options().founding.from_store ? "founded on a store" : "founded on a backup");
+    }
+    const auto entries = watched_log_.read(recovered->last, recovered->last, 0);
     if (entries) founding.entries = *entries;
     view_of_disk.synced(founding);
   }
   view_of_disk.recovered(*recovered);
   checkers_.life_begins(view(), world_.now());
+  committed_at_start_ = recovered->hard_state.commit;
+  node_.damage[id_].flaw = observed_.flaw();
   tell_restorable();
 }
 
 void GroupLife::tick() {
-  // Before its files are set aside.
-  if (replica() && replica()->is_healing() && !was_healing_) tell_restorable();
-  if (!replica() || ++ticks_ % looked_at_every != 0) return;
+  if (!replica()) return;
+  follow_verdict();
+  if (++ticks_ % looked_at_every != 0) return;
   const Status status = replica()->status();
-  checkers_.waiting(view(), status.pending_proposals, status.pending_reads);
+  checkers_.waiting(view(), status.pending_proposals,
+                    status.pending_reads - std::min(status.pending_reads, stale_reads));
+  checkers_.after_step(view(), world_.now());
+  check_status(world_, node_.id, id_, status, counters_);
+  counters_ = status.counters;
 }
 
 void GroupLife::stepped() {
@@ -164,15 +230,96 @@ void GroupLife::stepped() {
   checkers_.after_step(view(), world_.now());
   check_raise();
   check_damage();
+  follow_phases();
 }
 
-/// H1: a sound replica never takes its state for damaged.
-void GroupLife::check_damage() {
+void GroupLife::follow_phases() {
+  const core::Core& core = replica()->core();
+  const Membership& members = *core.membership().membership;
+  const core::Leader* const leader = core.leader_state();
   const bool is_healing = replica()->is_healing();
-  if (std::exchange(was_healing_, is_healing) && !is_healing) world_.effects().hit(Fault::damage);
-  if (!is_healing || node_.damage[id_].has_struck) return;
-  checkers_.violated("H1", "node " + to_string(node_.id) + " gives up a sound state");
+  Phases now;
+  const auto set = [&now](Phase phase, bool is_in) { now[static_cast<std::size_t>(phase)] = is_in; };
+  set(Phase::replaying, core.applied_index() < committed_at_start_ && !is_healing);
+  set(Phase::joining, core.hard_state().erased || !members.names(node_.id, node_.instance));
+  set(Phase::campaigning, core.role() == RoleNow::candidate);
+  set(Phase::elected, leader != nullptr && core.commit() < leader->term_start);
+  set(Phase::joint, members.is_joint());
+  set(Phase::transferring, leader != nullptr && leader->transfer);
+  set(Phase::receiving, chunk_at_ > Duration{0} && world_.now() - chunk_at_ < std::chrono::milliseconds(20));
+  set(Phase::restoring, core.applied_index() < core.log().base().last.index && !is_healing);
+  set(Phase::healing, is_healing);
+  set(Phase::blocked, faulty_.is_blocked());
+  set(Phase::asleep, replica()->is_asleep());
+  set(Phase::stopping, is_stopping_);
+  const bool has_failed = replica()->failure().has_value();
+  if (has_failed) now.reset();
+  const Phases entered = now & ~std::exchange(phases_, now);
+  for (std::size_t at = 0; entered.any() && at < phase_count; ++at) {
+    if (entered[at]) world_.entered(node_.id, id_, static_cast<Phase>(at));
+  }
+  if (world_.timeline == nullptr) return;
+  const Term led = leader != nullptr && !has_failed ? core.term() : Term{};
+  world_.timeline->saw(world_.now(), node_.id, id_, {true, has_failed, core.role(), led, now});
 }
+
+bool GroupLife::is_undisturbed() const {
+  return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
+         !faulty_.is_blocked() && node_.machine_faults.is_calm(world_.now());
+}
+
+// --- damage ---
+
+/// H1, H3: a replica whose state has always been right never takes it for damaged.
+void GroupLife::check_damage() {
+  if (!world_.profile().group.integrity.heal && !world_.profile().has(Fault::damage)) return;
+  Damage& damage = node_.damage[id_];
+  const std::uint64_t flaw = observed_.flaw();
+  const bool is_copy = std::exchange(damage.flaw, flaw) != flaw;
+  if (flaw != 0) {
+    world_.saw_flaw(id_, is_copy);
+    if (is_copy) world_.happened(node_.id, "copies a wrong state");
+    damage.has_struck = true;
+  }
+  const bool is_healing = replica()->is_healing();
+  if (std::exchange(damage.is_healing, is_healing) && !is_healing && flaw == 0) {
+    if (world_.profile().has(Fault::damage)) world_.effects().hit(Fault::damage);
+    damage.known_flaw = 0;
+  }
+  if (!is_healing || damage.has_struck || node_.is_lost) return;
+  world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
+                  node_name(node_.id) + " gives up a right state");
+}
+
+void GroupLife::follow_verdict() {
+  const std::optional<Error>& failure = replica()->failure();
+  const bool is_out = failure ? failure->code == Errc::corrupt : replica()->is_healing();
+  if (!is_out) {
+    verdict_age_ = {};
+    return;
+  }
+  // Before its files are set aside.
+  if (verdict_age_ == Duration{0}) tell_restorable();
+  const DiskWeather& weather = *node_.disk_weather;
+  const bool can_store = weather.slow == 0 && weather.stalled_until < world_.now() &&
+                         !weather.is_full && !node_.process->disk_error() &&
+                         node_.disk->faults().free_bytes() > 0 &&
+                         node_.machine_faults.is_calm(world_.now());
+  verdict_age_ = can_store ? verdict_age_ + hosted_.options().timing.tick : Duration{0};
+  if (verdict_age_ > verdict_stored_within) node_.damage[id_].known_flaw = observed_.flaw();
+}
+
+/// H4: a state that is known to be wrong is never read again.
+void GroupLife::is_read() {
+  faulty_.is_read();
+  world_.meets_phases(node_.id, "read");
+  if (observed_.flaw() == 0) return;
+  world_.effects().reach("read of a wrong state");
+  if (observed_.flaw() != node_.damage[id_].known_flaw) return;
+  world_.violated(id_, "H4", node_name(node_.id) + " serves a read from a state that was found wrong");
+}
+
+// --- versions ---
 
 /// U1: a leader raises the version only if every member has run the newer release since the leader
 /// started. One may have been downgraded a moment ago, which the leader cannot know.
@@ -210,9 +357,8 @@ void GroupLife::log_unread(Index first) {
   world_.effects().hit(Fault::read_error);
 }
 
-/// Reports the newest snapshot that a power cut would leave: with a durable name, and of this log's
-/// history.
-void GroupLife::tell_restorable() {
+/// A snapshot counts if it has a durable name, and is of this log's history.
+Index GroupLife::restorable() const {
   const DiskView& view = node_.ledger.view(id_);
   Index newest = flushed_ ? flushed_->durable_index() : Index{};
   if (stored_) newest = stored_->durable_index();
@@ -223,8 +369,12 @@ void GroupLife::tell_restorable() {
       newest = std::max(newest, parsed->last.index);
     }
   }
-  checkers_.restorable(node_.id, newest);
-  told_base_ = view.base().last.index;
+  return newest;
+}
+
+void GroupLife::tell_restorable() {
+  checkers_.restorable(node_.id, restorable());
+  told_base_ = node_.ledger.view(id_).base().last.index;
 }
 
 /// A received file got its final name: what it contains now will be restored.
@@ -256,7 +406,9 @@ void GroupLife::flush_if_wanted() {
 void GroupLife::gets(const Message& message) {
   if (const auto* offer = std::get_if<SnapshotOffer>(&message.body)) {
     offered_.push_back(offer->snapshot);
+    world_.meets_phases(node_.id, "offer");
   }
+  if (message.term > replica()->core().term()) world_.meets_phases(node_.id, "new term");
   checkers_.before_receive(view(), message);
 }
 
@@ -276,6 +428,7 @@ void GroupLife::sends(const ServiceMessage& message) {
 }
 
 void GroupLife::gets(const ServiceMessage& message) {
+  if (std::holds_alternative<Chunk>(message.body)) chunk_at_ = world_.now();
   const auto* help = std::get_if<HealReply>(&message.body);
   if (help != nullptr && help->snapshot) offered_.push_back(*help->snapshot);
 }

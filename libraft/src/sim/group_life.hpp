@@ -9,7 +9,9 @@
 #include <libraft/options.hpp>
 #include "replica/host.hpp"
 #include "sim/checkers/checkers.hpp"
-#include "sim/flushed_machine.hpp"
+#include "sim/machine/flushed_machine.hpp"
+#include "sim/faults/phase.hpp"
+#include "sim/machine/faulty_machine.hpp"
 #include "sim/node.hpp"
 #include "sim/observed_machine.hpp"
 #include "sim/simulated_storage.hpp"
@@ -42,6 +44,18 @@ class GroupLife final : private replica::Worker {
   ObservedMachine& observed() { return observed_; }
   /// Failed reads of entries for followers, which are no reason for a replica to stop.
   std::uint64_t unread_for_peers() const { return unread_for_peers_; }
+  /// As of its last step.
+  Phases phases() const { return phases_; }
+  /// What its disk called committed when it was opened.
+  Index committed_at_start() const { return committed_at_start_; }
+  /// The newest state that a power cut would leave.
+  Index restorable() const;
+  /// Nothing keeps the replica from leading: it neither stops nor has a fault of its own.
+  bool is_undisturbed() const;
+  /// To be called by every read function.
+  void is_read();
+  /// Pending ones, which are exempt from Limits::pending_reads_max.
+  std::size_t stale_reads = 0;
 
   /// Runs a function on the node's loop, unless the group has stopped by then.
   void later(Duration delay, Events::Function function);
@@ -52,6 +66,7 @@ class GroupLife final : private replica::Worker {
 
   // --- events ---
   void opened();
+  void begins_to_stop() { is_stopping_ = true; }
   void tick();
   /// After each step, before callers get its results.
   void stepped();
@@ -76,6 +91,10 @@ class GroupLife final : private replica::Worker {
   std::unique_ptr<StateMachine> open_machine();
   std::unique_ptr<StoredMachine> stored_machine();
   StateMachine& machine();
+  void finish_job(util::UniqueFunction<void()> done);
+  Result<SnapshotMeta> take_backup(const std::vector<Member>& founders);
+  void follow_phases();
+  void follow_verdict();
   void check_raise();
   void check_damage();
   void tell_restorable();
@@ -93,6 +112,7 @@ class GroupLife final : private replica::Worker {
   // At most one of these makes the machine durable.
   std::unique_ptr<StoredMachine> stored_;
   std::unique_ptr<FlushedMachine> flushed_;
+  FaultyMachine faulty_;
   storage::LogStore store_;
   storage::SnapshotFiles files_;
   SimulatedStorage storage_;
@@ -103,7 +123,12 @@ class GroupLife final : private replica::Worker {
   Index told_base_;                    ///< Of the log, as the checkers know it.
   std::uint64_t unread_for_peers_ = 0;
   std::uint64_t ticks_ = 0;
-  bool was_healing_ = false;
+  bool is_stopping_ = false;
+  Phases phases_;
+  Index committed_at_start_;
+  Duration chunk_at_{0};       ///< When the last chunk of a snapshot came.
+  Duration verdict_age_{0};    ///< For how long it has been out of service on a working disk.
+  Counters counters_;          ///< As of the last status.
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.
 };

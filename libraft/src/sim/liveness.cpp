@@ -5,9 +5,10 @@
 #include <utility>
 
 #include "core/quorum.hpp"
-#include "sim/damage.hpp"
-#include "sim/priorities.hpp"
-#include "sim/releases.hpp"
+#include "sim/faults/damage.hpp"
+#include "sim/faults/priorities.hpp"
+#include "sim/faults/releases.hpp"
+#include "sim/trials.hpp"
 
 namespace raft::sim {
 namespace {
@@ -60,12 +61,18 @@ Liveness::Liveness(const Parts& parts)
       timeout_(parts.world.profile().group.timing.election_timeout) {}
 
 void Liveness::require(bool is_so, const char* invariant, const std::string& what) {
-  if (!is_so) world_.checkers().violated(invariant, what);
+  if (is_so || is_given_up_) return;
+  is_given_up_ = is_beyond_repair(world_);
+  if (!is_given_up_) world_.violated({}, invariant, what);
 }
 
 void Liveness::judge() {
   const Profile& profile = world_.profile();
-  if (profile.only_core_recovers && choose_core()) {
+  // Healing needs a sound source, and replacing a damaged replica needs the operator.
+  const bool is_undamaged = std::ranges::all_of(world_.ids(), [&](NodeId id) {
+    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) { return item.second.has_struck; });
+  });
+  if (profile.only_core_recovers && is_undamaged && choose_core()) {
     nemesis_.stop(rest_);
     for (const NodeId id : rest_) strike(id);
     if (profile.core_restarts) {
@@ -77,11 +84,11 @@ void Liveness::judge() {
     nemesis_.stop();
   }
   settle();
+  heals();
   elects();
   commits_soon();
   converges();
-  if (profile.has(Fault::damage) || profile.has(Fault::priorities)) {
-    check_healing(world_);
+  if (profile.has(Fault::priorities) && !has_failed()) {
     check_priorities(world_);
     converges();
   }
@@ -97,6 +104,28 @@ void Liveness::judge() {
   if (profile.fills_leader) fills_leader();
   idles();
   if (profile.takes_snapshots) takes_snapshots();
+  if (profile.has_trial && core_.empty() && !has_failed()) {
+    Trials(world_, operator_, clients_.front().inquiries()).run_one();
+  }
+}
+
+// --- H2, H5 ---
+
+// The operator asks for comparisons, resolves splits, and replaces replicas that cannot heal.
+void Liveness::heals() {
+  const Duration end = world_.now() + 100 * timeout_ + seconds(60);
+  for (const GroupId group : world_.groups()) {
+    for (int round = 0; !has_failed() && !is_sound(world_, group) && world_.now() < end; ++round) {
+      const NodeId leader = world_.leader(group);
+      if (leader && round % 8 == 0) clients_.at(group.value).inquiries().compare(leader);
+      bring_up();
+      world_.run_for(milliseconds(500));
+      is_given_up_ = is_beyond_repair(world_);
+    }
+    if (has_failed() || is_sound(world_, group)) continue;
+    require(false, world_.has_copied_flaw(group) ? "H5" : "H2",
+            "a damaged replica of group " + to_string(group) + " is not repaired");
+  }
 }
 
 // --- the core ---

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "core/random.hpp"
-#include "sim/calls.hpp"
-#include "sim/clients.hpp"
-#include "sim/nemesis.hpp"
-#include "sim/operator.hpp"
+#include "sim/clients/calls.hpp"
+#include "sim/clients/clients.hpp"
+#include "sim/faults/nemesis.hpp"
+#include "sim/clients/operator.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -33,9 +33,12 @@ class Liveness {
 
   /// Stops the faults and runs all checks in order. Ends at the first violation.
   void judge();
+  /// The run has ended early, and its cluster need not work.
+  bool is_given_up() const { return is_given_up_; }
   bool was_core_alone() const { return was_core_alone_; }
 
   // --- single checks; before those of the second part, all judged nodes have converged ---
+  void heals();         ///< H2, H5: no damage is left.
   void elects();        ///< V1: a leader is elected.
   void commits_soon();  ///< V2, before all have caught up.
   void converges();     ///< V4, V5: all logs are equal, no change is unfinished.
@@ -77,7 +80,7 @@ class Liveness {
   bool leads_on(NodeId leader, Term term) const;
   std::uint64_t news() const;
   void require(bool is_so, const char* invariant, const std::string& what);
-  bool has_failed() const { return world_.checkers().violation().has_value(); }
+  bool has_failed() const { return is_given_up_ || world_.checkers().violation(); }
   bool chance(std::uint64_t percent) { return random_.between(0, 100) < percent; }
 
   World& world_;
@@ -90,6 +93,7 @@ class Liveness {
   std::set<NodeId> core_;   ///< Empty: all nodes come back.
   std::set<NodeId> rest_;
   bool was_core_alone_ = false;
+  bool is_given_up_ = false;
 };
 
 }  // namespace raft::sim

@@ -12,9 +12,10 @@
 #include <libraft/sim.hpp>
 #include <libraft/types.hpp>
 #include "sim/clock.hpp"
-#include "sim/damage.hpp"
+#include "sim/faults/damage.hpp"
 #include "sim/disk.hpp"
-#include "sim/flushed_machine.hpp"
+#include "sim/machine/flushed_machine.hpp"
+#include "sim/machine/machine_faults.hpp"
 #include "sim/simulated_storage.hpp"
 #include "sim/stored_machine.hpp"
 
@@ -26,6 +27,11 @@ struct Node {
   Node(NodeId node, InstanceId fresh_instance, Clock own_clock);
   ~Node();
 
+  Damage damage_of(GroupId group) const {
+    const auto found = damage.find(group);
+    return found == damage.end() ? Damage{} : found->second;
+  }
+
   const NodeId id;
   InstanceId instance;  ///< Of the directory, or of the one that the next start will make.
   std::string address;  ///< Where the next start listens.
@@ -36,6 +42,9 @@ struct Node {
   std::map<GroupId, FlushPoints> points;  ///< The simulated stores of durable machines.
   std::map<GroupId, Store> stores;        ///< The real ones of Subject::durable_machine.
   std::map<GroupId, Damage> damage;
+  MachineFaults machine_faults;
+  /// For each group that it has erased, the index of the membership that was committed then.
+  std::map<GroupId, Index> erased_under;
   std::shared_ptr<DiskWeather> disk_weather = std::make_shared<DiskWeather>();
   Duration paused_until{0};  ///< Handles no event before.
   Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.
@@ -59,6 +68,8 @@ struct Node {
   bool has_rotten_file = false;
   /// Its directory is damaged, lost or old: it cannot continue as this member.
   bool is_lost = false;
+  /// The operator does not see its failure or its loss before.
+  Duration unnoticed_until{0};
 };
 
 /// The first address of a node.

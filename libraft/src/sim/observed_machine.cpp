@@ -1,16 +1,19 @@
 #include "sim/observed_machine.hpp"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include <libraft/bytes.hpp>
 #include "core/random.hpp"
 #include "sandbox/date.hpp"
 #include "sim/digest.hpp"
+#include "sim/machine/own_command.hpp"
 
 namespace raft::sim {
 namespace {
 
-constexpr std::size_t head_bytes = 16;
+constexpr std::size_t head_bytes = 24;
 
 /// Reads some bytes first, and then those of another reader.
 class HeadedReader final : public SnapshotReader {
@@ -56,13 +59,26 @@ ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> mach
   if (comparison_ != nullptr) comparison_->started(node_);
 }
 
+void ObservedMachine::expect(std::span<const BytesView> commands) {
+  std::vector<BytesView> users(commands.begin(), commands.end());
+  std::erase_if(users, is_own_command);
+  if (!users.empty()) machine_->expect(users);
+}
+
+Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView reply) const {
+  return is_own_command(entry.command) ? Bytes(reply) : machine_->reply_to_remember(entry, reply);
+}
+
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
-  checkers_.version(node_, entry, subject_.version_of ? subject_.version_of(entry.command) : 1);
+  const bool is_own = is_own_command(entry.command);
+  checkers_.version(node_, entry, subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
   is_staged_ = static_cast<bool>(subject_.durable_machine);
   Bytes reply;
   bool read_clock = false;
-  {
+  if (is_own) {
+    reply = to_string(entry.index);
+  } else {
     const sandbox::Date date(date_on(node_, entry.index));
     reply = machine_->apply(entry);
     read_clock = date.was_read();
@@ -137,11 +153,14 @@ void ObservedMachine::compare() {
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
-  if (subject_.digest || whole(machine_->capture()) != now) checkers_.allow_unequal_snapshots();
+  if (flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
+ checkers_.allow_unequal_snapshots();
+}
   Bytes head;
   util::Writer out(head);
   out.u64(applied_.value);
   out.u64(digest_of(now));
+  out.u64(flaw_);
   return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
 }
 
@@ -158,10 +177,12 @@ Result<void> ObservedMachine::restore_by(
   util::Reader in(*bytes);
   const Index applied{in.u64()};
   const std::uint64_t captured = in.u64();
+  const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
+  flaw_ = flaw;
   is_staged_ = false;
   const Bytes now = state();
   if (comparison_ != nullptr) {
@@ -177,7 +198,7 @@ Result<void> ObservedMachine::restore_by(
 }
 
 void ObservedMachine::on_restored(Index last) {
-  if (damage_ != nullptr) damage_->kind = Damage::Kind::none;
+  if (damage_ != nullptr) damage_->is_unreadable = false;
   machine_->on_restored(last);
 }
 
@@ -186,8 +207,7 @@ std::unique_ptr<SnapshotReader> ObservedMachine::capture_for_digest() {
     Result<Bytes> read(std::size_t) override { return Error{Errc::corrupt, "a rotten block"}; }
   };
   if (damage_ != nullptr && damage_->error()) return std::make_unique<Unreadable>();
-  const bool differs = damage_ != nullptr && damage_->kind == Damage::Kind::differs;
-  return snapshot_of(differs ? state() + to_string(node_) : state());
+  return snapshot_of(flaw_ == 0 ? state() : state() + std::to_string(flaw_));
 }
 
 }  // namespace raft::sim

@@ -8,16 +8,16 @@
 
 #include <libraft/sim.hpp>
 #include "sim/checkers/checkers.hpp"
-#include "sim/comparison.hpp"
-#include "sim/damage.hpp"
+#include "sim/machine/comparison.hpp"
+#include "sim/faults/damage.hpp"
 
 namespace raft::sim {
 
 /// By digest, every command, and where it was first executed.
 using Executions = std::map<std::uint64_t, Index>;
 
-/// Its captures begin with the last command in them and a digest of the state, so that a restored
-/// state can be judged whatever the user's machine is.
+/// Its captures begin with the last command in them, a digest of the state and the state's flaw, so
+/// that a restored state can be judged whatever the user's machine is.
 class ObservedMachine final : public StateMachine {
  public:
   /// `comparison`: null but for runs that are explained. `machine`: null if it did not open; then
@@ -38,6 +38,11 @@ class ObservedMachine final : public StateMachine {
 
   /// From now on the digests show this damage, and a restore ends it.
   void suffer_from(Damage& damage) { damage_ = &damage; }
+  /// Makes the state wrong. The flaw lies beside the user's machine, so that any machine can have
+  /// one, and goes wherever the state goes: into digests, snapshots, stores and other replicas.
+  void spoil(std::uint64_t flaw) { flaw_ = flaw; }
+  /// 0: the state is right.
+  std::uint64_t flaw() const { return flaw_; }
 
   // --- for a durable machine of the user ---
   /// It was opened with the state behind this command.
@@ -50,13 +55,11 @@ class ObservedMachine final : public StateMachine {
   void violated(const char* invariant, const std::string& what,
                 const std::string& explanation = {});
 
-  void expect(std::span<const BytesView> commands) override { machine_->expect(commands); }
+  void expect(std::span<const BytesView> commands) override;
   Bytes apply(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
   std::unique_ptr<SnapshotReader> capture_for_digest() override;
-  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
-    return machine_->reply_to_remember(entry, reply);
-  }
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override;
   void on_restored(Index last) override;
   Result<void> restore(SnapshotReader& snapshot) override;
   bool may_block() const override { return may_block_; }
@@ -73,6 +76,7 @@ class ObservedMachine final : public StateMachine {
   const bool may_block_;
   Damage* damage_ = nullptr;
   Index applied_;
+  std::uint64_t flaw_ = 0;
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;
 };

@@ -1,9 +1,10 @@
 #include "sim/process.hpp"
 
+#include <new>
 #include <utility>
 
 #include "replica/erasure.hpp"
-#include "sim/priorities.hpp"
+#include "sim/faults/priorities.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -95,6 +96,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
         process_(process) {}
 
   void send(GroupId group, const Message& message) override {
+    process_.allocate();
     process_.world_.trace().event(process_.node_.id, "sends",
                                   {message.to.value, message.term.value, message.body.index()},
                                   [&] { return text_of(group, describe(message)); });
@@ -167,10 +169,15 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
       log.hard_state().erased && log.last() == EntryId{}) {
     node_.points.erase(id);
     node_.stores.erase(id);
+    node_.damage[id] = {.has_struck = node_.damage[id].has_struck};
   }
   GroupOptions options = world_.profile().group;
   options.group = id;
   options.founding = founding;
+  if (id != GroupId{}) {
+    options.founding.backup.clear();
+    options.founding.from_store = false;
+  }
   options.priority = priority_of(world_.profile(), node_.id);
   // An earlier libraft is this one, with an older hello and held at its version.
   options.hold_version = world_.release_of(node_);
@@ -187,6 +194,7 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
 void Process::interrupt(GroupId id, Interruption how) {
   if (stopped_.contains(id)) return;
   world_.trace().event(node_.id, "stops a group", {id.value});
+  groups_.at(id)->begins_to_stop();
   groups_.at(id)->hosted().stop(now() + how.grace);
   stopped_[id].how = std::move(how);
 }
@@ -237,13 +245,18 @@ Result<void> Process::restart_group(GroupId id, Interruption& how) {
   if (how.may_erase && how.may_erase()) {
     world_.trace().event(node_.id, "erases a group", {id.value});
     ErasingEngine engine(id, node_.disk->engine(), node_.ledger);
+    node_.erased_under[id] = world_.checkers(id).membership().index;
     const Result<void> erased = replica::erase_group(id, engine, node_.disk->files(), *this);
-    if (!erased) return erased;
+    if (!erased) {
+      node_.erased_under[id] = {};  // It may or may not have happened.
+      return erased;
+    }
     world_.effects().hit(Fault::group_erase);
     log_synced();
   }
   world_.trace().event(node_.id, "starts a group", {id.value});
   node_.failures.erase(id);
+  allocations_left_.reset();
   const Result<void> started = start_group(id, how.founding);
   if (!started) groups_.erase(id);
   return started;
@@ -291,7 +304,22 @@ void Process::tick() {
   tend_stopped_groups();
 }
 
+void Process::wind_down(Duration grace) {
+  for (const auto& [id, group] : groups_) group->begins_to_stop();
+  host_->stop(now() + grace);
+}
+
+void Process::allocate() {
+  if (!allocations_left_ || (*allocations_left_)-- > 0) return;
+  allocations_left_.reset();
+  has_lacked_memory_ = true;
+  world_.effects().hit(Fault::no_memory);
+  world_.happened(node_.id, "allocation fails");
+  throw std::bad_alloc();
+}
+
 void Process::stop() {
+  allocations_left_.reset();
   host_->close();
   for (const auto& [id, group] : groups_) group->closed();
 }
@@ -339,6 +367,7 @@ Transport& Process::transport() { return *transport_; }
 void Process::failed(GroupId group, const Error& why) {
   world_.trace().event(node_.id, "fails", {static_cast<std::uint64_t>(why.code)},
                        [&] { return text_of(group, why.detail); });
+  world_.mark(node_.id, to_string(why.code));
   node_.failures.emplace(group, why);
   node_.new_failures.push_back(group);
 }

@@ -32,6 +32,8 @@ class Process final : public Loop,
   Result<void> start(const Founding& founding);
   /// Shuts down in order: callers get their answers.
   void stop();
+  /// Lets pending requests finish first, for at most so long.
+  void wind_down(Duration grace);
   /// A group that stops while the process goes on, and starts again.
   struct Interruption {
     Duration grace{0};
@@ -56,6 +58,13 @@ class Process final : public Loop,
   GroupLife* group(GroupId id);
   /// The scripted disk error that may have caused a failure; absent: the process has met none.
   std::optional<Fault> disk_error() const;
+
+  /// After so many allocations at the ports the next one throws std::bad_alloc; absent: none does.
+  void fail_allocation_after(std::optional<std::uint64_t> count) { allocations_left_ = count; }
+  /// Stands for the allocations of a port. They are counted here and not in `operator new`, so that
+  /// a seed is the same run with every compiler and library.
+  void allocate();
+  bool has_lacked_memory() const { return has_lacked_memory_; }
 
   // --- Loop ---
   void after(Duration delay, Events::Function function) override;
@@ -112,6 +121,8 @@ class Process final : public Loop,
   std::uint64_t applied_by_ended_runs_ = 0;
   std::unique_ptr<SimulatedTransport> transport_;  ///< Null until the identity is known.
   bool is_woken_ = false;
+  std::optional<std::uint64_t> allocations_left_;
+  bool has_lacked_memory_ = false;
 };
 
 }  // namespace raft::sim

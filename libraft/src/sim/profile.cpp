@@ -1,5 +1,7 @@
 #include "sim/profile.hpp"
 
+#include <array>
+
 #include "core/random.hpp"
 
 namespace raft::sim {
@@ -56,48 +58,63 @@ void draw_end(Profile& profile) {
   profile.only_core_recovers = dice.chance(40);
   profile.core_restarts = dice.chance(30);
   if (dice.chance(6)) profile.calm = 50;
-  profile.hands_over = dice.chance(25);
-  profile.isolates_one = dice.chance(40);
-  profile.cuts_leader = dice.chance(30);
+  profile.hands_over = dice.chance(20);
+  profile.isolates_one = dice.chance(25);
+  profile.cuts_leader = dice.chance(20);
   profile.takes_snapshots = dice.chance(30);
-  profile.stalls_disks = dice.chance(25);
-  profile.fills_leader = dice.chance(20);
-}
-
-/// Every tenth seed has damaged states. No directory is lost beside them, which could leave no
-/// sound state; and since changes of members can do the same, only runs without them must recover.
-void draw_damage(Profile& profile, bool is_allowed) {
-  profile.faults.erase(Fault::damage);
-  if (!is_allowed || profile.seed % 10 != 4 || profile.nodes < 3) return;
-  profile.faults.insert(Fault::damage);
-  for (const Fault loss : {Fault::rot, Fault::wipe, Fault::rollback}) profile.faults.erase(loss);
-  if (profile.seed % 40 != 4) profile.faults.erase(Fault::membership);
-  profile.is_over_limit = profile.has(Fault::membership);
-  profile.only_core_recovers = false;
-  Dice dice(profile.seed * 8 + 5);
-  Integrity& integrity = profile.group.integrity;
-  integrity.compare = integrity.heal = true;
-  integrity.compare_every = {};
-  if (dice.chance(50)) integrity.compare_bytes_per_second = dice.between(5'000, 100'000);
-}
-
-/// Every twentieth seed has priorities. Its leader is not to be moved by the checks at the end.
-void draw_priorities(Profile& profile, bool is_allowed) {
-  profile.faults.erase(Fault::priorities);
-  if (!is_allowed || profile.seed % 20 != 13) return;
-  profile.faults.insert(Fault::priorities);
-  profile.group.spread_leaders = profile.seed % 40 == 13;
+  profile.stalls_disks = dice.chance(20);
+  profile.fills_leader = dice.chance(15);
+  profile.has_trial = dice.chance(80);
+  if (!profile.has(Fault::priorities)) return;
+  // A preferred leader would take its place again in the middle of these checks.
   profile.only_core_recovers = profile.hands_over = profile.cuts_leader = false;
   profile.fills_leader = false;
 }
 
-/// Every thirteenth seed stops and erases groups; but no replica is erased beside a damaged one.
-void draw_group_stops(Profile& profile, const std::set<Fault>& allowed) {
-  for (const Fault fault : {Fault::group_stop, Fault::group_erase}) {
-    profile.faults.erase(fault);
-    if (profile.seed % 13 == 8 && allowed.contains(fault)) profile.faults.insert(fault);
+void draw_integrity(Dice& dice, Profile& profile) {
+  Integrity& integrity = profile.group.integrity;
+  integrity.compare = dice.chance(20) || profile.has(Fault::damage);
+  integrity.heal = dice.chance(integrity.compare ? 80 : 20);
+  // Comparisons that repeat by themselves keep a cluster from ever being idle.
+  if (dice.chance(50)) integrity.compare_every = {};
+  if (dice.chance(50)) integrity.compare_bytes_per_second = dice.between(5'000, 100'000);
+  profile.quarantines = dice.chance(60);
+}
+
+void draw_cluster(Dice& dice, Profile& profile) {
+  if (dice.chance(25)) profile.groups = dice.chance(70) ? 2 : dice.between(3, 5);
+  profile.group.spread_leaders = dice.chance(30) && profile.has(Fault::priorities);
+  profile.joins_late = dice.chance(25);
+  if (dice.chance(25)) {
+    profile.origin =
+        dice.chance(60) && profile.is_durable ? Profile::Origin::store : Profile::Origin::backup;
   }
-  if (profile.has(Fault::damage)) profile.faults.erase(Fault::group_erase);
+  if (dice.chance(30)) {
+    profile.latency_max = profile.group.timing.election_timeout / static_cast<int>(dice.between(8, 200));
+  }
+}
+
+void draw_workload(Dice& dice, Profile& profile) {
+  profile.clients = dice.between(1, 17);
+  profile.read_percent = dice.between(5, 70);
+  if (dice.chance(85)) profile.inquiry_pause = milliseconds(dice.between(50, 600));
+}
+
+/// Features that make a run much longer, or that rule other checks out, are drawn more rarely.
+std::uint64_t percent_kept(Fault fault) {
+  switch (fault) {
+    case Fault::priorities:
+      return 25;
+    case Fault::large_commands:
+    case Fault::upgrade:
+    case Fault::group_stop:
+    case Fault::group_erase:
+      return 50;
+    case Fault::damage:
+      return 70;
+    default:
+      return 100;
+  }
 }
 
 }  // namespace
@@ -110,18 +127,23 @@ std::set<Fault> Options::every_fault() {
   return all;
 }
 
+std::uint64_t draw_nodes(std::uint64_t seed) {
+  constexpr std::array<std::uint64_t, 20> sizes = {1, 2, 2, 3, 3, 3, 3, 3, 3, 3,
+                                                   3, 4, 4, 4, 5, 5, 5, 5, 6, 7};
+  return sizes.at(Dice(seed * 8).between(0, sizes.size()));
+}
+
 Profile draw_profile(std::uint64_t seed, const Options& options) {
   Profile profile;
   profile.seed = seed;
-  profile.nodes = options.nodes;
-  profile.groups = seed % 11 == 0 ? 2 + seed / 11 % 3 : 1;
+  profile.nodes = options.draws_nodes ? draw_nodes(seed) : options.nodes;
   profile.operations = options.operations;
   // Each choice has its own random numbers, so that one more or less does not change the others.
   Dice which(seed * 8 + 1);
   const std::uint64_t share = which.between(20, 90);
   // Faults that are not allowed are drawn, too, so that leaving one out does not change the others.
   for (const Fault fault : Options::every_fault()) {
-    const bool is_drawn = which.chance(share);
+    const bool is_drawn = which.chance(share * percent_kept(fault) / 100);
     if (is_drawn && options.faults.contains(fault)) profile.faults.insert(fault);
   }
 
@@ -154,10 +176,12 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
     profile.drift_permille = static_cast<std::int64_t>(
         clocks.between(10, static_cast<std::uint64_t>(profile.drift_permille) + 1));
   }
+  Dice integrity(seed * 8 + 5);
+  draw_integrity(integrity, profile);
+  Dice rest(seed * 8 + 6);
+  draw_workload(rest, profile);
+  draw_cluster(rest, profile);
   draw_end(profile);
-  draw_damage(profile, options.faults.contains(Fault::damage));
-  draw_priorities(profile, options.faults.contains(Fault::priorities));
-  draw_group_stops(profile, options.faults);
   return profile;
 }
 

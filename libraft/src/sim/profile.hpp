@@ -12,7 +12,7 @@ namespace raft::sim {
 struct Profile {
   std::uint64_t seed = 1;
   std::uint64_t nodes = 5;
-  std::uint64_t groups = 1;  ///< 2 to 4 in every eleventh seed.
+  std::uint64_t groups = 1;
   std::uint64_t operations = 500;
   std::set<Fault> faults;  ///< Drawn for this run.
 
@@ -23,6 +23,17 @@ struct Profile {
       false;                        ///< All start with the same list; else one founds, others join.
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.
   std::uint64_t late_turns = 0;     ///< Permille of turns that take in several events.
+
+  /// What the first group begins with.
+  enum class Origin : std::uint8_t { nothing, backup, store };
+  Origin origin = Origin::nothing;
+  bool joins_late = false;   ///< The faults begin once there is a leader, while nodes still join.
+  bool quarantines = true;   ///< Else quarantine_state() keeps nothing, as by default.
+  Duration latency_max = std::chrono::microseconds(500);  ///< Of packets, until the faults stop.
+
+  std::uint64_t clients = 8;  ///< Of each group.
+  std::uint64_t read_percent = 35;
+  Duration inquiry_pause{0};  ///< The mean between two calls of other kinds; 0: none is made.
 
   /// With Fault::upgrade: libraft's version in the earlier release, if the subject allows it.
   std::uint32_t earlier_library = newest_library_version;
@@ -39,13 +50,23 @@ struct Profile {
   bool stalls_disks = false;     ///< All disks stall at once.
   bool fills_leader = false;     ///< Its disk.
   bool takes_snapshots = false;  ///< Everywhere, to be compared.
+  bool has_trial = false;  ///< A lasting fault comes last.
 
   bool has(Fault fault) const { return faults.contains(fault); }
+  /// The second group has few requests, so that it sleeps during most faults.
+  static bool is_quiet(GroupId id) { return id == GroupId{1}; }
+  /// How long the faults go on, and about how long the clients need.
+  Duration length() const {
+    return std::chrono::milliseconds(20) * static_cast<std::int64_t>(operations);
+  }
 };
+
+/// The initial number of nodes: from 1 to 7, mostly few.
+std::uint64_t draw_nodes(std::uint64_t seed);
 
 /// Draws about half of the faults allowed, and small values for limits, batches and timeouts: most
 /// bugs live where something is full, and a seed with every fault at once hides as much as it
-/// finds.
+/// finds. All draws are independent, so that any two features meet in some seeds.
 Profile draw_profile(std::uint64_t seed, const Options& options);
 
 }  // namespace raft::sim

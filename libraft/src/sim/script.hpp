@@ -18,7 +18,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/sim.hpp>
-#include "sim/action.hpp"
+#include "sim/faults/action.hpp"
 
 namespace raft::sim {
 

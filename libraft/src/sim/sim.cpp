@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "sim/comparison.hpp"
-#include "sim/nemesis.hpp"
+#include "sim/machine/comparison.hpp"
+#include "sim/faults/schedule.hpp"
 #include "sim/profile.hpp"
 #include "sim/script.hpp"
 #include "sim/shrink.hpp"
@@ -14,7 +14,8 @@ namespace raft::sim {
 namespace {
 
 Script script_for(std::uint64_t seed, const Options& options) {
-  return {seed, options.nodes, options.operations, options.faults, std::nullopt};
+  const std::uint64_t nodes = options.draws_nodes ? draw_nodes(seed) : options.nodes;
+  return {seed, nodes, options.operations, options.faults, std::nullopt};
 }
 
 /// Its snapshots have tens of kilobytes even if it is empty. Further groups, their stops, comparing
@@ -23,7 +24,8 @@ void fit_to_real_store(Profile& profile) {
   profile.is_durable = true;
   profile.groups = 1;
   profile.group.integrity = {};
-  for (const Fault fault : {Fault::damage, Fault::group_stop, Fault::group_erase}) {
+  profile.origin = Profile::Origin::nothing;
+  for (const Fault fault : {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
     profile.faults.erase(fault);
   }
   Limits& limits = profile.group.limits;
@@ -38,6 +40,7 @@ Summary run(const Script& script, const Options& options, const Subject& subject
               "Subject::command is needed, and Subject::machine or Subject::durable_machine");
   Options told = options;
   told.nodes = script.nodes;
+  told.draws_nodes = false;
   told.operations = script.operations;
   told.faults = script.faults;
   Profile profile = draw_profile(script.seed, told);

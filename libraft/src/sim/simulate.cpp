@@ -1,6 +1,9 @@
+#include <algorithm>
+#include <fstream>
 #include <iostream>
 #include <sstream>
 #include <string>
+#include <vector>
 
 #include <libraft/sim.hpp>
 #include "sim/last_lines.hpp"
@@ -40,16 +43,34 @@ void show_last_events(std::uint64_t seed, Options options, const Subject& subjec
   std::cout << "the last events of seed " << seed << ":\n" << lines.text();
 }
 
+/// False: the file cannot be written.
+bool draw_timeline(const std::string& path, std::uint64_t seed, Options options,
+                   const Subject& subject) {
+  std::ofstream file(path);
+  options.trace = nullptr;
+  options.timeline = &file;
+  if (file) run(seed, options, subject);
+  file.close();
+  if (!file) std::cerr << "cannot write " << path << '\n';
+  return static_cast<bool>(file);
+}
+
 }  // namespace
 
 int simulate(const Subject& subject, int argc, char** argv, Options options) {
-  const auto seeds = argc > 1 ? seeds_from(argv[1]) : Seeds{};
-  if (!seeds || argc > 2) {
-    std::cerr << "usage: " << argv[0] << " [SEED | FIRST..LAST]\n";
+  std::vector<std::string> words(argv + 1, argv + argc);
+  std::string timeline;
+  if (const auto flag = std::ranges::find(words, "--timeline"); words.end() - flag >= 2) {
+    timeline = flag[1];
+    words.erase(flag, flag + 2);
+  }
+  const auto seeds = words.empty() ? Seeds{} : seeds_from(words.front());
+  if (!seeds || words.size() > 1) {
+    std::cerr << "usage: " << argv[0] << " [SEED | FIRST..LAST] [--timeline FILE]\n";
     return exit_usage;
   }
   const bool is_one = seeds->first == seeds->last;
-  if (is_one) options.trace = &std::cout;
+  if (is_one && timeline.empty()) options.trace = &std::cout;
   Summary all;
   for (std::uint64_t seed = seeds->first; seed <= seeds->last && all.violations.empty(); ++seed) {
     all.add(run(seed, options, subject));
@@ -61,6 +82,8 @@ int simulate(const Subject& subject, int argc, char** argv, Options options) {
               << violation.what << '\n'
               << violation.explanation << argv[0] << ' ' << violation.seed << '\n';
   }
+  const std::uint64_t last = seeds->first + all.seeds - 1;
+  if (!timeline.empty() && !draw_timeline(timeline, last, options, subject)) return exit_usage;
   return all.violations.empty() ? 0 : exit_violation;
 }
 

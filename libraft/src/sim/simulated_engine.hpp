@@ -45,6 +45,11 @@ class SimulatedEngine final : public storage::KvEngine {
   /// Damages stored data, synced or not: bit rot, a write that went to the wrong place (`value`) or
   /// to nowhere (absent).
   void damage(BytesView key, std::optional<Bytes> value);
+  /// Whether the key has a value that can rot.
+  bool holds(BytesView key) const {
+    const auto found = visible_.find(key);
+    return found != visible_.end() && !found->second.empty();
+  }
   /// Flips one bit of the value; `bit` counts from its front and wraps round.
   void rot(BytesView key, std::size_t bit);
 

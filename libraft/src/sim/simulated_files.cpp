@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t page_bytes = 4096;
 
-bool is_heads(core::Random& random) { return random.between(0, 2) == 0; }
+bool survives(core::Random& random) { return random.between(0, 2) == 0; }
 
 // A page on disk: behind the end of the file there are zeros.
 Bytes page_at(const Bytes& content, std::size_t offset) {
@@ -158,7 +158,7 @@ Result<std::uint64_t> SimulatedFiles::size(const std::string& name) const {
 
 void SimulatedFiles::recover(core::Random& random) {
   for (const NameChange& change : unsynced_) {
-    if (is_heads(random)) apply(change, durable_names_);
+    if (survives(random)) apply(change, durable_names_);
   }
   unsynced_.clear();
   names_ = durable_names_;

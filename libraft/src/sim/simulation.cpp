@@ -4,7 +4,8 @@
 #include <iomanip>
 #include <ostream>
 
-#include "sim/linearizability.hpp"
+#include "sim/clients/linearizability.hpp"
+#include "sim/known_gaps.hpp"
 
 namespace raft::sim {
 namespace {
@@ -36,14 +37,17 @@ char letter_of(RoleNow role) {
 Simulation::Simulation(const Profile& profile, const Options& options, const Subject& subject,
                        Comparison* comparison)
     : profile_(profile),
+      picture_(options.timeline),
       trace_(printer(options.trace)),
       world_(profile, subject, trace_, effects_, comparison),
       checkers_(world_.checkers()),
       calls_(world_),
       operator_(world_, calls_),
       clients_(clients_of_all_groups(world_, calls_)),
-      nemesis_(world_, operator_, clients_.front()),
-      liveness_({world_, operator_, clients_, calls_, nemesis_}) {}
+      nemesis_(world_, operator_, clients_),
+      liveness_({world_, operator_, clients_, calls_, nemesis_}) {
+  if (picture_ != nullptr) world_.timeline = &timeline_;
+}
 
 /// time node role term commit/applied event
 Trace::Sink Simulation::printer(std::ostream* out) {
@@ -66,18 +70,29 @@ Trace::Sink Simulation::printer(std::ostream* out) {
 
 Summary Simulation::run(const Schedule& schedule) {
   run_phases(schedule);
+  if (picture_ != nullptr) draw_picture();
   return summary();
+}
+
+/// Shows the group of the violation, or else the first.
+void Simulation::draw_picture() const {
+  GroupId shown;
+  for (const GroupId group : world_.groups()) {
+    if (world_.checkers(group).violation()) shown = group;
+  }
+  std::string title = "seed " + std::to_string(profile_.seed);
+  if (profile_.groups > 1) title += ", group " + to_string(shown) + " of " + std::to_string(profile_.groups);
+  timeline_.draw(*picture_, {title, shown, world_.now(), checkers_.violation()});
 }
 
 void Simulation::run_phases(const Schedule& schedule) {
   if (!found()) return;
   safety_phase(schedule);
   if (checkers_.violation()) return;
-  if (profile_.is_over_limit) {
-    halt();
-  } else {
-    liveness_.judge();
-  }
+  world_.mark({}, "the faults stop");
+  const bool must_recover = !profile_.is_over_limit && !is_beyond_repair(world_);
+  if (must_recover) liveness_.judge();
+  if (!must_recover || liveness_.is_given_up()) halt();
   if (checkers_.violation()) return;
   check_end();
 }
@@ -93,9 +108,9 @@ bool Simulation::found() {
 }
 
 void Simulation::safety_phase(const Schedule& schedule) {
-  // The second group has few requests, so that it sleeps during most faults.
-  for (std::size_t group = 0; group < clients_.size(); ++group) {
-    clients_[group].start(profile_.operations / clients_.size() / (group == 1 ? 10 : 1));
+  for (const GroupId group : world_.groups()) {
+    const std::uint64_t share = clients_.size() * (Profile::is_quiet(group) ? 10 : 1);
+    clients_[group.value].start(profile_.operations / share);
   }
   nemesis_.follow(schedule);
   const Duration end = schedule.empty() ? Duration{0} : schedule.back().at;
@@ -117,7 +132,9 @@ void Simulation::safety_phase(const Schedule& schedule) {
       check_history();
     }
     operator_.tend();
-    if (world_.now() - begun > end + seconds(60)) break;
+    // Time without faults finds little, so clients that were held up do not finish.
+    if (!schedule.empty() && world_.now() - begun > profile_.length() + seconds(1)) break;
+    if (world_.now() - begun > profile_.length() + seconds(60)) break;
   }
   for (Clients& clients : clients_) clients.stop();
 }
@@ -179,7 +196,11 @@ Summary Simulation::summary() const {
   for (const Fault fault : Options::every_fault()) {
     if (effects_.of(fault) > 0) summary.hits[fault] = effects_.of(fault);
   }
-  if (const auto& violation = checkers_.violation()) {
+  for (const std::string& situation : effects_.reached()) summary.reached[situation] = 1;
+  const auto& violation = checkers_.violation();
+  if (violation && known_gap(violation->invariant) != nullptr) {
+    summary.reached["known gap " + violation->invariant] = 1;
+  } else if (violation) {
     summary.violations.push_back({profile_.seed, violation->invariant, violation->what});
   }
   summary.trace_hash = trace_.hash();

@@ -4,14 +4,14 @@
 #include <deque>
 
 #include <libraft/sim.hpp>
-#include "sim/action.hpp"
-#include "sim/calls.hpp"
+#include "sim/faults/action.hpp"
+#include "sim/clients/calls.hpp"
 #include "sim/checkers/checkers.hpp"
-#include "sim/clients.hpp"
+#include "sim/clients/clients.hpp"
 #include "sim/effects.hpp"
 #include "sim/liveness.hpp"
-#include "sim/nemesis.hpp"
-#include "sim/operator.hpp"
+#include "sim/faults/nemesis.hpp"
+#include "sim/clients/operator.hpp"
 #include "sim/profile.hpp"
 #include "sim/trace.hpp"
 #include "sim/world.hpp"
@@ -34,10 +34,13 @@ class Simulation {
   void check_history();
   void check_history(const History& history);
   void require(bool is_so, const char* invariant, const std::string& what);
+  void draw_picture() const;
   Summary summary() const;
   Trace::Sink printer(std::ostream* out);
 
   const Profile profile_;
+  std::ostream* const picture_;
+  Timeline timeline_;
   Trace trace_;
   Effects effects_;
   World world_;

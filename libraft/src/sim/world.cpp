@@ -1,10 +1,13 @@
 #include "sim/world.hpp"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 #include "sim/digest.hpp"
-#include "sim/releases.hpp"
+#include "sim/faults/releases.hpp"
+#include "sim/known_gaps.hpp"
+#include "storage/keys.hpp"
 #include "storage/snapshot_format.hpp"
 #include "util/assert.hpp"
 
@@ -92,21 +95,27 @@ void World::run_on(NodeId id, std::uint64_t life, Events::Function& function, Th
   take_turn(node);
 }
 
-/// Advances the time by what syncs and applies on this thread take. Applies take none in runs with
-/// one group, so that the seeds on file keep their meaning.
+/// Advances the time by what syncs and applies on this thread take. A failed allocation that the
+/// library does not catch ends the process.
 template <class Call>
 void World::charge(Node& node, Call&& call) {
   const std::uint64_t life = node.lives;
   const std::uint64_t syncs_before = node.disk->faults().syncs();
   const std::uint64_t applies_before = node.process->applied();
-  call();
+  try {
+    call();
+  } catch (const std::bad_alloc&) {
+    if (!node.process->has_lacked_memory()) throw;
+    happened(node.id, "dies for lack of memory");
+    return crash(node.id);
+  }
   if (!profile_.has(Fault::blocking_sync) || !node.process || node.lives != life) return;
   for (std::uint64_t sync = syncs_before; sync < node.disk->faults().syncs(); ++sync) {
     const Duration begun = std::max(node.held_until, now());
     node.held_until = begun + node.disk_weather->latency(begun, disk_random_, effects_);
   }
   const std::uint64_t applies = node.process->applied() - applies_before;
-  if (profile_.groups == 1 || applies == 0) return;
+  if (applies == 0) return;
   const Duration each = microseconds(job_random_.between(1, 300));
   node.held_until = std::max(node.held_until, now()) + each * static_cast<std::int64_t>(applies);
 }
@@ -147,6 +156,7 @@ void World::take_turn(Node& node) {
     on_node(node.id, delay, [&process] { process.turn_is_late = false; });
   }
   if (!process.turn_is_late) charge(node, [&process] { process.turn(); });
+  if (!node.process) return;
   crash_if_powerless(node);
   if (node.process) judge_failures(node);
 }
@@ -176,7 +186,17 @@ void World::judge_failure(Node& node, GroupId group) {
   const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
   const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
                           (is_out && is_told_so) || has_other_id || node.is_lost ||
-                          is_too_old(node);
+                          is_too_old(node) || node.machine_faults.has_failed ||
+                          (why.code == Errc::machine_failed && node.process->has_lacked_memory());
+  effects_.reach(std::string("failure: ") + to_string(why.code));
+  if (why.code == Errc::corrupt && node.damage[group].has_struck) {
+    effects_.hit(Fault::damage);
+    node.unnoticed_until = now() + seconds(2);
+    return;
+  }
+  if (why.code == Errc::corrupt && !has_reason && has_copied_flaw(group)) {
+    return violated(group, "H3", node_name(node.id) + " is stopped by a wrong state and its copy");
+  }
   if (why.code == Errc::storage_failed && disk_error) effects_.hit(*disk_error);
   if (!has_reason) {
     checkers.violated("fail-stop", "node " + to_string(node.id) + " failed: " + why.detail);
@@ -215,6 +235,7 @@ void World::start(NodeId id, const Founding& founding) {
   node.failures.clear();
   node.told_of = founding.join;
   node.disk->faults().begin_life();
+  node.machine_faults.has_failed = false;
   node.process = std::make_unique<Process>(*this, node);
   trace_.event(id, "starts", {node.lives});
   const Result<void> started = node.process->start(founding);
@@ -238,12 +259,32 @@ void World::judge_start(Node& node, const Result<void>& started) {
     trace_.event(node.id, "cannot start", {}, [&] { return started.error().detail; });
   }
   if (is_too_old(node)) return;
-  const bool is_full =
-      !started && started.code() == Errc::storage_full && node.disk->faults().free_bytes() == 0;
+  if (!started) effects_.reach(std::string("start refused: ") + to_string(started.code()));
+  const bool is_full = !started && started.code() == Errc::storage_full &&
+                       (node.disk->faults().free_bytes() != ~std::uint64_t{0} ||
+                        now() < node.machine_faults.full_until);
+  if (is_full && started.error().detail.find(full_store_text) != std::string::npos) {
+    violated({}, "V19", node_name(node.id) + " does not start while a restore lacks space");
+  }
+  if (!started && node.machine_faults.has_failed) return;
+  // A replica that is known to be damaged and cannot heal stays out of service.
+  const auto has_struck = [](const auto& item) { return item.second.has_struck; };
+  if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
+      !profile_.group.integrity.heal && std::ranges::any_of(node.damage, has_struck)) {
+    node.is_lost = true;
+  }
   const std::optional<Fault> disk_error = node.process->disk_error();
   if (node.is_rotten) {
     if (!started && started.code() == Errc::corrupt) return effects_.hit(Fault::rot);
     if (is_full || (!started && disk_error)) return;
+    const auto heals = [&](GroupId group) {
+      return replica(node.id, group) != nullptr && replica(node.id, group)->is_healing();
+    };
+    if (started && std::ranges::any_of(groups(), heals)) {
+      node.is_rotten = false;
+      node.unnoticed_until = now() + seconds(2);
+      return happened(node.id, "heals from rot");
+    }
     return checkers().violated(
         "rot", "node " + to_string(node.id) +
                    (started ? " starts with rot in what it needs"
@@ -276,6 +317,7 @@ void World::crash(NodeId id) {
   Node& node = *nodes_.at(id);
   trace_.event(id, "crashes", {node.lives});
   effects_.hit(Fault::crash);
+  meets_phases(id, "crash");
   node.disk->faults().power_off();
   for (auto& [group, store] : node.stores) store.power_off();
   end_life(node);
@@ -311,6 +353,7 @@ void World::stop(NodeId id) {
   Node& node = *nodes_.at(id);
   trace_.event(id, "stops", {node.lives});
   effects_.hit(Fault::stop);
+  meets_phases(id, "stop");
   node.process->stop();
   end_life(node);
   // The engine, when it is opened again, writes what the operating system has kept; but not what a
@@ -326,7 +369,7 @@ void World::wind_down(NodeId id, Duration grace) {
   trace_.event(id, "winds down");
   on_node(id, Duration{0}, [this, id, grace] {
     const Node& node = *nodes_.at(id);
-    node.process->host().stop(node.clock.at(now()) + grace);
+    node.process->wind_down(grace);
   });
 }
 
@@ -351,6 +394,7 @@ void World::end_life(Node& node) {
   count(node, totals_);
   for (auto& [group, judged] : judged_) {
     if (replica(node.id, group) != nullptr) judged.checkers.life_ended(node.id);
+    if (timeline != nullptr) timeline->saw(now(), node.id, group, {});
   }
   node.process.reset();
   node.new_failures.clear();
@@ -365,6 +409,12 @@ void World::pause(NodeId id, Duration duration) {
   // Overlapping pauses end with the later one, since timers were postponed to it.
   Node& node = *nodes_.at(id);
   node.paused_until = std::max(node.paused_until, now() + duration);
+}
+
+void World::jump_clock(NodeId id, Duration by) {
+  Node& node = *nodes_.at(id);
+  node.clock.jump(now(), by);
+  node.ticks_after_jump = is_up(id) ? 2 : 0;
 }
 
 void World::move(const std::vector<NodeId>& movers, bool swaps) {
@@ -413,6 +463,8 @@ void World::wipe(NodeId id) {
   node.ledger = {};
   node.points = {};
   node.damage = {};
+  node.machine_faults = {};
+  node.erased_under.clear();
   node.stores.clear();
   node.disk_weather->clear();
   node.instance = fresh_instance();
@@ -484,6 +536,35 @@ void World::rot(NodeId id) {
     return strike(node.disk->files(), name, is_needed);
   }
   rot_record(node);
+}
+
+void World::rot_running(NodeId id) {
+  Node& node = *nodes_.at(id);
+  const std::uint64_t bit = disk_random_.next();
+  std::vector<std::string> files = node.disk->files().names();
+  std::erase_if(files, [&](const std::string& name) {
+    const auto parsed = storage::parse_snapshot_name(name);
+    return !parsed || parsed->kind != storage::SnapshotName::Kind::complete;
+  });
+  if (!files.empty() && disk_random_.between(0, 2) == 0) {
+    node.disk->files().rot(files[disk_random_.between(0, files.size())], bit % (1 << 24));
+    happened(id, "snapshot rots");
+  } else {
+    if (!works(id)) return;
+    // The record that holds the oldest entry, or else the one before it.
+    const core::Core& core = replica(id)->core();
+    const Index index = core.log().first_index();
+    const SimulatedEngine::Backup& stored = node.disk->engine().backup();
+    const auto after = stored.upper_bound(storage::entry_key(GroupId{}, index));
+    if (index > core.applied_index() || after == stored.begin()) return;
+    const Bytes key = std::prev(after)->first;
+    if (!node.disk->engine().holds(key)) return;
+    node.disk->engine().rot(key, bit % (1 << 24));
+    happened(id, "log rots");
+  }
+  effects_.hit(Fault::running_rot);
+  node.has_rotten_file = node.is_lost = true;
+  node.unnoticed_until = now() + seconds(3);
 }
 
 /// Damages a record of the log, all of which a start reads.
@@ -572,6 +653,46 @@ std::optional<Index> World::executed_at(BytesView command, GroupId group) const 
   const auto found = executions.find(digest_of(command));
   if (found == executions.end()) return std::nullopt;
   return found->second;
+}
+
+void World::saw_flaw(GroupId group, bool is_copy) {
+  judged_.at(group).has_had_flaw = true;
+  judged_.at(group).has_copied_flaw |= is_copy;
+}
+
+// --- reports ---
+
+void World::violated(GroupId group, const char* invariant, const std::string& what) {
+  if (const KnownGap* const gap = known_gap(invariant); gap != nullptr && !gap->ends_run) {
+    return effects_.reach(std::string("known gap ") + invariant);
+  }
+  checkers(group).violated(invariant, what);
+}
+
+void World::happened(NodeId id, const std::string& what) {
+  trace_.event(id, what);
+  mark(id, what.c_str());
+  effects_.reach(what);
+}
+
+void World::meets_phases(NodeId id, const std::string& event) {
+  if (!is_up(id)) return;
+  Phases phases;
+  for (const auto& [group, judged] : judged_) {
+    if (const GroupLife* life = nodes_.at(id)->process->group(group)) phases |= life->phases();
+  }
+  for (std::size_t at = 0; phases.any() && at < phase_count; ++at) {
+    if (phases[at]) effects_.reach(event + " while " + phase_names.at(at));
+  }
+}
+
+void World::mark(NodeId id, const char* text) {
+  if (timeline != nullptr) timeline->mark(now(), id, text);
+}
+
+void World::entered(NodeId id, GroupId group, Phase phase) {
+  effects_.reach(to_string(phase));
+  for (const PhaseListener& listener : phase_listeners_) listener(id, group, phase);
 }
 
 void World::refused(NodeId host, const Hello& guest, const Refused& why) {

@@ -20,6 +20,7 @@
 #include "sim/node.hpp"
 #include "sim/process.hpp"
 #include "sim/profile.hpp"
+#include "sim/report/timeline.hpp"
 #include "sim/trace.hpp"
 
 namespace raft::sim {
@@ -70,6 +71,7 @@ class World {
   /// The same once no request is pending, or after the grace period.
   void wind_down(NodeId id, Duration grace);
   void pause(NodeId id, Duration duration);
+  void jump_clock(NodeId id, Duration by);
   /// Nodes that are down come back at other addresses; `swaps`: at each other's.
   void move(const std::vector<NodeId>& movers, bool swaps);
   /// Stops the node, unless it has that release already. Its next start runs the release.
@@ -86,6 +88,9 @@ class World {
   /// Flips one bit of its log, its identity or a snapshot while it is down. If its next start needs
   /// that bit, the start must be refused, and the node is lost; else the flip must have no effect.
   void rot(NodeId id);
+  /// Flips one bit of a snapshot, or of an entry that is applied, while the node runs. The node is
+  /// lost; it must pass no damaged byte on.
+  void rot_running(NodeId id);
   /// Checks that the finished snapshots on its disk are complete, and the same as elsewhere.
   void check_files(NodeId id) { check_files(*nodes_.at(id)); }
 
@@ -104,6 +109,21 @@ class World {
   NodeId leader(GroupId group = {}) const;
   /// Called after a process has ended: its pending calls get no answer.
   std::function<void(NodeId)> life_ended;
+
+  // --- reports ---
+  /// As Checkers::violated() of that group.
+  void violated(GroupId group, const char* invariant, const std::string& what);
+  /// A rare event: it is traced, marked on the timeline, and counted as reached.
+  void happened(NodeId id, const std::string& what);
+  /// Counts the event as reached together with each phase that a replica of the node is in.
+  void meets_phases(NodeId id, const std::string& event);
+  void mark(NodeId id, const char* text);
+  /// Null unless a picture is wanted.
+  Timeline* timeline = nullptr;
+  /// Listeners are called in the middle of a node's turn, so they act in events of their own.
+  using PhaseListener = std::function<void(NodeId, GroupId, Phase)>;
+  void on_entry(PhaseListener listener) { phase_listeners_.push_back(std::move(listener)); }
+  void entered(NodeId id, GroupId group, Phase phase);
 
   // --- for the processes ---
   void on_node(NodeId id, std::uint64_t life, Duration delay, Events::Function function,
@@ -127,6 +147,10 @@ class World {
   Executions& executions(GroupId group) { return judged_.at(group).executions; }
   /// Where a command was executed, if it was.
   std::optional<Index> executed_at(BytesView command, GroupId group) const;
+  /// A replica was seen with a wrong state; `is_copy`: that it has from another one.
+  void saw_flaw(GroupId group, bool is_copy);
+  bool has_had_flaw(GroupId group) const { return judged_.at(group).has_had_flaw; }
+  bool has_copied_flaw(GroupId group) const { return judged_.at(group).has_copied_flaw; }
   core::Random& disk_random() { return disk_random_; }
   core::Random& job_random() { return job_random_; }
 
@@ -140,6 +164,8 @@ class World {
   struct Judged {
     Checkers checkers;
     Executions executions;
+    bool has_had_flaw = false;
+    bool has_copied_flaw = false;
   };
 
   void run_next();
@@ -175,6 +201,7 @@ class World {
   std::map<GroupId, Judged> judged_;
   std::map<NodeId, std::unique_ptr<Node>> nodes_;
   std::map<NodeId, Copy> copies_;
+  std::vector<PhaseListener> phase_listeners_;
   std::uint64_t last_instance_ = 0;
   std::uint64_t last_port_ = 7000;
   std::uint64_t steps_ = 0;

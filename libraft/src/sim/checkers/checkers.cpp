@@ -25,6 +25,17 @@ void check_alone(Ghost& ghost, WatchedNode& node, const Sight& now, bool log_cha
 
 // --- nodes ---
 
+// The entries that the snapshot stands for are in no log.
+void Checkers::founded_on(const SnapshotMeta& base) {
+  Entry entry;
+  entry.term = base.last.term;
+  while (ghost_.committed.last() < base.last.index) {
+    entry.index = ghost_.committed.last().next();
+    if (entry.index == base.membership.index) entry.body = base.membership.membership;
+    ghost_.committed.append(entry, {entry.term, 0}, entry.term, base.membership.membership);
+  }
+}
+
 WatchedNode& Checkers::watched(const View& view) {
   WatchedNode& node = watched(view.node);
   node.core = &view.core;
@@ -281,6 +292,15 @@ void Checkers::check_final() {
 
 NodeId Checkers::newest_leader() const {
   return ghost_.leaders.empty() ? NodeId{} : ghost_.leaders.rbegin()->second;
+}
+
+NodeId Checkers::leader_of(Term term) const {
+  const auto found = ghost_.leaders.find(term);
+  return found == ghost_.leaders.end() ? NodeId{} : found->second;
+}
+
+bool Checkers::has_commands(Index applied, Index upto) const {
+  return lacks_commands(ghost_, applied, upto);
 }
 
 Term Checkers::newest_term() const {

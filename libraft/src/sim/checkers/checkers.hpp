@@ -1,5 +1,5 @@
 // All invariants of the protocol that can be observed from outside, checked after every step
-// against the state of all nodes. Their ids are those of docs/simulator.md.
+// against the state of all nodes. Their ids are those of docs/invariants.md.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +37,9 @@ class Checkers {
   /// For groups whose disks begin with a membership and without an entry that sets it. Before the
   /// first life.
   void founded(MembershipPtr membership) { ghost_.committed.begin_with(std::move(membership)); }
+
+  /// For groups that begin with a snapshot. Before the first life.
+  void founded_on(const SnapshotMeta& base);
 
   // --- nodes ---
   /// A live node. Core and storage stay where they are until life_ended(), the disk longer: until
@@ -129,6 +132,10 @@ class Checkers {
   /// The newest leader; 0 before the first.
   NodeId newest_leader() const;
   Term newest_term() const;
+  /// 0: the term has had none.
+  NodeId leader_of(Term term) const;
+  /// Whether a command after `applied` and up to `upto` takes effect.
+  bool has_commands(Index applied, Index upto) const;
   /// The number of messages other than heartbeats from one node to the other, over all processes.
   std::uint64_t news(NodeId from, NodeId to) const;
   /// The newest committed membership; index 0 and null before the first.

@@ -1,4 +1,4 @@
-// The checks, by the file that contains them. The ids are those of docs/simulator.md.
+// The checks, by the file that contains them. The ids are those of docs/invariants.md.
 #pragma once
 
 #include "protocol/message.hpp"
@@ -85,6 +85,8 @@ void check_claims(Ghost& ghost, WatchedNode& node, const ServiceMessage& message
 void check_read_rounds(Ghost& ghost, const WatchedNode& node, const Sight& now);
 /// No lease runs once another leads a later term, in true time.
 void check_lease(Ghost& ghost, const WatchedNode& node, const Sight& now);
+/// Whether a machine that has applied so much lacks a command up to the index.
+bool lacks_commands(const Ghost& ghost, Index applied, Index upto);
 /// The answer to a client's read, which began when so much was committed.
 void check_read(Ghost& ghost, NodeId node, Index committed, Index applied, Index read_index);
 

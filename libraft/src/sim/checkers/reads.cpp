@@ -44,20 +44,24 @@ void check_lease(Ghost& ghost, const WatchedNode& node, const Sight& now) {
 
 // A machine only knows of the commands that it has executed: behind the last one there may be
 // no-ops, memberships, and retries of what was executed before.
+bool lacks_commands(const Ghost& ghost, Index applied, Index upto) {
+  if (applied >= upto) return false;
+  const auto plain_up_to = [&](Index index) {
+    const CommittedEntry* entry = ghost.committed.at(index);
+    return entry == nullptr ? 0 : entry->plain;
+  };
+  const auto effect = ghost.effects.upper_bound(applied);
+  const bool has_effect = effect != ghost.effects.end() && effect->first <= upto;
+  return has_effect || plain_up_to(applied) != plain_up_to(upto);
+}
+
 void check_read(Ghost& ghost, NodeId node, Index committed, Index applied, Index read_index) {
   if (read_index < committed) {
     ghost.report.violated("R1", node_name(node) + " answers a read as of " + to_string(read_index) +
                                     ", and " + to_string(committed) +
                                     " was committed when it began");
   }
-  if (applied >= read_index) return;
-  const auto plain_up_to = [&](Index index) {
-    const CommittedEntry* entry = ghost.committed.at(index);
-    return entry == nullptr ? 0 : entry->plain;
-  };
-  const auto effect = ghost.effects.upper_bound(applied);
-  const bool has_effect = effect != ghost.effects.end() && effect->first <= read_index;
-  if (has_effect || plain_up_to(applied) != plain_up_to(read_index)) {
+  if (lacks_commands(ghost, applied, read_index)) {
     ghost.report.violated("R3", node_name(node) + " answers a read of " + to_string(read_index) +
                                     " and has applied " + to_string(applied));
   }

@@ -58,10 +58,10 @@ std::string describe_frame(BytesView frame) {
     case wire::FrameType::refused:
       return "refused";
     case wire::FrameType::message:
-      if (const auto message = decode<Message>(payload, version)) return describe(*message);
+      if (const auto message = raft::decode<Message>(payload, version)) return describe(*message);
       break;
     case wire::FrameType::service:
-      if (const auto message = decode<ServiceMessage>(payload, version)) {
+      if (const auto message = raft::decode<ServiceMessage>(payload, version)) {
         return name_of(message->body) + (", " + size);
       }
       break;

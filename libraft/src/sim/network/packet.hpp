@@ -25,7 +25,7 @@ class Marks {
   std::uint64_t bits_ = 0;
 };
 
-/// A frame, the beginning of one, or nothing but the end of the connection.
+/// A frame, a part of one, or nothing but the end of the connection.
 struct Packet {
   enum class Then : std::uint8_t {
     more,
@@ -39,6 +39,8 @@ struct Packet {
   Then then = Then::more;
   bool is_message = false;  ///< One of Raft's own: may arrive in any order and number.
   bool waits_for_overtaking = false;
+  bool is_piece = false;   ///< Of a frame that takes long to send; it is never lost alone.
+  bool continues = false;  ///< A piece after the first: nothing may come between the two.
 };
 
 /// How many bytes the first of these frames takes; the frames are whole ones of a machine's output.

@@ -45,6 +45,7 @@ void Pipe::push_aside(Packet packet) {
 }
 
 void Pipe::insert(Position before, Packet packet) {
+  while (before != packets_.end() && before->continues) ++before;
   bytes_ += packet.bytes.size();
   packets_.insert(before, std::move(packet));
 }
@@ -80,13 +81,20 @@ void Pipe::release(Duration due) {
 
 std::size_t Pipe::lose_held(Duration due) {
   const auto first_kept = packets_.begin() + static_cast<std::ptrdiff_t>(std::exchange(held_, 0));
-  const auto is_lost = [](const Packet& packet) { return packet.then == Packet::Then::more; };
+  const auto is_lost = [](const Packet& packet) { return packet.then == Packet::Then::more && !packet.is_piece; };
   const auto lost_end = std::stable_partition(packets_.begin(), first_kept, is_lost);
   for (auto lost = packets_.begin(); lost != lost_end; ++lost) bytes_ -= lost->bytes.size();
   const std::ptrdiff_t lost = lost_end - packets_.begin();
   packets_.erase(packets_.begin(), lost_end);
   release(due);
   return static_cast<std::size_t>(lost);
+}
+
+void Pipe::hurry(Duration due) {
+  const auto is_slowed = [](const Packet& packet) { return packet.marks.has(Fault::slow_link); };
+  if (std::ranges::none_of(packets_, is_slowed)) return;
+  for (Packet& packet : packets_) packet.due = std::min(packet.due, due);
+  last_due_ = std::min(last_due_, due);
 }
 
 void Pipe::clear() {

@@ -37,6 +37,8 @@ class Pipe {
   /// Drops the held packets, except for the end of the connection, which a system sends again.
   /// Returns how many were lost, and releases the rest.
   std::size_t lose_held(Duration due);
+  /// A limit on the bandwidth has ended: packets that it has delayed arrive by this instant.
+  void hurry(Duration due);
   void clear();
   /// Only the first bytes of the first packet arrive, and then the connection breaks.
   void break_at(std::size_t bytes);

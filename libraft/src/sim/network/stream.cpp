@@ -4,6 +4,13 @@
 #include <utility>
 
 namespace raft::sim {
+namespace {
+
+/// A frame that takes longer to send arrives in pieces, about so often.
+constexpr Duration piece_interval = std::chrono::milliseconds(10);
+constexpr std::size_t piece_bytes_min = 512;
+
+}  // namespace
 
 Stream::Stream(NetworkContext& context, std::uint64_t number, const Terminal& dialler,
                const Terminal& listener)
@@ -76,7 +83,10 @@ void Stream::ship(Side to, Bytes frame) {
   }
   packet.bytes = std::move(frame);
 
-  if (!fate.is_reordered || packet.then != Packet::Then::more) {
+  const Duration takes = time_to_send(packet.bytes.size(), path.bytes_per_second);
+  if (takes > piece_interval && packet.bytes.size() > piece_bytes_min && !fate.breaks_at) {
+    push_in_pieces(to, packet, takes);
+  } else if (!fate.is_reordered || packet.then != Packet::Then::more) {
     pipe.push(std::move(packet));
   } else if (pipe.can_be_overtaken()) {
     pipe.push_before_last(std::move(packet));
@@ -87,6 +97,23 @@ void Stream::ship(Side to, Bytes frame) {
   }
   if (fate.brings_old) bring_old(to, due, dice);
   wake_for_next(to);
+}
+
+void Stream::push_in_pieces(Side to, const Packet& whole, Duration takes) {
+  const std::size_t size = whole.bytes.size();
+  const std::size_t each =
+      std::max(piece_bytes_min, size / static_cast<std::size_t>(takes / piece_interval));
+  const Duration per_byte = takes / static_cast<Duration::rep>(size);
+  for (std::size_t at = 0; at < size; at += each) {
+    Packet piece;
+    piece.bytes = whole.bytes.substr(at, each);
+    piece.due = whole.due - per_byte * static_cast<Duration::rep>(size - at - piece.bytes.size());
+    piece.is_piece = true;
+    piece.continues = at > 0;
+    piece.marks.add(Fault::slow_link);
+    if (at == 0) piece.marks = whole.marks;
+    end(to).arriving.push(std::move(piece));
+  }
 }
 
 void Stream::drop(Side to, BytesView frame) {
@@ -160,7 +187,10 @@ void Stream::arrive(Side to, Packet packet) {
     if (packet.marks.empty()) break;
     if (packet.marks.has(fault)) context_.effects.hit(fault);
   }
-  if (!packet.bytes.empty()) {
+  if (packet.is_piece) {
+    context_.trace.event(node(to), "piece", {node(other(to)).value, number_, packet.bytes.size()});
+    end(to).owner->arrived(packet.bytes);
+  } else if (!packet.bytes.empty()) {
     context_.trace.event(
         node(to), "arrive",
         {node(other(to)).value, number_, packet.bytes.size(), checksum_of(packet.bytes)},
@@ -289,6 +319,10 @@ void Stream::fall_silent() {
 void Stream::paths_changed() {
   for (const Side side : {Side::dialler, Side::listener}) {
     Pipe& pipe = end(side).arriving;
+    if (path_to(side).bytes_per_second == 0) {
+      pipe.hurry(context_.now() + context_.weather.latency_max);
+      wake_for_next(side);
+    }
     if (is_blocked(side) || !pipe.holds_any()) continue;
     const bool are_lost = is_heads(context_.random);
     const Duration due = context_.now() + draw_latency(context_.random, context_.weather);

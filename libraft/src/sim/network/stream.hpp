@@ -35,7 +35,7 @@ struct Port {
 };
 
 /// Bytes that a process sends at one end arrive at the other as events of the process there, frame
-/// by frame. When a connection breaks, each end is notified, at once or late, unless it has closed
+/// by frame, and on a slow link piece by piece. When a connection breaks, each end is notified, at once or late, unless it has closed
 /// itself.
 class Stream final : public std::enable_shared_from_this<Stream> {
  public:
@@ -111,6 +111,7 @@ class Stream final : public std::enable_shared_from_this<Stream> {
   const Path& path_to(Side side) const { return end(other(side)).path_out; }
 
   void ship(Side to, Bytes frame);
+  void push_in_pieces(Side to, const Packet& whole, Duration takes);
   void drop(Side to, BytesView frame);
   void bring_old(Side to, Duration due, core::Random& dice);
   Duration departure(Side to, std::size_t bytes, Marks& marks);

@@ -111,7 +111,7 @@ void Connection::limit_reached(std::uint64_t limit) {
   end(Ending{{}, limit_reason_});
 }
 
-// Frames arrive whole, unless a length was damaged on the way: then nothing is ever heard again.
+// A frame must keep arriving: if its length was damaged on the way, nothing is ever heard again.
 void Connection::watch_frame() {
   if (std::exchange(is_watching_frame_, true)) return;
   environment_.after(environment_.rules().idle_timeout,

@@ -1,0 +1,58 @@
+#include "sim/faults/damage.hpp"
+
+#include <algorithm>
+
+#include "sim/world.hpp"
+
+namespace raft::sim {
+
+bool is_sound(const World& world, GroupId group) {
+  return std::ranges::all_of(world.ids(),
+                             [&](NodeId id) { return world.node(id).damage_of(group).is_sound(); });
+}
+
+NodeId sound_member(const World& world, GroupId group) {
+  const Membership& members = *world.checkers(group).membership().membership;
+  NodeId found;
+  for (const NodeId id : world.up()) {
+    const Node& node = world.node(id);
+    if (!world.works(id, group) || node.is_lost || !members.names(id, node.instance)) continue;
+    if (!node.damage_of(group).is_sound() || node.ledger.view(group).hard_state().erased) continue;
+    if (!found || members.is_voter(id)) found = id;
+  }
+  return found;
+}
+
+bool can_be_damaged(const World& world, NodeId id, GroupId group) {
+  if (!world.works(id, group)) return false;
+  const core::Core& core = world.replica(id, group)->core();
+  const Membership& committed = *core.log().membership_at(core.commit()).membership;
+  return committed.version.library >= 2 && committed.voters().size() >= 3;
+}
+
+void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable) {
+  Node& node = world.node(id);
+  Damage& damage = node.damage[group];
+  damage.has_struck = true;
+  damage.is_unreadable = is_unreadable;
+  if (!is_unreadable) {
+    damage.flaw = static_cast<std::uint64_t>(world.now().count());
+    node.process->group(group)->observed().spoil(damage.flaw);
+  }
+  world.happened(id, is_unreadable ? "state becomes unreadable" : "state becomes wrong");
+}
+
+bool is_beyond_repair(const World& world) {
+  return std::ranges::any_of(world.groups(), [&](GroupId group) {
+    if (!world.has_copied_flaw(group)) return false;
+    const Membership& members = *world.checkers(group).membership().membership;
+    const auto is_source = [&](NodeId id) {
+      const Node& node = world.node(id);
+      return !node.is_lost && members.names(id, node.instance) &&
+             node.damage_of(group).is_sound() && !node.ledger.view(group).hard_state().erased;
+    };
+    return !world.profile().group.integrity.heal || std::ranges::none_of(world.ids(), is_source);
+  });
+}
+
+}  // namespace raft::sim

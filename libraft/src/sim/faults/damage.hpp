@@ -1,0 +1,44 @@
+// States that are wrong or cannot be read, and the checks that they heal.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include <libraft/error.hpp>
+#include <libraft/types.hpp>
+
+namespace raft::sim {
+
+class World;
+
+/// What is wrong with the state of one replica, as of its last step.
+struct Damage {
+  /// Until it is restored while its process runs. Shows in digests and in damage().
+  bool is_unreadable = false;
+  /// Not 0: the state is wrong. The flaw is part of the state: reads see it, and snapshots and
+  /// stores carry it. See ObservedMachine::flaw().
+  std::uint64_t flaw = 0;
+  /// The flaw for which the replica was taken out of service, once it has had time to store that.
+  std::uint64_t known_flaw = 0;
+  bool is_healing = false;
+  bool has_struck = false;  ///< At any time in this data directory.
+
+  bool is_sound() const { return !is_unreadable && flaw == 0 && !is_healing; }
+  std::optional<Error> error() const {
+    if (!is_unreadable) return std::nullopt;
+    return Error{Errc::corrupt, "the state cannot be read"};
+  }
+};
+
+/// No replica of the group is damaged or heals.
+bool is_sound(const World& world, GroupId group);
+/// A running member whose state is right, a voter if there is one; 0: none.
+NodeId sound_member(const World& world, GroupId group);
+/// Whether the replica runs in a group that has the version and the voters to compare states.
+bool can_be_damaged(const World& world, NodeId id, GroupId group);
+void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
+/// A wrong state was copied before any replica could know that it is wrong, and the replicas that
+/// are left cannot repair that.
+bool is_beyond_repair(const World& world);
+
+}  // namespace raft::sim

@@ -1,0 +1,49 @@
+// The short states of a replica: faults are aimed at them, reach counters count them, and the
+// timeline shows them.
+#pragma once
+
+#include <array>
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace raft::sim {
+
+/// All can be seen from outside. A replica may be in several at once.
+enum class Phase : std::uint8_t {
+  replaying,     ///< It has not yet applied what its disk called committed at the start.
+  joining,       ///< No membership in its log names it, or it returns from an erasure.
+  campaigning,   ///< It asks for votes.
+  elected,       ///< It leads, and has committed nothing in its term.
+  joint,         ///< Its membership is joint.
+  transferring,  ///< It hands its leadership over.
+  receiving,     ///< It gets the chunks of a snapshot.
+  restoring,     ///< Its log begins after a snapshot that its machine does not have yet.
+  healing,
+  blocked,  ///< Its machine has answered storage_full.
+  asleep,
+  stopping,
+  count_  ///< Not a phase.
+};
+
+inline constexpr auto phase_count = static_cast<std::size_t>(Phase::count_);
+using Phases = std::bitset<phase_count>;
+
+inline constexpr std::array<const char*, phase_count> phase_names = {
+    "replaying", "joining",   "campaigning", "elected", "joint",  "transferring",
+    "receiving", "restoring", "healing",     "blocked", "asleep", "stopping"};
+
+inline const char* to_string(Phase phase) {
+  return phase_names.at(static_cast<std::size_t>(phase));
+}
+
+inline std::optional<Phase> phase_from(std::string_view name) {
+  for (std::size_t at = 0; at < phase_count; ++at) {
+    if (name == phase_names.at(at)) return static_cast<Phase>(at);
+  }
+  return std::nullopt;
+}
+
+}  // namespace raft::sim

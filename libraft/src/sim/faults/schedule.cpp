@@ -1,0 +1,225 @@
+#include "sim/faults/schedule.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/random.hpp"
+#include "sim/clients/operator.hpp"
+#include "sim/faults/releases.hpp"
+#include "sim/machine/machine_faults.hpp"
+
+namespace raft::sim {
+namespace {
+
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+
+constexpr Duration time_between_actions = milliseconds(120);
+/// In slow runs faults last longer: the next action does not end them, and a leader may be cut off
+/// for many election timeouts.
+constexpr std::uint64_t slow_pace = 6;
+
+/// A kind of action, the fault that it brings, how often it is drawn, and its amount.
+struct Choice {
+  ActionKind kind;
+  Fault fault;
+  std::uint64_t weight;
+  std::uint64_t amount_min = 0;
+  std::uint64_t amount_end = 0;
+};
+
+constexpr auto regroups = static_cast<std::uint64_t>(Operator::Regroup::count_);
+constexpr auto machine_calls = static_cast<std::uint64_t>(MachineCall::count_);
+
+constexpr Choice choices[] = {
+    {ActionKind::set_rate, Fault::delay, 3},
+    {ActionKind::set_rate, Fault::drop, 3},
+    {ActionKind::set_rate, Fault::duplicate, 3},
+    {ActionKind::set_rate, Fault::late_replay, 3},
+    {ActionKind::set_rate, Fault::reorder, 3},
+    {ActionKind::set_rate, Fault::reset, 2},
+    {ActionKind::set_rate, Fault::half_open, 2},
+    {ActionKind::set_rate, Fault::bit_flip, 1},
+    {ActionKind::reset, Fault::reset, 4},
+    {ActionKind::cut, Fault::partition, 2},
+    {ActionKind::partition, Fault::partition, 6, 1, 1 << 9},
+    {ActionKind::one_way, Fault::one_way, 5},
+    {ActionKind::bridge, Fault::bridge, 3, 1, 1 << 9},
+    {ActionKind::slow_link, Fault::slow_link, 3, 500, 200'000},
+    {ActionKind::crash, Fault::crash, 12, 0, 4000},
+    {ActionKind::crash_at, Fault::crash_loop, 8, 0, 25},
+    {ActionKind::power_cut, Fault::power_cut, 2, 10, 1500},
+    {ActionKind::stop, Fault::stop, 3, 0, 4000},
+    {ActionKind::restart, Fault::quick_restart, 6, 0, 30},
+    {ActionKind::pause, Fault::pause, 6, 10, 3000},
+    {ActionKind::slow_disk, Fault::slow_disk, 3, 10, 300},
+    {ActionKind::stall_disk, Fault::stalled_disk, 2, 1000, 6000},
+    {ActionKind::fail_write, Fault::write_error, 2, 0, 20},
+    {ActionKind::fail_sync, Fault::sync_error, 3, 0, 20},
+    {ActionKind::fail_reads, Fault::read_error, 3, 50, 1500},
+    {ActionKind::fill_disk, Fault::no_space, 3, 100, 2500},
+    {ActionKind::rot, Fault::rot, 3},
+    {ActionKind::wipe, Fault::wipe, 2},
+    {ActionKind::back_up, Fault::rollback, 6},
+    {ActionKind::roll_back, Fault::rollback, 3},
+    {ActionKind::jump_clock, Fault::clock_jump, 3, 10, 2000},
+    {ActionKind::join, Fault::membership, 3},
+    {ActionKind::remove, Fault::membership, 3},
+    {ActionKind::replace, Fault::membership, 4},
+    {ActionKind::regroup, Fault::membership, 3, 0, regroups},
+    {ActionKind::demote, Fault::membership, 3},
+    {ActionKind::promote, Fault::membership, 3},
+    {ActionKind::update, Fault::membership, 1},
+    {ActionKind::transfer, Fault::transfer, 5},
+    {ActionKind::snapshot, Fault::membership, 2},
+    {ActionKind::burst, Fault::overload, 3, 10, 80},
+    {ActionKind::move, Fault::move, 4, 1, 1 << 9},
+    {ActionKind::damage, Fault::damage, 12},
+    {ActionKind::compare, Fault::damage, 12},
+    {ActionKind::stop_group, Fault::group_stop, 8, 0, 1000},
+    {ActionKind::erase_group, Fault::group_erase, 8, 0, 300},
+    {ActionKind::fill_machine, Fault::machine_full, 5, 20, 3000},
+    {ActionKind::fail_machine, Fault::machine_error, 4, 0, machine_calls},
+    {ActionKind::hang_machine, Fault::machine_hang, 4, 50, 5000},
+    {ActionKind::squeeze_disk, Fault::low_space, 3, 100, 2500},
+    {ActionKind::rot_running, Fault::running_rot, 2},
+    {ActionKind::fail_allocation, Fault::no_memory, 3, 0, 40},
+    {ActionKind::large_command, Fault::large_commands, 2, 0, 10},
+    {ActionKind::isolate, Fault::partition, 3, 50, 3000},
+};
+
+/// Whether the action does something to its node, and so can be aimed at one.
+bool can_be_aimed(ActionKind kind) {
+  switch (kind) {
+    case ActionKind::set_rate:
+    case ActionKind::partition:
+    case ActionKind::bridge:
+    case ActionKind::one_way:
+    case ActionKind::cut:
+    case ActionKind::slow_link:
+    case ActionKind::join:
+    case ActionKind::back_up:
+    case ActionKind::roll_back:
+      return false;
+    default:
+      return true;
+  }
+}
+
+/// The choices of one run, each with a weight of that run.
+class Urn {
+ public:
+  Urn(const Profile& profile, core::Random& random, bool is_aimed) {
+    for (Choice choice : choices) {
+      choice.weight <<= random.between(0, 4);
+      if (!profile.has(choice.fault) || (is_aimed && !can_be_aimed(choice.kind))) continue;
+      choices_.push_back(choice);
+      weight_ += choice.weight;
+    }
+  }
+
+  bool empty() const { return choices_.empty(); }
+  const Choice& draw(core::Random& random) const {
+    std::uint64_t drawn = random.between(0, weight_);
+    auto choice = choices_.begin();
+    for (; drawn >= choice->weight; ++choice) drawn -= choice->weight;
+    return *choice;
+  }
+
+ private:
+  std::vector<Choice> choices_;
+  std::uint64_t weight_ = 0;
+};
+
+std::uint64_t draw_rate(Fault fault, core::Random& random) {
+  // Often switched off again: without calm phases the cluster does not get far enough to break.
+  if (random.between(0, 2) == 0) return 0;
+  switch (fault) {
+    case Fault::reset:
+    case Fault::bit_flip:
+      return random.between(1, 15);
+    case Fault::half_open:
+      return random.between(100, 700);
+    case Fault::delay:
+      return random.between(1, 60);
+    default:
+      return random.between(5, 300);
+  }
+}
+
+std::uint64_t draw_amount(const Choice& choice, core::Random& random) {
+  const ActionKind kind = choice.kind;
+  if (choice.amount_end == 0) return 0;
+  if (kind == ActionKind::slow_disk && random.between(0, 2) == 0) return 0;
+  if (kind == ActionKind::move && random.between(0, 3) == 0) return 0;
+  // Often so short that the other nodes do not notice.
+  const bool is_down = kind == ActionKind::crash || kind == ActionKind::stop;
+  if (is_down && random.between(0, 2) == 0) return random.between(0, 150);
+  return random.between(choice.amount_min, choice.amount_end);
+}
+
+Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& random) {
+  Action action;
+  action.kind = choice.kind;
+  // 0 stands for the leader, whose loss matters most.
+  if (random.between(0, 3) != 0) action.node = NodeId{random.between(1, nodes + 3)};
+  if (choice.kind == ActionKind::restart) action.node = NodeId{};
+  action.other = NodeId{random.between(1, nodes + 2)};
+  if (choice.kind == ActionKind::one_way && random.between(0, 2) == 0) action.other = NodeId{};
+  if (choice.kind == ActionKind::set_rate) {
+    action.other = NodeId{static_cast<std::uint64_t>(choice.fault)};
+    action.amount = draw_rate(choice.fault, random);
+  } else {
+    action.amount = draw_amount(choice, random);
+  }
+  return action;
+}
+
+/// With random numbers of their own, so that they do not change the other actions of a seed. Several
+/// may wait for one phase, and the phase that one of them causes may be the aim of the next.
+void add_aimed(const Profile& profile, Schedule& schedule) {
+  core::Random random(profile.seed * 16 + 15);
+  const Urn urn(profile, random, true);
+  if (!profile.has(Fault::aimed) || urn.empty()) return;
+  const std::uint64_t gap = random.between(200'000, 1'500'000);
+  const auto pause = [&] { return microseconds(random.between(0, gap)); };
+  for (Duration at = pause() / 4; at < profile.length(); at += pause()) {
+    Action action = draw_action(urn.draw(random), profile.nodes, random);
+    action.at = at;
+    action.node = NodeId{};
+    action.when = static_cast<Phase>(random.between(0, phase_count));
+    schedule.push_back(action);
+  }
+}
+
+bool is_of_the_network(ActionKind kind) { return kind <= ActionKind::slow_link; }
+
+}  // namespace
+
+Schedule draw_schedule(const Profile& profile) {
+  core::Random random(profile.seed * 16 + 7);
+  const Urn urn(profile, random, false);
+  const Duration end = profile.length();
+  Schedule schedule = profile.has(Fault::upgrade) ? draw_upgrades(profile, end) : Schedule();
+  std::uint64_t gap = 2 * std::chrono::duration_cast<microseconds>(time_between_actions).count();
+  if (random.between(0, 3) == 0) gap *= slow_pace;
+  Duration at = microseconds(random.between(0, gap));
+  while (at < end && !urn.empty()) {
+    Action action = draw_action(urn.draw(random), profile.nodes, random);
+    action.at = at;
+    schedule.push_back(action);
+    if (is_of_the_network(action.kind) && action.kind != ActionKind::set_rate) {
+      // The network heals after a while.
+      Action heal;
+      heal.at = at + milliseconds(random.between(50, 3500));
+      schedule.push_back(heal);
+    }
+    at += microseconds(random.between(0, gap));
+  }
+  add_aimed(profile, schedule);
+  std::stable_sort(schedule.begin(), schedule.end(),
+                   [](const Action& a, const Action& b) { return a.at < b.at; });
+  return schedule;
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,127 @@
+#include "sim/machine/comparison.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "util/printable.hpp"
+
+namespace raft::sim {
+namespace {
+
+constexpr std::size_t shown_bytes_max = 200;
+constexpr std::size_t bytes_before_difference = 20;
+constexpr const char* digest_advice =
+    "  (if only the bytes of the snapshots differ and the states do not, give Subject::digest)\n";
+
+std::string in_quotes(BytesView bytes) {
+  return '"' + util::printable(bytes, shown_bytes_max) + '"';
+}
+
+std::string indented(const std::string& text) { return "  " + text + '\n'; }
+
+std::string the_node(NodeId node) { return "node " + to_string(node); }
+
+}  // namespace
+
+std::string difference_of(const std::string& one, const Bytes& state_of_one,
+                          const std::string& other, const Bytes& state_of_other) {
+  const auto differing = std::mismatch(state_of_one.begin(), state_of_one.end(),
+                                       state_of_other.begin(), state_of_other.end());
+  const auto at = static_cast<std::size_t>(differing.first - state_of_one.begin());
+  const std::size_t from = at - std::min(at, bytes_before_difference);
+  const std::string dots = from > 0 ? ": ... " : ": ";
+  return indented("what is saved differs from byte " + std::to_string(at) + " on") +
+         indented(one + dots + in_quotes(state_of_one.substr(from))) +
+         indented(other + dots + in_quotes(state_of_other.substr(from)));
+}
+
+void Comparison::started(NodeId node) {
+  origins_[node] = "has executed everything itself";
+  staged_.erase(node);
+}
+
+void Comparison::reopened(NodeId node, Index index) {
+  if (index > Index{}) origins_[node] = "has opened its store at " + to_string(index);
+}
+
+void Comparison::executed(NodeId node, const AppliedEntry& entry, const Bytes& reply,
+                          const std::optional<Bytes>& state, bool read_clock) {
+  if (!difference_.empty()) return;
+  const std::string command =
+      "the command " + in_quotes(entry.command) + " at " + to_string(entry.index);
+  if (read_clock) clock_reader_ = command;
+  if (!state) staged_[node] += indented(command);
+  const Seen& first = replies_.emplace(entry.index, Seen{node, reply}).first->second;
+  std::string lines;
+  if (first.bytes != reply) {
+    lines = indented(the_node(first.node) + " replies " + in_quotes(first.bytes)) +
+            indented(the_node(node) + " replies " + in_quotes(reply));
+  }
+  if (state) lines += state_difference(node, entry.index, *state);
+  if (lines.empty()) return;
+  // An earlier difference between captured states would have been reported instead.
+  const std::string before = state ? "before it both saved the same; " : "";
+  difference_ = indented(command) + lines +
+                indented(before + the_node(node) + " " + origins_[node]) + cause();
+}
+
+void Comparison::committed(NodeId node, Index index, const Bytes& state) {
+  const std::string commands = std::exchange(staged_[node], {});
+  const std::string lines = state_difference(node, index, state);
+  if (lines.empty()) return;
+  found(commands + lines + indented(the_node(node) + " " + origins_[node]) + cause() +
+        digest_advice);
+}
+
+/// Empty if the node is the first at this index, or has the state of the first.
+std::string Comparison::state_difference(NodeId node, Index index, const Bytes& state) {
+  const Seen& first = states_.emplace(index, Seen{node, state}).first->second;
+  if (first.bytes == state) return {};
+  return difference_of(the_node(first.node), first.bytes, the_node(node), state);
+}
+
+std::string Comparison::cause() const {
+  const std::string general =
+      indented("so apply() uses something that is not saved, or not the same everywhere");
+  if (clock_reader_.empty()) return general;
+  return general + indented("apply() has read the wall clock, last for " + clock_reader_) +
+         indented("each node has another date here: let the client put the time into the command");
+}
+
+void Comparison::restored(NodeId node, Index index, const std::optional<Bytes>& snapshot,
+                          const Bytes& state) {
+  origins_[node] = "was restored from what was saved at " + to_string(index);
+  staged_.erase(node);
+  const auto known = states_.find(index);
+  if (!snapshot && known == states_.end()) return;
+  const Bytes& saved = snapshot ? *snapshot : known->second.bytes;
+  if (saved == state) return;
+  found(
+      indented(the_node(node) + " " + origins_[node] + ", and then has another state") +
+      difference_of("the snapshot", saved, the_node(node), state) +
+      indented("so restore() or load() keeps something of the old state, or leaves something out") +
+      (snapshot ? digest_advice : ""));
+}
+
+void Comparison::found(const std::string& difference) {
+  if (difference_.empty()) difference_ = difference;
+}
+
+void Comparison::read(NodeId node, Index index, const Bytes& reply) {
+  const auto [known, is_new] = reads_.emplace(index, Seen{node, reply});
+  const Seen& first = known->second;
+  if (is_new || !difference_.empty() || first.bytes == reply) return;
+  difference_ = indented("the same read behind " + to_string(index)) +
+                indented(the_node(first.node) + " answers " + in_quotes(first.bytes)) +
+                indented(the_node(node) + " answers " + in_quotes(reply));
+}
+
+void Comparison::changed_by_read(NodeId node, Index index, const Bytes& before,
+                                 const Bytes& after) {
+  if (!difference_.empty()) return;
+  difference_ = indented("a read behind " + to_string(index) + " changes the machine of " +
+                         the_node(node) + " alone") +
+                difference_of("before it", before, "after it", after);
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,236 @@
+#include "sim/machine/faulty_machine.hpp"
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "sim/world.hpp"
+
+namespace raft::sim {
+namespace {
+
+std::string name_of_call(MachineCall call) {
+  constexpr std::array<const char*, static_cast<std::size_t>(MachineCall::count_)> names = {
+      "apply",   "commit",    "capture",         "reading a capture",
+      "restore", "load_meta", "request_durable", "quarantine_state"};
+  return names.at(static_cast<std::size_t>(call));
+}
+
+/// Gives the first bytes of a capture, and then an error or an exception.
+class BreakingReader final : public SnapshotReader {
+ public:
+  BreakingReader(std::unique_ptr<SnapshotReader> reader, bool throws)
+      : reader_(std::move(reader)), throws_(throws) {}
+
+  Result<Bytes> read(std::size_t max) override {
+    if (const auto reader = std::move(reader_)) {
+      Result<Bytes> first = reader->read(max);
+      if (!first || !first->empty()) return first;
+    }
+    if (throws_) throw std::runtime_error("a simulated exception");
+    return Error{Errc::storage_failed, "a simulated error"};
+  }
+
+ private:
+  std::unique_ptr<SnapshotReader> reader_;
+  const bool throws_;
+};
+
+}  // namespace
+
+// --- what all machines have ---
+
+template <class Base>
+class FaultyMachine::Port : public Base {
+ public:
+  Port(Base& inner, FaultyMachine& owner) : inner_(inner), owner_(owner) {}
+
+  void expect(std::span<const BytesView> commands) override { inner_.expect(commands); }
+  Bytes apply(const AppliedEntry& entry) override {
+    owner_.begin("apply", {State::whole, State::staged});
+    owner_.require(std::exchange(owner_.reached_, entry.index) < entry.index,
+                   "applies an entry that the state covers");
+    owner_.require(std::exchange(owner_.time_, entry.time) <= entry.time, "lets the time fall");
+    owner_.throw_if_due(MachineCall::apply);
+    return inner_.apply(entry);
+  }
+  std::unique_ptr<SnapshotReader> capture() override {
+    owner_.begin("capture", {State::whole});
+    owner_.throw_if_due(MachineCall::capture);
+    return owner_.captured(inner_.capture());
+  }
+  std::unique_ptr<SnapshotReader> capture_for_digest() override {
+    owner_.begin("capture_for_digest", {State::whole});
+    owner_.throw_if_due(MachineCall::capture);
+    return owner_.captured(inner_.capture_for_digest());
+  }
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
+    owner_.require(entry.index == owner_.reached_, "remembers the reply of another entry");
+    return inner_.reply_to_remember(entry, reply);
+  }
+  void on_restored(Index last) override {
+    owner_.begin("on_restored", {State::restored});
+    owner_.require(std::exchange(owner_.reached_, last) <= last,
+                   "restores a snapshot that is older than the state");
+    owner_.state_ = State::whole;
+    inner_.on_restored(last);
+  }
+  bool may_block() const override { return inner_.may_block(); }
+
+ protected:
+  /// `after_refusal`: what a restore without space leaves.
+  template <class Restore>
+  Result<void> restore_by(State after_refusal, Restore restore) {
+    owner_.begin("restore", {State::whole, State::staged, State::torn, State::quarantined});
+    if (Result<void> refused = owner_.refusal(MachineCall::restore); !refused) {
+      if (refused.code() == Errc::storage_full) owner_.state_ = after_refusal;
+      return refused;
+    }
+    Result<void> restored = restore();
+    owner_.state_ = restored ? State::restored : after_refusal;
+    if (restored) owner_.unwritten_.clear();
+    return restored;
+  }
+
+  Base& inner_;
+  FaultyMachine& owner_;
+};
+
+class FaultyMachine::VolatilePort final : public Port<StateMachine> {
+ public:
+  using Port::Port;
+
+  Result<void> restore(SnapshotReader& snapshot) override {
+    return restore_by(State::torn, [&] { return inner_.restore(snapshot); });
+  }
+};
+
+// --- durable machines ---
+
+class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
+ public:
+  using Port::Port;
+
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
+    owner_.begin("commit", {State::whole, State::staged});
+    owner_.require(std::exchange(owner_.reached_, applied) <= applied,
+                   "commits less than the state covers");
+    if (!owner_.unwritten_.empty()) {
+      for (const MetaRecord& record : meta) owner_.unwritten_.erase(record.key);
+      owner_.require(owner_.unwritten_.empty(), "repeats a commit without all of its records");
+    }
+    Result<void> result = owner_.refusal(MachineCall::commit);
+    if (result) result = inner_.commit(applied, meta);
+    if (result) {
+      owner_.state_ = State::whole;
+    } else if (result.code() == Errc::storage_full) {
+      owner_.state_ = State::staged;
+      for (const MetaRecord& record : meta) owner_.unwritten_.insert(record.key);
+    }
+    return result;
+  }
+  Result<void> restore(SnapshotReader& snapshot, Index applied,
+                       std::span<const MetaRecord> meta) override {
+    return restore_by(owner_.state_, [&] { return inner_.restore(snapshot, applied, meta); });
+  }
+  Result<void> quarantine_state() override {
+    owner_.begin("quarantine_state", {State::whole, State::staged, State::quarantined});
+    owner_.require(owner_.world_.profile().group.integrity.heal, "quarantines without healing");
+    if (Result<void> refused = owner_.refusal(MachineCall::quarantine); !refused) return refused;
+    owner_.state_ = State::quarantined;
+    owner_.reached_ = {};
+    owner_.time_ = {};
+    return owner_.world_.profile().quarantines ? inner_.quarantine_state() : Result<void>();
+  }
+  Result<std::vector<MetaRecord>> load_meta() override {
+    if (const auto failed = owner_.error_if_due(MachineCall::load_meta); !failed) {
+      return failed.error();
+    }
+    return inner_.load_meta();
+  }
+  void request_durable(Index upto) override {
+    owner_.throw_if_due(MachineCall::request_durable);
+    inner_.request_durable(upto);
+  }
+  Index durable_index() const override { return inner_.durable_index(); }
+  std::optional<Error> damage() const override { return inner_.damage(); }
+  bool has_prior_state() const override { return inner_.has_prior_state(); }
+};
+
+FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, GroupId group)
+    : world_(world), node_(node), group_(group) {
+  if (auto* const durable = dynamic_cast<DurableStateMachine*>(&inner)) {
+    port_ = std::make_unique<DurablePort>(*durable, *this);
+  } else {
+    port_ = std::make_unique<VolatilePort>(inner, *this);
+  }
+}
+
+// --- promises ---
+
+// A read that was queued before the machine failed may still run; its caller gets the failure.
+void FaultyMachine::is_read() {
+  begin("a read function", {State::whole, State::staged, State::failed});
+}
+
+void FaultyMachine::begin(const char* call, std::initializer_list<State> allowed) {
+  constexpr std::array situations = {"without a reason",
+                                     "while a commit waits for space",
+                                     "after a restore has failed halfway",
+                                     "after quarantine_state",
+                                     "before on_restored",
+                                     "after the machine has failed"};
+  ++calls_;
+  if (std::ranges::find(allowed, state_) != allowed.end()) return;
+  require(false,
+          std::string("calls ") + call + " " + situations.at(static_cast<std::size_t>(state_)));
+}
+
+void FaultyMachine::require(bool is_so, std::string_view what) {
+  if (!is_so) world_.violated(group_, "contract", node_name(node_.id) + " " + std::string(what));
+}
+
+// --- faults ---
+
+bool FaultyMachine::is_due(MachineCall call) {
+  MachineFaults& faults = node_.machine_faults;
+  if (faults.failing != call) return false;
+  faults.failing.reset();
+  faults.has_failed = true;
+  if (call != MachineCall::capture_read) state_ = State::failed;
+  world_.effects().hit(Fault::machine_error);
+  world_.happened(node_.id, name_of_call(call) + " fails");
+  return true;
+}
+
+void FaultyMachine::throw_if_due(MachineCall call) {
+  if (is_due(call)) throw std::runtime_error("a simulated exception");
+}
+
+Result<void> FaultyMachine::error_if_due(MachineCall call) {
+  if (node_.machine_faults.throws) throw_if_due(call);
+  if (is_due(call)) return Error{Errc::storage_failed, "a simulated error"};
+  return {};
+}
+
+/// For the calls that write. The store is on the node's disk, and may also have a quota of its own.
+Result<void> FaultyMachine::refusal(MachineCall call) {
+  if (Result<void> failed = error_if_due(call); !failed) return failed;
+  is_blocked_ =
+      world_.profile().has(Fault::machine_full) &&
+      (world_.now() < node_.machine_faults.full_until || node_.disk->faults().free_bytes() == 0);
+  if (!is_blocked_) return {};
+  world_.effects().hit(Fault::machine_full);
+  world_.trace().event(node_.id, "finds no space", {}, [&] { return "in " + name_of_call(call); });
+  world_.effects().reach(name_of_call(call) + " without space");
+  return Error{Errc::storage_full, full_store_text};
+}
+
+std::unique_ptr<SnapshotReader> FaultyMachine::captured(std::unique_ptr<SnapshotReader> reader) {
+  if (!is_due(MachineCall::capture_read)) return reader;
+  return std::make_unique<BreakingReader>(std::move(reader), node_.machine_faults.throws);
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,43 @@
+// The faults of one node's state machines, as the nemesis has set them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include <libraft/types.hpp>
+
+namespace raft::sim {
+
+/// The calls of a state machine that can be made to fail.
+enum class MachineCall : std::uint8_t {
+  apply,
+  commit,
+  capture,
+  capture_read,  ///< SnapshotReader::read() of a capture.
+  restore,
+  load_meta,
+  request_durable,
+  quarantine,
+  count_  ///< Not a call.
+};
+
+/// The detail of the error that a full store gives.
+inline constexpr const char* full_store_text = "the simulated store is full";
+
+struct MachineFaults {
+  Duration full_until{0};  ///< Its store answers storage_full.
+  Duration hung_until{0};  ///< No call on a worker returns before.
+  Duration slow_until{0};  ///< Each call on a worker takes `lag` longer.
+  Duration lag{0};
+  std::optional<MachineCall> failing;  ///< The next call of this kind fails,
+  bool throws = false;                 ///< by an exception even if it could return an error.
+  bool has_failed = false;             ///< In the present process: a reason for a replica to stop.
+
+  bool is_calm(Duration now) const {
+    return now >= full_until && now >= hung_until && now >= slow_until && !has_failed;
+  }
+  /// Ends all faults.
+  void clear() { *this = MachineFaults{.failing = {}, .has_failed = has_failed}; }
+};
+
+}  // namespace raft::sim

@@ -1,0 +1,24 @@
+// Commands of the simulator itself, which never reach the subject's machine. So commands of any
+// size and with a known identity can be proposed, whatever the subject is.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include <libraft/types.hpp>
+
+namespace raft::sim {
+
+inline constexpr BytesView own_command_mark = "\xff(simulator)";
+
+/// Has at least `bytes`. `number` makes it unique.
+inline Bytes own_command(std::uint64_t number, std::size_t bytes = 0) {
+  Bytes command = Bytes(own_command_mark) + std::to_string(number);
+  if (command.size() < bytes) command.resize(bytes, '.');
+  return command;
+}
+
+inline bool is_own_command(BytesView command) { return command.starts_with(own_command_mark); }
+
+}  // namespace raft::sim

@@ -1,0 +1,118 @@
+#include "sim/machine/register_machine.hpp"
+
+#include <string>
+#include <utility>
+
+#include <libraft/bytes.hpp>
+
+namespace raft::sim {
+namespace {
+
+constexpr std::uint64_t keys = 5;
+
+/// The first byte of a command. All kinds set a value, but version 1 knows only the first.
+enum class CommandKind : std::uint8_t {
+  of_version_1,
+  of_version_2,
+  undeclared,  ///< Of version 2, but proposed without saying so.
+};
+
+CommandKind kind_of_command(BytesView command) {
+  return static_cast<CommandKind>(util::Reader(command).u8());
+}
+
+CommandKind draw_kind(const Draw& draw) {
+  const std::uint64_t permille = draw(0, 1000);
+  if (permille < 2) return CommandKind::undeclared;
+  return permille < 100 ? CommandKind::of_version_2 : CommandKind::of_version_1;
+}
+
+Bytes encode(CommandKind kind, const Registers::Set& set) {
+  Bytes bytes;
+  util::Writer out(bytes);
+  out.u8(static_cast<std::uint8_t>(kind));
+  out.bytes(set.key);
+  out.bytes(set.value);
+  return bytes;
+}
+
+std::optional<Registers::Set> decode(BytesView bytes) {
+  util::Reader in(bytes);
+  in.u8();
+  Registers::Set set;
+  set.key = Bytes(in.bytes());
+  set.value = Bytes(in.bytes());
+  if (!in.done()) return std::nullopt;
+  return set;
+}
+
+Bytes key_of(std::uint64_t number) { return "k" + std::to_string(number); }
+
+}  // namespace
+
+Bytes RegisterMachine::apply(const AppliedEntry& entry) {
+  if (version_ < 2 && kind_of_command(entry.command) != CommandKind::of_version_1) {
+    throw NewerFormat("this kind of command");
+  }
+  std::optional<Registers::Set> set = decode(entry.command);
+  if (!set) return "not a command";
+  return std::exchange(values_[set->key], std::move(set->value));
+}
+
+std::unique_ptr<SnapshotReader> RegisterMachine::capture() {
+  Bytes bytes;
+  util::Writer out(bytes);
+  for (const auto& [key, value] : values_) {
+    out.bytes(key);
+    out.bytes(value);
+  }
+  return snapshot_of(std::move(bytes));
+}
+
+Result<void> RegisterMachine::restore(SnapshotReader& snapshot) {
+  const Result<Bytes> bytes = read_all(snapshot);
+  if (!bytes) return bytes.error();
+  std::map<Bytes, Bytes> values;
+  util::Reader in(*bytes);
+  while (in.ok() && !in.done()) {
+    Bytes key(in.bytes());
+    values[std::move(key)] = Bytes(in.bytes());
+  }
+  if (!in.ok()) return Error{Errc::corrupt, "the registers cannot be read"};
+  values_ = std::move(values);
+  return {};
+}
+
+std::optional<Bytes> RegisterMachine::value_of(const Bytes& key) const {
+  const auto found = values_.find(key);
+  if (found == values_.end()) return std::nullopt;
+  return found->second;
+}
+
+Subject register_subject() {
+  Subject subject;
+  subject.machine_version = 2;
+  subject.machine = [] { return std::make_unique<RegisterMachine>(2); };
+  subject.earlier_machine = [] { return std::make_unique<RegisterMachine>(1); };
+  subject.version_of = [](BytesView command) -> std::uint32_t {
+    return kind_of_command(command) == CommandKind::of_version_2 ? 2 : 1;
+  };
+  subject.command = [](const Draw& draw, std::uint64_t number) {
+    Registers::Set set;
+    set.key = key_of(draw(0, keys));
+    // Some are large, so that every limit in bytes is met.
+    const std::uint64_t size = draw(0, 10) == 0 ? draw(100, 3000) : draw(0, 40);
+    set.value = std::to_string(number) + Bytes(size, '.');
+    return encode(draw_kind(draw), set);
+  };
+  Registers registers;
+  registers.set_by = decode;
+  registers.value_of = [](const StateMachine& machine, const Bytes& key) {
+    return static_cast<const RegisterMachine&>(machine).value_of(key);
+  };
+  for (std::uint64_t number = 0; number < keys; ++number) registers.keys.push_back(key_of(number));
+  subject.registers = std::move(registers);
+  return subject;
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,251 @@
+#include "sim/trials.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "sim/faults/damage.hpp"
+
+namespace raft::sim {
+namespace {
+
+using std::chrono::hours;
+using std::chrono::milliseconds;
+using std::chrono::minutes;
+using std::chrono::seconds;
+
+constexpr GroupId tried_group{};
+
+}  // namespace
+
+Trials::Trials(World& world, Operator& its_operator, Inquiries& inquiries)
+    : world_(world),
+      operator_(its_operator),
+      inquiries_(inquiries),
+      random_(world.profile().seed * 16 + 10),
+      timeout_(world.profile().group.timing.election_timeout) {}
+
+void Trials::run_one() {
+  struct Trial {
+    void (Trials::*run)();
+    bool is_allowed;
+  };
+  const Profile& profile = world_.profile();
+  const bool hangs = profile.has(Fault::machine_hang) && profile.machine_blocks;
+  const bool can_heal = profile.has(Fault::damage) && profile.group.integrity.heal;
+  const bool sleeps = profile.has(Fault::group_stop) && profile.groups > 1;
+  std::vector<Trial> trials = {
+      {&Trials::stalls_leader, hangs},
+      {&Trials::damages_leader, can_heal && profile.has(Fault::low_space)},
+      {&Trials::stalls_followers, hangs},
+      {&Trials::slows_links, profile.has(Fault::slow_link) && profile.has(Fault::large_commands)},
+      {&Trials::deserts_leader, sleeps && profile.group.check_quorum},
+      {&Trials::stalls_source, can_heal && hangs},
+      {&Trials::leaves_one_learner, can_heal && profile.has(Fault::membership)},
+      {&Trials::idles_for_hours, profile.has(Fault::idle_hours)}};
+  std::erase_if(trials, [](const Trial& trial) { return !trial.is_allowed; });
+  if (trials.empty() || world_.checkers().violation() || !world_.leader()) return;
+  (this->*trials[random_.between(0, trials.size())].run)();
+}
+
+void Trials::begin(const char* name) {
+  leader_ = world_.leader();
+  world_.happened(leader_, std::string("trial: ") + name);
+}
+
+void Trials::require(bool is_so, const char* invariant, const std::string& what) {
+  if (!is_so) world_.violated(tried_group, invariant, what);
+}
+
+std::vector<NodeId> Trials::voters() const {
+  return world_.checkers().membership().membership->voters();
+}
+
+std::vector<NodeId> Trials::followers() {
+  std::vector<NodeId> ids = voters();
+  std::erase(ids, world_.leader());
+  for (std::size_t left = ids.size(); left > 1; --left) {
+    std::swap(ids[left - 1], ids[random_.between(0, left)]);
+  }
+  return ids;
+}
+
+bool Trials::may_damage() const {
+  return is_sound(world_, tried_group) && std::ranges::all_of(world_.ids(), [&](NodeId id) {
+           return can_be_damaged(world_, id, tried_group);
+         });
+}
+
+/// Whether, within 20 T and 10 s, several writes in a row take less than a second each.
+bool Trials::serves(NodeId through, bool frees_space) {
+  constexpr int wanted = 3;
+  const Duration end = world_.now() + 20 * timeout_ + seconds(10);
+  int in_a_row = 0;
+  while (in_a_row < wanted && world_.now() < end && !world_.checkers().violation()) {
+    const auto is_done = std::make_shared<bool>(false);
+    replica::Proposal proposal{inquiries_.fresh_command()};
+    proposal.frees_space = frees_space;
+    inquiries_.propose(through, proposal,
+                       [is_done](const Result<Applied>& result) { *is_done = result.has_value(); });
+    in_a_row = world_.run_until([&] { return *is_done; }, seconds(1)) ? in_a_row + 1 : 0;
+  }
+  return in_a_row == wanted;
+}
+
+/// A comparison waits for a member that hangs as long as a transfer does.
+bool Trials::heals() {
+  const Duration patience = world_.profile().group.timing.snapshot_patience;
+  return world_.run_until([&] { return is_sound(world_, tried_group); },
+                          100 * timeout_ + 3 * patience + seconds(30));
+}
+
+// --- machines that hang ---
+
+void Trials::stalls_leader() {
+  if (voters().size() < 3) return;
+  const bool lags = random_.between(0, 2) == 0;
+  begin(lags ? "the leader lags" : "the leader hangs");
+  MachineFaults& faults = world_.node(leader_).machine_faults;
+  faults.lag = seconds(4);
+  (lags ? faults.slow_until : faults.hung_until) = world_.now() + hours(1);
+  require(serves(followers().front(), false), "V14",
+          "no writes while the machine of the leader " + to_string(leader_) + " is stuck");
+}
+
+void Trials::stalls_followers() {
+  std::vector<NodeId> ids = followers();
+  if (ids.size() < 2) return;
+  begin("a minority hangs");
+  const NodeId healthy = ids.back();
+  ids.resize(ids.size() / 2);
+  for (const NodeId id : ids) {
+    MachineFaults& faults = world_.node(id).machine_faults;
+    (random_.between(0, 2) == 0 ? faults.hung_until : faults.full_until) = world_.now() + hours(1);
+  }
+  require(serves(healthy, false), "V16", "no writes while the machines of a minority are stuck");
+}
+
+// --- damage ---
+
+void Trials::damages_leader() {
+  if (!may_damage() || !world_.profile().is_durable) return;
+  begin("the leader is damaged on short disks");
+  const NodeId healthy = followers().front();
+  for (const NodeId id : world_.ids()) world_.node(id).disk_weather->is_full = true;
+  world_.run_for(2 * timeout_);
+  damage_state(world_, leader_, tried_group, true);
+  world_.run_for(2 * timeout_);
+  require(serves(healthy, true), "V15",
+          "no space can be freed while the leader " + to_string(leader_) + " is damaged");
+}
+
+void Trials::stalls_source() {
+  std::vector<NodeId> ids = followers();
+  if (!may_damage() || ids.size() < 4) return;
+  begin("a source of healing hangs");
+  // The member with the lowest id is the most obvious source.
+  const NodeId damaged = ids.back();
+  ids.pop_back();
+  const NodeId stuck = *std::ranges::min_element(ids);
+  world_.node(stuck).machine_faults.hung_until = world_.now() + hours(1);
+  damage_state(world_, damaged, tried_group, false);
+  inquiries_.compare(leader_);
+  require(heals(), "H6", node_name(damaged) + " does not heal while " + node_name(stuck) + " hangs");
+}
+
+void Trials::leaves_one_learner() {
+  if (!may_damage() || !world_.profile().is_durable) return;
+  const auto has_learner = [&] {
+    const Membership& members = *world_.checkers().membership().membership;
+    return !members.is_joint() && voters().size() < members.members.size();
+  };
+  if (!has_learner()) operator_.demote(followers().front());
+  if (!world_.run_until(has_learner, 4 * timeout_)) return;
+  world_.run_for(2 * timeout_);
+  begin("only a learner is sound");
+  for (const NodeId id : voters()) damage_state(world_, id, tried_group, true);
+  world_.run_for(2 * timeout_);
+  // Without a restart the leader would lead on.
+  for (const NodeId id : voters()) {
+    world_.stop(id);
+    operator_.start(id);
+  }
+  require(heals(), "H7", "the voters do not heal from a sound learner");
+}
+
+// --- links ---
+
+void Trials::slows_links() {
+  constexpr std::size_t bytes = 200'000;
+  const GroupOptions& options = world_.profile().group;
+  if (voters().size() < 2 || options.limits.command_bytes_max < bytes) return;
+  if (world_.profile().has(Fault::priorities)) return;  // They may move the leadership.
+  begin("the links are slow");
+  const Term term = world_.checkers().newest_term();
+  const auto rate = static_cast<std::uint64_t>(seconds(bytes) / (3 * timeout_));
+  for (const NodeId from : world_.ids()) {
+    for (const NodeId to : world_.ids()) {
+      if (from != to) world_.network().limit(from, to, rate);
+    }
+  }
+  const Command command = inquiries_.fresh_command(bytes);
+  inquiries_.propose(leader_, {command}, {});
+  const bool is_applied = world_.run_until(
+      [&] { return world_.executed_at(command.bytes, tried_group).has_value(); }, 10 * timeout_);
+  world_.run_for(2 * timeout_);
+  require(world_.checkers().newest_term() == term && world_.leader() == leader_, "V17",
+          "a command that takes three election timeouts to send deposes the leader");
+  require(is_applied, "V17", "a large command does not commit on slow links");
+}
+
+// --- sleep ---
+
+// The followers stop the group at some time before or after the leader would fall asleep.
+void Trials::deserts_leader() {
+  if (voters().size() < 2) return;
+  begin("the followers stop the group");
+  if (!serves(leader_, false) || world_.leader() != leader_) return;
+  world_.run_for(draw_between(random_, Duration{0}, 3 * timeout_));
+  if (world_.leader() != leader_) return;
+  for (const NodeId id : followers()) operator_.stop_group(id, Duration{0}, hours(1), false);
+  const auto has_stepped_down = [&] { return !world_.replica(leader_)->core().is_leader(); };
+  require(world_.run_until(has_stepped_down, 6 * timeout_ + seconds(3)), "V18",
+          node_name(leader_) + " leads on although no follower runs the group");
+}
+
+// --- sessions ---
+
+Result<Applied> Trials::answer_to(NodeId node, const Command& command) {
+  const auto answer = std::make_shared<std::optional<Result<Applied>>>();
+  inquiries_.propose(node, {command}, [answer](const Result<Applied>& result) { *answer = result; });
+  world_.run_until([&] { return answer->has_value(); }, seconds(4));
+  return answer->value_or(Errc::unknown_outcome);
+}
+
+// All clocks jump together, as if the cluster had been idle. The log's time follows the leader's.
+void Trials::idles_for_hours() {
+  begin("hours pass");
+  const Term term = world_.checkers().newest_term();
+  std::uint64_t sequence = 0;
+  for (const minutes silence : {minutes(0), minutes(59), minutes(59), minutes(61)}) {
+    for (const NodeId id : world_.ids()) world_.jump_clock(id, silence);
+    world_.run_for(2 * timeout_);
+    Command command = inquiries_.fresh_command();
+    command.client = "idler";
+    command.sequence = ++sequence;
+    const Result<Applied> answer = answer_to(leader_, command);
+    const bool has_expired = !answer && answer.code() == Errc::session_expired;
+    // A new leader continues from the time of the last entry.
+    if (world_.checkers().newest_term() != term || (!answer && !has_expired)) return;
+    require(has_expired == (silence > hours(1)), "D13",
+            std::string("a session ") + (has_expired ? "has expired" : "lives on") + " after " +
+                std::to_string(silence.count()) + " minutes");
+    require(has_expired != world_.executed_at(command.bytes, tried_group).has_value(), "D13",
+            "a command of an expired session is executed");
+  }
+  world_.effects().hit(Fault::idle_hours);
+}
+
+}  // namespace raft::sim
