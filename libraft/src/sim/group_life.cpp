@@ -272,7 +272,6 @@ bool GroupLife::is_undisturbed() const {
 
 /// H1, H3: a replica whose state has always been right never takes it for damaged.
 void GroupLife::check_damage() {
-  if (!world_.profile().group.integrity.heal && !world_.profile().has(Fault::damage)) return;
   Damage& damage = node_.damage[id_];
   const std::uint64_t flaw = observed_.flaw();
   const bool is_copy = std::exchange(damage.flaw, flaw) != flaw;
@@ -283,7 +282,7 @@ void GroupLife::check_damage() {
   }
   const bool is_healing = replica()->is_healing();
   if (std::exchange(damage.is_healing, is_healing) && !is_healing && flaw == 0) {
-    if (world_.profile().has(Fault::damage)) world_.effects().hit(Fault::damage);
+    if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;
   }
   if (!is_healing || damage.has_struck || node_.is_lost) return;

@@ -73,7 +73,7 @@ void draw_end(Profile& profile) {
 
 void draw_integrity(Dice& dice, Profile& profile) {
   Integrity& integrity = profile.group.integrity;
-  integrity.compare = dice.chance(20) || profile.has(Fault::damage);
+  integrity.compare = dice.chance(40) || profile.has(Fault::damage);
   integrity.heal = dice.chance(integrity.compare ? 80 : 20);
   // Comparisons that repeat by themselves keep a cluster from ever being idle.
   if (dice.chance(50)) integrity.compare_every = {};
@@ -137,6 +137,7 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   Profile profile;
   profile.seed = seed;
   profile.nodes = options.draws_nodes ? draw_nodes(seed) : options.nodes;
+  profile.allowed = options.faults;
   profile.operations = options.operations;
   // Each choice has its own random numbers, so that one more or less does not change the others.
   Dice which(seed * 8 + 1);

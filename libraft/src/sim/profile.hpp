@@ -15,6 +15,7 @@ struct Profile {
   std::uint64_t groups = 1;
   std::uint64_t operations = 500;
   std::set<Fault> faults;  ///< Drawn for this run.
+  std::set<Fault> allowed;  ///< For all runs; a trial may use any of these.
 
   GroupOptions group;
   bool is_durable = false;

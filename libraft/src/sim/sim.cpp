@@ -27,6 +27,7 @@ void fit_to_real_store(Profile& profile) {
   profile.origin = Profile::Origin::nothing;
   for (const Fault fault : {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
     profile.faults.erase(fault);
+    profile.allowed.erase(fault);
   }
   Limits& limits = profile.group.limits;
   limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);

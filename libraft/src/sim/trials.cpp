@@ -33,20 +33,28 @@ void Trials::run_one() {
     bool is_allowed;
   };
   const Profile& profile = world_.profile();
-  const bool hangs = profile.has(Fault::machine_hang) && profile.machine_blocks;
-  const bool can_heal = profile.has(Fault::damage) && profile.group.integrity.heal;
-  const bool sleeps = profile.has(Fault::group_stop) && profile.groups > 1;
+  if (world_.checkers().violation() || !world_.leader()) return;
+  const auto may = [&](Fault fault) { return profile.allowed.contains(fault); };
+  const Integrity& integrity = profile.group.integrity;
+  const std::size_t size = voters().size();
+  const bool hangs = may(Fault::machine_hang) && profile.machine_blocks && size >= 3;
+  const bool differs = may(Fault::damage) && integrity.compare && may_damage();
+  const bool can_heal = differs && integrity.heal;
+  const bool breaks = can_heal && profile.is_durable;
+  const bool sleeps = may(Fault::group_stop) && profile.groups > 1 && profile.group.check_quorum;
   std::vector<Trial> trials = {
       {&Trials::stalls_leader, hangs},
-      {&Trials::damages_leader, can_heal && profile.has(Fault::low_space)},
+      {&Trials::damages_leader, breaks && may(Fault::low_space)},
       {&Trials::stalls_followers, hangs},
-      {&Trials::slows_links, profile.has(Fault::slow_link) && profile.has(Fault::large_commands)},
-      {&Trials::deserts_leader, sleeps && profile.group.check_quorum},
-      {&Trials::stalls_source, can_heal && hangs},
-      {&Trials::leaves_one_learner, can_heal && profile.has(Fault::membership)},
+      {&Trials::slows_links, may(Fault::slow_link) && profile.has(Fault::large_commands)},
+      {&Trials::deserts_leader, sleeps},
+      {&Trials::stalls_source, can_heal && hangs && size >= 5},
+      {&Trials::leaves_one_learner, breaks && may(Fault::membership)},
+      {&Trials::copies_wrong_state, can_heal},
+      {&Trials::restarts_wrong_state, differs},
       {&Trials::idles_for_hours, profile.has(Fault::idle_hours)}};
   std::erase_if(trials, [](const Trial& trial) { return !trial.is_allowed; });
-  if (trials.empty() || world_.checkers().violation() || !world_.leader()) return;
+  if (trials.empty()) return;
   (this->*trials[random_.between(0, trials.size())].run)();
 }
 
@@ -99,6 +107,16 @@ bool Trials::heals() {
   const Duration patience = world_.profile().group.timing.snapshot_patience;
   return world_.run_until([&] { return is_sound(world_, tried_group); },
                           100 * timeout_ + 3 * patience + seconds(30));
+}
+
+void Trials::restart(NodeId id) {
+  if (world_.is_up(id)) world_.stop(id);
+  operator_.start(id);
+}
+
+void Trials::compares() {
+  if (const NodeId leader = world_.leader()) inquiries_.compare(leader);
+  world_.run_for(2 * timeout_ + seconds(1));
 }
 
 // --- machines that hang ---
@@ -168,11 +186,66 @@ void Trials::leaves_one_learner() {
   for (const NodeId id : voters()) damage_state(world_, id, tried_group, true);
   world_.run_for(2 * timeout_);
   // Without a restart the leader would lead on.
-  for (const NodeId id : voters()) {
-    world_.stop(id);
-    operator_.start(id);
-  }
+  for (const NodeId id : voters()) restart(id);
   require(heals(), "H7", "the voters do not heal from a sound learner");
+}
+
+// A follower is away while another state goes wrong. It returns behind the log's beginning, or with
+// a state that it cannot read, so that it may get the wrong one.
+void Trials::copies_wrong_state() {
+  if (!may_damage()) return;
+  begin("a wrong state may be copied");
+  const std::vector<NodeId> ids = followers();
+  const NodeId absent = ids.front();
+  const bool must_heal = world_.profile().is_durable && random_.between(0, 2) == 0;
+  if (must_heal) damage_state(world_, absent, tried_group, true);
+  world_.stop(absent);
+  if (must_heal) compares();
+  damage_state(world_, must_heal && random_.between(0, 2) == 0 ? ids.back() : leader_, tried_group, false);
+  if (!must_heal) {
+    if (random_.between(0, 2) == 0) compares();
+    for (std::uint64_t written = 0; written <= world_.profile().group.retention.trailing_entries; ++written) {
+      static_cast<void>(answer_to(leader_, inquiries_.fresh_command()));
+    }
+    operator_.take_snapshot(leader_);
+    world_.run_for(seconds(1));
+  }
+  operator_.start(absent);
+  const Duration end = world_.now() + 100 * timeout_ + seconds(60);
+  while (!is_sound(world_, tried_group) && world_.now() < end && !world_.checkers().violation()) {
+    world_.run_for(seconds(1));
+    operator_.resolve_split(tried_group);
+    compares();
+  }
+  require(is_sound(world_, tried_group) || is_beyond_repair(world_),
+          world_.has_copied_flaw(tried_group) ? "H5" : "H2", "a wrong state is not repaired");
+}
+
+// The replica is cut off as soon as it knows its verdict, so that it cannot heal.
+void Trials::restarts_wrong_state() {
+  if (!may_damage()) return;
+  begin("a wrong state is restarted");
+  const NodeId id = followers().front();
+  const auto is_out = std::make_shared<bool>(false);
+  world_.on_entry([&world = world_, id, is_out](NodeId node, GroupId, Phase phase) {
+    if (node != id || phase != Phase::healing || std::exchange(*is_out, true)) return;
+    world.later(Duration{0}, [&world, id] {
+      for (const NodeId other : world.ids()) world.network().block(other, id);
+    });
+  });
+  damage_state(world_, id, tried_group, false);
+  static_cast<void>(answer_to(leader_, inquiries_.fresh_command()));
+  world_.run_for(timeout_);
+  operator_.take_snapshot(id);
+  world_.run_for(seconds(1));
+  inquiries_.compare(leader_);
+  if (!world_.run_until([&] { return *is_out || !world_.works(id); }, seconds(10))) return;
+  world_.run_for(seconds(2));
+  restart(id);
+  for (int reads = 0; reads < 3; ++reads) {
+    inquiries_.read_stale(id);
+    world_.run_for(timeout_);
+  }
 }
 
 // --- links ---
@@ -206,8 +279,8 @@ void Trials::slows_links() {
 void Trials::deserts_leader() {
   if (voters().size() < 2) return;
   begin("the followers stop the group");
-  if (!serves(leader_, false) || world_.leader() != leader_) return;
-  world_.run_for(draw_between(random_, Duration{0}, 3 * timeout_));
+  if (!answer_to(leader_, inquiries_.fresh_command())) return;
+  world_.run_for(draw_between(random_, timeout_ / 2, 5 * timeout_ / 2));
   if (world_.leader() != leader_) return;
   for (const NodeId id : followers()) operator_.stop_group(id, Duration{0}, hours(1), false);
   const auto has_stepped_down = [&] { return !world_.replica(leader_)->core().is_leader(); };

@@ -31,6 +31,8 @@ class Trials {
   void deserts_leader();      ///< V18: a leader whose followers stop the group steps down.
   void stalls_source();       ///< H6: a replica heals although one sound member hangs.
   void leaves_one_learner();  ///< H7: the voters heal from a learner.
+  void copies_wrong_state();  ///< H3, H5: a wrong state and its copy do not win.
+  void restarts_wrong_state();  ///< H4: a restart does not undo a verdict.
   void idles_for_hours();     ///< D13: a session lasts an hour, and no longer.
 
  private:
@@ -40,6 +42,8 @@ class Trials {
   bool may_damage() const;
   bool serves(NodeId through, bool frees_space);
   bool heals();
+  void restart(NodeId id);
+  void compares();
   Result<Applied> answer_to(NodeId node, const Command& command);
   void begin(const char* name);
   void require(bool is_so, const char* invariant, const std::string& what);

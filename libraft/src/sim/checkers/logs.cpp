@@ -34,7 +34,9 @@ bool append(Ghost& ghost, WatchedNode& node, EntryPtr entry) {
   }
   bool is_new = false;
   const std::uint64_t chain = chain_of(ghost, node, *entry, &is_new);
-  if (const MembershipPtr* set = entry->membership(); is_new && set != nullptr) {
+  // The founding entry repeats the membership of the snapshot that a group may begin with.
+  const bool is_founding = ghost.entries.size() == 1 && node.log.base().last.index > Index{};
+  if (const MembershipPtr* set = entry->membership(); is_new && set != nullptr && !is_founding) {
     check_succession(ghost.report, *node.log.membership().membership, **set);
   }
   ghost.longest = std::max(ghost.longest, entry->index);

@@ -1,6 +1,7 @@
 #include "sim/clients/calls.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -23,9 +24,15 @@ bool Calls::answered(std::uint64_t call) {
   return false;
 }
 
-void Calls::count(std::uint64_t call, const char* outcome) {
+// The errors with which a replica that has failed refuses every call count as one.
+void Calls::count(std::uint64_t call, std::optional<Errc> error) {
+  constexpr std::array of_failures = {Errc::corrupt,        Errc::id_taken,       Errc::removed,
+                                      Errc::machine_failed, Errc::storage_failed, Errc::newer_format};
   const auto found = waiting_.find(call);
-  if (found != waiting_.end()) world_.effects().reach(found->second.what + std::string(": ") + outcome);
+  if (found == waiting_.end()) return;
+  const char* outcome = "ok";
+  if (error) outcome = std::ranges::count(of_failures, *error) > 0 ? "failed" : to_string(*error);
+  world_.effects().reach(found->second.what + std::string(": ") + outcome);
 }
 
 void Calls::life_ended(NodeId node) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "sim/world.hpp"
@@ -24,7 +25,7 @@ class Calls {
   /// The same, and counts the kind of the call with its outcome as reached.
   template <class T>
   bool answered(std::uint64_t call, const Result<T>& result) {
-    count(call, result ? "ok" : to_string(result.code()));
+    count(call, result ? std::nullopt : std::optional(result.code()));
     return answered(call);
   }
 
@@ -41,7 +42,7 @@ class Calls {
     Instant deadline;
   };
 
-  void count(std::uint64_t call, const char* outcome);
+  void count(std::uint64_t call, std::optional<Errc> error);
   void life_ended(NodeId node);
 
   World& world_;

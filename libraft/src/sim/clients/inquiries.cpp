@@ -47,6 +47,8 @@ void Inquiries::start() {
     if (has_stopped_ || group != group_ || phase == Phase::asleep) return;
     if (phase == Phase::replaying) return read_stale(node);
     if (phase == Phase::joining) await_membership(node);
+    const bool changes_leader = phase == Phase::campaigning || phase == Phase::transferring;
+    if (changes_leader && random_.between(0, 2) == 0) pipeline(node);
     if (random_.between(0, 4) == 0) ask_something(node);
   });
   go_on();
@@ -294,10 +296,10 @@ void Inquiries::propose_invalid(NodeId node) {
 // The first request of a session must be answered before the second is sent.
 void Inquiries::pipeline(NodeId node) {
   const auto line = std::make_shared<Pipeline>();
-  line->gap_micros_max = std::uint64_t{1} << random_.between(1, 17);
+  line->gap_micros_max = std::uint64_t{1} << random_.between(6, 18);
   const bool has_session = random_.between(0, 2) == 0;
   const Bytes session = has_session ? "p" + std::to_string(++last_number_) : "";
-  for (std::uint64_t left = random_.between(3, 9); left > 0; --left) {
+  for (std::uint64_t left = random_.between(3, 13); left > 0; --left) {
     Command& command = line->commands.emplace_back(fresh_command());
     command.client = session;
     command.sequence = has_session ? line->commands.size() : 0;

@@ -218,9 +218,9 @@ Result<void> FaultyMachine::error_if_due(MachineCall call) {
 /// For the calls that write. The store is on the node's disk, and may also have a quota of its own.
 Result<void> FaultyMachine::refusal(MachineCall call) {
   if (Result<void> failed = error_if_due(call); !failed) return failed;
-  is_blocked_ =
-      world_.profile().has(Fault::machine_full) &&
-      (world_.now() < node_.machine_faults.full_until || node_.disk->faults().free_bytes() == 0);
+  const bool is_disk_full =
+      world_.profile().has(Fault::machine_full) && node_.disk->faults().free_bytes() == 0;
+  is_blocked_ = is_disk_full || world_.now() < node_.machine_faults.full_until;
   if (!is_blocked_) return {};
   world_.effects().hit(Fault::machine_full);
   world_.trace().event(node_.id, "finds no space", {}, [&] { return "in " + name_of_call(call); });
