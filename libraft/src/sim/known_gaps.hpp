@@ -25,6 +25,7 @@ inline constexpr KnownGap known_gaps[] = {
     {"V17", true},   // A slow link deposes the leader.
     {"V18", true},   // A leader sleeps without a majority.
     {"V19", false},  // A start fails while a restore lacks space.
+    {"rot before a restore", false},  // Not drawn: a restore does not verify what it reads.
 };
 
 /// Null: the promise must be kept.

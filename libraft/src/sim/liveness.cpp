@@ -70,7 +70,7 @@ void Liveness::judge() {
   const Profile& profile = world_.profile();
   // Healing needs a sound source, and replacing a damaged replica needs the operator.
   const bool is_undamaged = std::ranges::all_of(world_.ids(), [&](NodeId id) {
-    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) { return item.second.has_struck; });
+    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) { return item.second.has_struck || !item.second.is_sound(); });
   });
   if (profile.only_core_recovers && is_undamaged && choose_core()) {
     nemesis_.stop(rest_);
@@ -123,7 +123,7 @@ void Liveness::heals() {
       is_given_up_ = is_beyond_repair(world_);
     }
     if (has_failed() || is_sound(world_, group)) continue;
-    require(false, world_.has_copied_flaw(group) ? "H5" : "H2",
+    require(false, operator_.has_seen_split() ? "H5" : "H2",
             "a damaged replica of group " + to_string(group) + " is not repaired");
   }
 }

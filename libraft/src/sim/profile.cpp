@@ -84,6 +84,7 @@ void draw_integrity(Dice& dice, Profile& profile) {
 void draw_cluster(Dice& dice, Profile& profile) {
   if (dice.chance(25)) profile.groups = dice.chance(70) ? 2 : dice.between(3, 5);
   profile.group.spread_leaders = dice.chance(30) && profile.has(Fault::priorities);
+  profile.group.probe_members = dice.chance(15);
   profile.joins_late = dice.chance(25);
   if (dice.chance(25)) {
     profile.origin =

@@ -52,6 +52,8 @@ void Trials::run_one() {
       {&Trials::leaves_one_learner, breaks && may(Fault::membership)},
       {&Trials::copies_wrong_state, can_heal},
       {&Trials::restarts_wrong_state, differs},
+      {&Trials::waits_for_election, may(Fault::partition) && profile.group.check_quorum},
+      {&Trials::counts_messages, random_.between(0, 3) == 0},
       {&Trials::idles_for_hours, profile.has(Fault::idle_hours)}};
   std::erase_if(trials, [](const Trial& trial) { return !trial.is_allowed; });
   if (trials.empty()) return;
@@ -218,7 +220,7 @@ void Trials::copies_wrong_state() {
     compares();
   }
   require(is_sound(world_, tried_group) || is_beyond_repair(world_),
-          world_.has_copied_flaw(tried_group) ? "H5" : "H2", "a wrong state is not repaired");
+          operator_.has_seen_split() ? "H5" : "H2", "a wrong state is not repaired");
 }
 
 // The replica is cut off as soon as it knows its verdict, so that it cannot heal.
@@ -271,6 +273,62 @@ void Trials::slows_links() {
   require(world_.checkers().newest_term() == term && world_.leader() == leader_, "V17",
           "a command that takes three election timeouts to send deposes the leader");
   require(is_applied, "V17", "a large command does not commit on slow links");
+}
+
+// --- delay and cost ---
+
+// The leader is cut off with a read and a write under way on every node. None has a deadline.
+void Trials::waits_for_election() {
+  if (voters().size() < 3 || world_.profile().has(Fault::priorities)) return;
+  begin("requests wait for an election");
+  const Term term = world_.checkers().newest_term();
+  const auto open = std::make_shared<std::size_t>(0);
+  for (const NodeId id : world_.ids()) {
+    world_.network().block(id, leader_);
+    world_.network().block(leader_, id);
+    Command command = inquiries_.fresh_command();
+    command.client = "waiter " + to_string(id);
+    command.sequence = 1;
+    *open += 2;
+    world_.on_node(id, Duration{0}, [&world = world_, id, command, open] {
+      const auto done = [open](const auto&) { --*open; };
+      world.replica(id)->read(ReadLevel::linearizable, replica::never, {}, done);
+      world.replica(id)->propose(command, replica::never, done);
+    });
+  }
+  const auto is_replaced = [&] { return world_.leader() && world_.checkers().newest_term() > term; };
+  require(world_.run_until(is_replaced, 20 * timeout_ + seconds(1)), "V1",
+          "a leader that is cut off is not replaced");
+  // Broken connections end the waiting for answers that the block has lost.
+  for (const NodeId id : world_.ids()) {
+    if (id != leader_) world_.network().reset(id, leader_);
+  }
+  world_.network().heal_all();
+  require(world_.run_until([&] { return *open == 0; }, 10 * timeout_ + seconds(6)), "V20",
+          "requests still wait although a new leader is elected");
+}
+
+// For each follower a write needs an append, its answer, and news of the commit with its answer.
+void Trials::counts_messages() {
+  constexpr std::uint64_t writes = 20;
+  constexpr std::uint64_t messages_each_max = 5;
+  begin("messages are counted");
+  const auto sent = [&] {
+    std::uint64_t sum = 0;
+    for (const NodeId from : world_.ids()) {
+      for (const NodeId to : world_.ids()) sum += world_.checkers().news(from, to);
+    }
+    return sum;
+  };
+  const Term term = world_.checkers().newest_term();
+  const std::uint64_t before = sent();
+  for (std::uint64_t write = 0; write < writes; ++write) {
+    static_cast<void>(answer_to(leader_, inquiries_.fresh_command()));
+  }
+  const std::uint64_t used = sent() - before;
+  require(used <= writes * messages_each_max * (world_.ids().size() - 1) ||
+              world_.checkers().newest_term() != term,
+          "V21", std::to_string(writes) + " writes cost " + std::to_string(used) + " messages");
 }
 
 // --- sleep ---

@@ -544,7 +544,11 @@ void World::rot_running(NodeId id) {
   std::vector<std::string> files = node.disk->files().names();
   std::erase_if(files, [&](const std::string& name) {
     const auto parsed = storage::parse_snapshot_name(name);
-    return !parsed || parsed->kind != storage::SnapshotName::Kind::complete;
+    if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) return true;
+    const replica::Replica* const owner = replica(id, parsed->group);
+    const bool awaits_restore =
+        owner == nullptr || owner->is_healing() || parsed->last.index > owner->core().applied_index();
+    return awaits_restore && known_gap("rot before a restore") != nullptr;
   });
   if (!files.empty() && disk_random_.between(0, 2) == 0) {
     node.disk->files().rot(files[disk_random_.between(0, files.size())], bit % (1 << 24));

@@ -338,6 +338,7 @@ void Operator::resolve_split(GroupId group) {
     return last && last->verdict == StateComparison::Verdict::split;
   };
   if (!right || std::ranges::none_of(world_.up(), is_split)) return;
+  has_seen_split_ = true;
   world_.happened(right, "is trusted");
   world_.on_node(right, Duration{0}, [this, right, group] {
     if (world_.works(right, group)) trust_state(*world_.replica(right, group), right);

@@ -44,6 +44,7 @@ class Operator {
   void take_snapshot(NodeId id);
   /// Resolves a split that a replica reports, by naming one whose state is right.
   void resolve_split(GroupId group);
+  bool has_seen_split() const { return has_seen_split_; }
   /// Stops the group on a node that is up, and starts it again after the pause. `erases`: in
   /// between it is erased, if the group can lose it.
   void stop_group(NodeId id, Duration grace, Duration pause, bool erases);
@@ -101,6 +102,7 @@ class Operator {
   std::uint64_t changes_done_ = 0;
   std::map<std::pair<NodeId, GroupId>, Duration> returning_;  ///< Until when it is left alone.
   std::map<NodeId, std::pair<InstanceId, int>> damaged_;  ///< How often it was seen to have failed.
+  bool has_seen_split_ = false;
   std::set<NodeId> waiting_;  ///< Wait to be added by a change instead of asking to join.
 };
 
