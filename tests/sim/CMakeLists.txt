@@ -22,8 +22,8 @@ if(NOT LIBRAFT_SANITIZE)
     SOURCES network_connections_test.cpp network_packets_test.cpp network_storm_test.cpp
     USES raft_sim raft_wire raft_protocol raft_util)
   raft_test(sim_simulation_test
-    SOURCES script_test.cpp simulation_test.cpp
-    USES raft_sim)
+    SOURCES script_test.cpp simulation_test.cpp swarm_test.cpp
+    USES raft_sim raft_replica raft_core raft_storage raft_protocol raft_util)
   raft_test(sim_stores_test
     SOURCES sandbox_test.cpp stores_test.cpp
     USES raft_sim)
@@ -47,6 +47,7 @@ if(NOT LIBRAFT_SANITIZE)
     SOURCES command_test.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/apart.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/attempt.cpp
+      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/reach.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/record.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/summary_text.cpp
     USES raft_sim)

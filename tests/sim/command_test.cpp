@@ -12,6 +12,7 @@
 
 #include "raft-sim/apart.hpp"
 #include "raft-sim/attempt.hpp"
+#include "raft-sim/reach.hpp"
 #include "raft-sim/record.hpp"
 #include "util/assert.hpp"
 
@@ -83,7 +84,23 @@ TEST_CASE("a run in a process of its own gives what it gives here", "[sim][comma
   CHECK(there.reads_done == here.reads_done);
   CHECK(there.elections == here.elections);
   CHECK(there.hits == here.hits);
+  CHECK(there.reached == here.reached);
   CHECK(there.violations.empty());
+}
+
+TEST_CASE("a campaign fails for each listed situation that it has not reached", "[sim][command]") {
+  raft::sim::Options options;
+  options.draws_nodes = true;
+  Summary summary = summary_of(499, 1);
+  CHECK(never_reached(options, summary).empty());
+  summary.seeds = 500;
+  const std::vector<std::string> listed = never_reached(options, summary);
+  CHECK(listed.size() > 100);
+  for (const std::string& situation : listed) summary.reached[situation] = 1;
+  summary.reached.erase("crash while restoring");
+  CHECK(never_reached(options, summary) == std::vector<std::string>{"crash while restoring"});
+  options.faults.erase(Fault::crash);
+  CHECK(never_reached(options, summary).empty());
 }
 
 TEST_CASE("a script that is none is no violation", "[sim][command]") {

@@ -609,6 +609,9 @@ void Liveness::idles() {
   if (has_failed()) return;
   // First lets old packets arrive and be answered.
   std::uint64_t told = 0;
+  // A probe and its answer for each pair; two of them may fall into one second.
+  const std::uint64_t nodes = judged().size();
+  const std::uint64_t probes = world_.profile().group.probe_members ? 4 * nodes * (nodes - 1) : 0;
   for (int second = 0; second < quiet_within && !has_failed(); ++second) {
     const std::uint64_t steps = world_.steps();
     const std::uint64_t before = news();
@@ -618,9 +621,9 @@ void Liveness::idles() {
         taken <= idle_steps_per_node_and_second_max * world_.ids().size() * world_.groups().size(),
         "V9", "busy while idle: " + std::to_string(taken) + " events in a second");
     told = news() - before;
-    if (told == 0) return;
+    if (told <= probes) return;
   }
-  require(has_failed() || told == 0, "V9",
+  require(has_failed() || told <= probes, "V9",
           "more than heartbeats while idle: " + std::to_string(told) + " messages in a second");
 }
 
