@@ -108,7 +108,8 @@ Summary Attempt::summary() {
 }
 
 Summary attempt(const std::string& script, bool prints, const std::string& timeline) {
-  if (!timeline.empty() && !std::ofstream(timeline)) throw std::runtime_error("cannot write " + timeline);
+  if (!timeline.empty() && !std::ofstream(timeline))
+    throw std::runtime_error("cannot write " + timeline);
   Attempt one(script, prints, timeline);
   while (one.goes_on()) continue;
   return one.summary();

@@ -15,7 +15,8 @@ namespace raft_sim {
 class Attempt {
  public:
   /// With `prints` every event goes to the standard output. A `timeline` is the path of a picture.
-  explicit Attempt(const std::string& script, bool prints = false, const std::string& timeline = {});
+  explicit Attempt(const std::string& script, bool prints = false,
+                   const std::string& timeline = {});
 
   /// That of the script; 0 if it says none.
   std::uint64_t seed() const { return seed_; }
@@ -33,7 +34,8 @@ class Attempt {
 };
 
 /// From its beginning to its end.
-raft::sim::Summary attempt(const std::string& script, bool prints = false, const std::string& timeline = {});
+raft::sim::Summary attempt(const std::string& script, bool prints = false,
+                           const std::string& timeline = {});
 
 /// Of a script that fails: the last lines of its trace, and of what the process said.
 std::string last_events(const std::string& script);

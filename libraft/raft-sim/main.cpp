@@ -25,7 +25,8 @@ options::options_description description() {
   add("seed", options::value<std::uint64_t>(), "runs one seed");
   add("seeds", options::value<std::string>(), "runs the seeds A..B");
   add("jobs", options::value<std::uint64_t>()->default_value(1), "seeds that run in parallel");
-  add("nodes", options::value<std::uint64_t>(), "initial number of nodes; else each seed draws 1 to 7");
+  add("nodes", options::value<std::uint64_t>(),
+      "initial number of nodes; else each seed draws 1 to 7");
   add("steps", options::value<std::uint64_t>()->default_value(500), "number of client operations");
   add("only", options::value<std::string>(), "only these faults: crash,drop,...; see --faults");
   add("faults", "lists the faults");
@@ -138,8 +139,10 @@ int run(int argc, char** argv) {
   raft_sim::Plan plan = plan_from(given);
   const bool prints = given.contains("trace");
   if (prints && plan.first != plan.last) throw std::runtime_error("--trace is for one seed");
-  const std::string timeline = given.contains("timeline") ? given["timeline"].as<std::string>() : "";
-  if (!timeline.empty() && plan.first != plan.last) throw std::runtime_error("--timeline is for one seed");
+  const std::string timeline =
+      given.contains("timeline") ? given["timeline"].as<std::string>() : "";
+  if (!timeline.empty() && plan.first != plan.last)
+    throw std::runtime_error("--timeline is for one seed");
   if (given.contains("shrink")) {
     return shrink(run_from(given, plan), given["shrink-runs"].as<std::uint64_t>());
   }

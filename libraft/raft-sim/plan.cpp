@@ -19,8 +19,8 @@ std::string list_of(const std::set<Fault>& faults) {
 }  // namespace
 
 std::string describe(const Options& options) {
-  return (options.draws_nodes ? "1 to 7" : std::to_string(options.nodes)) + " nodes, " + std::to_string(options.operations) +
-         " operations, " +
+  return (options.draws_nodes ? "1 to 7" : std::to_string(options.nodes)) + " nodes, " +
+         std::to_string(options.operations) + " operations, " +
          (has_all_faults(options) ? "all faults" : "faults " + list_of(options.faults));
 }
 

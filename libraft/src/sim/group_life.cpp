@@ -200,7 +200,8 @@ void GroupLife::opened() {
     if (base.last.index > Index{}) {
       founding.base = base;
       checkers_.founded_on(base);
-      world_.effects().reach(hosted_.options().founding.from_store ? "founded on a store" : "founded on a backup");
+      world_.effects().reach(hosted_.options().founding.from_store ? "founded on a store"
+                                                                   : "founded on a backup");
     }
     const auto entries = watched_log_.read(recovered->last, recovered->last, 0);
     if (entries) founding.entries = *entries;
@@ -239,14 +240,17 @@ void GroupLife::follow_phases() {
   const core::Leader* const leader = core.leader_state();
   const bool is_healing = replica()->is_healing();
   Phases now;
-  const auto set = [&now](Phase phase, bool is_in) { now[static_cast<std::size_t>(phase)] = is_in; };
+  const auto set = [&now](Phase phase, bool is_in) {
+    now[static_cast<std::size_t>(phase)] = is_in;
+  };
   set(Phase::replaying, core.applied_index() < committed_at_start_ && !is_healing);
   set(Phase::joining, core.hard_state().erased || !members.names(node_.id, node_.instance));
   set(Phase::campaigning, core.role() == RoleNow::candidate);
   set(Phase::elected, leader != nullptr && core.commit() < leader->term_start);
   set(Phase::joint, members.is_joint());
   set(Phase::transferring, leader != nullptr && leader->transfer);
-  set(Phase::receiving, chunk_at_ > Duration{0} && world_.now() - chunk_at_ < std::chrono::milliseconds(20));
+  set(Phase::receiving,
+      chunk_at_ > Duration{0} && world_.now() - chunk_at_ < std::chrono::milliseconds(20));
   set(Phase::restoring, core.applied_index() < core.log().base().last.index && !is_healing);
   set(Phase::healing, is_healing);
   set(Phase::blocked, faulty_.is_blocked());
@@ -315,7 +319,8 @@ void GroupLife::is_read() {
   if (observed_.flaw() == 0) return;
   world_.effects().reach("read of a wrong state");
   if (observed_.flaw() != node_.damage[id_].known_flaw) return;
-  world_.violated(id_, "H4", node_name(node_.id) + " serves a read from a state that was found wrong");
+  world_.violated(id_, "H4",
+                  node_name(node_.id) + " serves a read from a state that was found wrong");
 }
 
 // --- versions ---

@@ -9,9 +9,9 @@
 #include <libraft/options.hpp>
 #include "replica/host.hpp"
 #include "sim/checkers/checkers.hpp"
-#include "sim/machine/flushed_machine.hpp"
 #include "sim/faults/phase.hpp"
 #include "sim/machine/faulty_machine.hpp"
+#include "sim/machine/flushed_machine.hpp"
 #include "sim/node.hpp"
 #include "sim/observed_machine.hpp"
 #include "sim/simulated_storage.hpp"
@@ -126,9 +126,9 @@ class GroupLife final : private replica::Worker {
   bool is_stopping_ = false;
   Phases phases_;
   Index committed_at_start_;
-  Duration chunk_at_{0};       ///< When the last chunk of a snapshot came.
-  Duration verdict_age_{0};    ///< For how long it has been out of service on a working disk.
-  Counters counters_;          ///< As of the last status.
+  Duration chunk_at_{0};     ///< When the last chunk of a snapshot came.
+  Duration verdict_age_{0};  ///< For how long it has been out of service on a working disk.
+  Counters counters_;        ///< As of the last status.
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.
 };

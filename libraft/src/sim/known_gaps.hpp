@@ -18,6 +18,7 @@ inline constexpr KnownGap known_gaps[] = {
     {"H6", true},    // Healing waits for a source that hangs.
     {"H7", true},    // Healing needs a sound voter.
     {"A2", false},   // The memberships of a former life are reported.
+    {"A9", false},   // A deposed leader confirms a change that its old membership satisfies.
     {"D12", false},  // One caller's commands are reordered.
     {"R8", false},   // Stale reads are served during the replay.
     {"V14", true},   // A leader whose machine hangs or lags leads on.
@@ -25,6 +26,8 @@ inline constexpr KnownGap known_gaps[] = {
     {"V17", true},   // A slow link deposes the leader.
     {"V18", true},   // A leader sleeps without a majority.
     {"V19", false},  // A start fails while a restore lacks space.
+    {"capture after an empty commit",
+     false},                          // A commit is repeated although a later one has succeeded.
     {"rot before a restore", false},  // Not drawn: a restore does not verify what it reads.
 };
 

@@ -70,7 +70,9 @@ void Liveness::judge() {
   const Profile& profile = world_.profile();
   // Healing needs a sound source, and replacing a damaged replica needs the operator.
   const bool is_undamaged = std::ranges::all_of(world_.ids(), [&](NodeId id) {
-    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) { return item.second.has_struck || !item.second.is_sound(); });
+    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) {
+      return item.second.has_struck || !item.second.is_sound();
+    });
   });
   if (profile.only_core_recovers && is_undamaged && choose_core()) {
     nemesis_.stop(rest_);

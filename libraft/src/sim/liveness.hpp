@@ -10,8 +10,8 @@
 #include "core/random.hpp"
 #include "sim/clients/calls.hpp"
 #include "sim/clients/clients.hpp"
-#include "sim/faults/nemesis.hpp"
 #include "sim/clients/operator.hpp"
+#include "sim/faults/nemesis.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {

@@ -12,8 +12,8 @@
 #include <libraft/sim.hpp>
 #include <libraft/types.hpp>
 #include "sim/clock.hpp"
-#include "sim/faults/damage.hpp"
 #include "sim/disk.hpp"
+#include "sim/faults/damage.hpp"
 #include "sim/machine/flushed_machine.hpp"
 #include "sim/machine/machine_faults.hpp"
 #include "sim/simulated_storage.hpp"

@@ -72,7 +72,8 @@ Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView re
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   const bool is_own = is_own_command(entry.command);
-  checkers_.version(node_, entry, subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
+  checkers_.version(node_, entry,
+                    subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
   is_staged_ = static_cast<bool>(subject_.durable_machine);
   Bytes reply;
   bool read_clock = false;
@@ -154,8 +155,8 @@ void ObservedMachine::compare() {
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
   if (flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
- checkers_.allow_unequal_snapshots();
-}
+    checkers_.allow_unequal_snapshots();
+  }
   Bytes head;
   util::Writer out(head);
   out.u64(applied_.value);

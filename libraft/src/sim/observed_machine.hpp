@@ -8,8 +8,8 @@
 
 #include <libraft/sim.hpp>
 #include "sim/checkers/checkers.hpp"
-#include "sim/machine/comparison.hpp"
 #include "sim/faults/damage.hpp"
+#include "sim/machine/comparison.hpp"
 
 namespace raft::sim {
 

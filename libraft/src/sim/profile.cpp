@@ -91,7 +91,8 @@ void draw_cluster(Dice& dice, Profile& profile) {
         dice.chance(60) && profile.is_durable ? Profile::Origin::store : Profile::Origin::backup;
   }
   if (dice.chance(30)) {
-    profile.latency_max = profile.group.timing.election_timeout / static_cast<int>(dice.between(8, 200));
+    profile.latency_max =
+        profile.group.timing.election_timeout / static_cast<int>(dice.between(8, 200));
   }
 }
 

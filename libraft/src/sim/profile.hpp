@@ -14,7 +14,7 @@ struct Profile {
   std::uint64_t nodes = 5;
   std::uint64_t groups = 1;
   std::uint64_t operations = 500;
-  std::set<Fault> faults;  ///< Drawn for this run.
+  std::set<Fault> faults;   ///< Drawn for this run.
   std::set<Fault> allowed;  ///< For all runs; a trial may use any of these.
 
   GroupOptions group;
@@ -28,8 +28,8 @@ struct Profile {
   /// What the first group begins with.
   enum class Origin : std::uint8_t { nothing, backup, store };
   Origin origin = Origin::nothing;
-  bool joins_late = false;   ///< The faults begin once there is a leader, while nodes still join.
-  bool quarantines = true;   ///< Else quarantine_state() keeps nothing, as by default.
+  bool joins_late = false;  ///< The faults begin once there is a leader, while nodes still join.
+  bool quarantines = true;  ///< Else quarantine_state() keeps nothing, as by default.
   Duration latency_max = std::chrono::microseconds(500);  ///< Of packets, until the faults stop.
 
   std::uint64_t clients = 8;  ///< Of each group.
@@ -51,7 +51,7 @@ struct Profile {
   bool stalls_disks = false;     ///< All disks stall at once.
   bool fills_leader = false;     ///< Its disk.
   bool takes_snapshots = false;  ///< Everywhere, to be compared.
-  bool has_trial = false;  ///< A lasting fault comes last.
+  bool has_trial = false;        ///< A lasting fault comes last.
 
   bool has(Fault fault) const { return faults.contains(fault); }
   /// The second group has few requests, so that it sleeps during most faults.

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "sim/machine/comparison.hpp"
 #include "sim/faults/schedule.hpp"
+#include "sim/machine/comparison.hpp"
 #include "sim/profile.hpp"
 #include "sim/script.hpp"
 #include "sim/shrink.hpp"
@@ -25,7 +25,8 @@ void fit_to_real_store(Profile& profile) {
   profile.groups = 1;
   profile.group.integrity = {};
   profile.origin = Profile::Origin::nothing;
-  for (const Fault fault : {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
+  for (const Fault fault :
+       {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
     profile.faults.erase(fault);
     profile.allowed.erase(fault);
   }

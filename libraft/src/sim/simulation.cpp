@@ -81,7 +81,8 @@ void Simulation::draw_picture() const {
     if (world_.checkers(group).violation()) shown = group;
   }
   std::string title = "seed " + std::to_string(profile_.seed);
-  if (profile_.groups > 1) title += ", group " + to_string(shown) + " of " + std::to_string(profile_.groups);
+  if (profile_.groups > 1)
+    title += ", group " + to_string(shown) + " of " + std::to_string(profile_.groups);
   timeline_.draw(*picture_, {title, shown, world_.now(), checkers_.violation()});
 }
 

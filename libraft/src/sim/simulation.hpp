@@ -4,14 +4,14 @@
 #include <deque>
 
 #include <libraft/sim.hpp>
-#include "sim/faults/action.hpp"
-#include "sim/clients/calls.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "sim/clients/calls.hpp"
 #include "sim/clients/clients.hpp"
-#include "sim/effects.hpp"
-#include "sim/liveness.hpp"
-#include "sim/faults/nemesis.hpp"
 #include "sim/clients/operator.hpp"
+#include "sim/effects.hpp"
+#include "sim/faults/action.hpp"
+#include "sim/faults/nemesis.hpp"
+#include "sim/liveness.hpp"
 #include "sim/profile.hpp"
 #include "sim/trace.hpp"
 #include "sim/world.hpp"

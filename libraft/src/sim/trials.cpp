@@ -172,7 +172,8 @@ void Trials::stalls_source() {
   world_.node(stuck).machine_faults.hung_until = world_.now() + hours(1);
   damage_state(world_, damaged, tried_group, false);
   inquiries_.compare(leader_);
-  require(heals(), "H6", node_name(damaged) + " does not heal while " + node_name(stuck) + " hangs");
+  require(heals(), "H6",
+          node_name(damaged) + " does not heal while " + node_name(stuck) + " hangs");
 }
 
 void Trials::leaves_one_learner() {
@@ -203,10 +204,12 @@ void Trials::copies_wrong_state() {
   if (must_heal) damage_state(world_, absent, tried_group, true);
   world_.stop(absent);
   if (must_heal) compares();
-  damage_state(world_, must_heal && random_.between(0, 2) == 0 ? ids.back() : leader_, tried_group, false);
+  damage_state(world_, must_heal && random_.between(0, 2) == 0 ? ids.back() : leader_, tried_group,
+               false);
   if (!must_heal) {
     if (random_.between(0, 2) == 0) compares();
-    for (std::uint64_t written = 0; written <= world_.profile().group.retention.trailing_entries; ++written) {
+    for (std::uint64_t written = 0; written <= world_.profile().group.retention.trailing_entries;
+         ++written) {
       static_cast<void>(answer_to(leader_, inquiries_.fresh_command()));
     }
     operator_.take_snapshot(leader_);
@@ -296,7 +299,9 @@ void Trials::waits_for_election() {
       world.replica(id)->propose(command, replica::never, done);
     });
   }
-  const auto is_replaced = [&] { return world_.leader() && world_.checkers().newest_term() > term; };
+  const auto is_replaced = [&] {
+    return world_.leader() && world_.checkers().newest_term() > term;
+  };
   require(world_.run_until(is_replaced, 20 * timeout_ + seconds(1)), "V1",
           "a leader that is cut off is not replaced");
   // Broken connections end the waiting for answers that the block has lost.
@@ -350,7 +355,8 @@ void Trials::deserts_leader() {
 
 Result<Applied> Trials::answer_to(NodeId node, const Command& command) {
   const auto answer = std::make_shared<std::optional<Result<Applied>>>();
-  inquiries_.propose(node, {command}, [answer](const Result<Applied>& result) { *answer = result; });
+  inquiries_.propose(node, {command},
+                     [answer](const Result<Applied>& result) { *answer = result; });
   world_.run_until([&] { return answer->has_value(); }, seconds(4));
   return answer->value_or(Errc::unknown_outcome);
 }

@@ -24,18 +24,18 @@ class Trials {
   /// Draws one of the trials that the profile allows.
   void run_one();
 
-  void stalls_leader();       ///< V14: a leader whose machine hangs or lags stops no writes.
-  void damages_leader();      ///< V15: nor does a damaged one, even while all disks are short.
-  void stalls_followers();    ///< V16: nor does a minority whose machines hang or are full.
-  void slows_links();         ///< V17: a large command on slow links deposes no leader.
-  void deserts_leader();      ///< V18: a leader whose followers stop the group steps down.
-  void stalls_source();       ///< H6: a replica heals although one sound member hangs.
-  void leaves_one_learner();  ///< H7: the voters heal from a learner.
-  void copies_wrong_state();  ///< H3, H5: a wrong state and its copy do not win.
+  void stalls_leader();         ///< V14: a leader whose machine hangs or lags stops no writes.
+  void damages_leader();        ///< V15: nor does a damaged one, even while all disks are short.
+  void stalls_followers();      ///< V16: nor does a minority whose machines hang or are full.
+  void slows_links();           ///< V17: a large command on slow links deposes no leader.
+  void deserts_leader();        ///< V18: a leader whose followers stop the group steps down.
+  void stalls_source();         ///< H6: a replica heals although one sound member hangs.
+  void leaves_one_learner();    ///< H7: the voters heal from a learner.
+  void copies_wrong_state();    ///< H3, H5: a wrong state and its copy do not win.
   void restarts_wrong_state();  ///< H4: a restart does not undo a verdict.
-  void waits_for_election();  ///< V20: requests are served soon after an election.
-  void counts_messages();  ///< V21: a write costs a few messages for each follower.
-  void idles_for_hours();     ///< D13: a session lasts an hour, and no longer.
+  void waits_for_election();    ///< V20: requests are served soon after an election.
+  void counts_messages();       ///< V21: a write costs a few messages for each follower.
+  void idles_for_hours();       ///< D13: a session lasts an hour, and no longer.
 
  private:
   std::vector<NodeId> voters() const;

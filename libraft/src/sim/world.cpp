@@ -546,8 +546,8 @@ void World::rot_running(NodeId id) {
     const auto parsed = storage::parse_snapshot_name(name);
     if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) return true;
     const replica::Replica* const owner = replica(id, parsed->group);
-    const bool awaits_restore =
-        owner == nullptr || owner->is_healing() || parsed->last.index > owner->core().applied_index();
+    const bool awaits_restore = owner == nullptr || owner->is_healing() ||
+                                parsed->last.index > owner->core().applied_index();
     return awaits_restore && known_gap("rot before a restore") != nullptr;
   });
   if (!files.empty() && disk_random_.between(0, 2) == 0) {

@@ -127,6 +127,8 @@ class Checkers {
   void check_final();
 
   // --- the committed state ---
+  /// Learns also what was committed in the middle of a step.
+  void catch_up_to(Index index);
   const CommittedLog& log() const { return ghost_.committed; }
   Index committed() const { return ghost_.committed.last(); }
   /// The newest leader; 0 before the first.
@@ -152,8 +154,6 @@ class Checkers {
   WatchedNode& watched(const View& view);
   void observe(WatchedNode& node);
   void observe_disk(WatchedNode& node);
-  /// Learns also what was committed in the middle of a step.
-  void catch_up_to(Index index);
 
   Ghost ghost_;
   std::optional<Receipt> receipt_;

@@ -26,8 +26,9 @@ bool Calls::answered(std::uint64_t call) {
 
 // The errors with which a replica that has failed refuses every call count as one.
 void Calls::count(std::uint64_t call, std::optional<Errc> error) {
-  constexpr std::array of_failures = {Errc::corrupt,        Errc::id_taken,       Errc::removed,
-                                      Errc::machine_failed, Errc::storage_failed, Errc::newer_format};
+  constexpr std::array of_failures = {Errc::corrupt,        Errc::id_taken,
+                                      Errc::removed,        Errc::machine_failed,
+                                      Errc::storage_failed, Errc::newer_format};
   const auto found = waiting_.find(call);
   if (found == waiting_.end()) return;
   const char* outcome = "ok";

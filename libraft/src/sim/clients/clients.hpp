@@ -23,9 +23,9 @@ class Clients {
   bool are_done() const { return asked_ >= operations_ && busy_ == 0; }
   /// Sends no more requests; open ones stay open.
   void stop() {
- has_stopped_ = true;
- inquiries_.stop();
- }
+    has_stopped_ = true;
+    inquiries_.stop();
+  }
   Inquiries& inquiries() { return inquiries_; }
   /// Proposes many commands in one turn; no client depends on them.
   void flood(NodeId id, std::uint64_t proposals);

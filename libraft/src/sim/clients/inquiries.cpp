@@ -55,7 +55,8 @@ void Inquiries::start() {
 }
 
 void Inquiries::go_on() {
-  const Duration pause = world_.profile().inquiry_pause * (world_.profile().is_quiet(group_) ? 10 : 1);
+  const Duration pause =
+      world_.profile().inquiry_pause * (world_.profile().is_quiet(group_) ? 10 : 1);
   world_.later(draw_between(random_, Duration{0}, 2 * pause), [this] {
     if (has_stopped_) return;
     const std::vector<NodeId> up = world_.up();
@@ -65,10 +66,10 @@ void Inquiries::go_on() {
 }
 
 void Inquiries::ask_something(NodeId node) {
-  static constexpr std::array kinds = {
-      &Inquiries::read_stale,       &Inquiries::read_stale,       &Inquiries::back_up,
-      &Inquiries::await_leadership, &Inquiries::await_membership, &Inquiries::pipeline,
-      &Inquiries::propose_invalid};
+  static constexpr std::array kinds = {&Inquiries::read_stale,       &Inquiries::read_stale,
+                                       &Inquiries::back_up,          &Inquiries::await_leadership,
+                                       &Inquiries::await_membership, &Inquiries::pipeline,
+                                       &Inquiries::propose_invalid};
   (this->*kinds.at(random_.between(0, kinds.size())))(node);
 }
 
@@ -78,9 +79,10 @@ void Inquiries::ask(NodeId node, const char* what, const Call& call, const Answe
   world_.on_node(node, Duration{0}, [this, node, call, answer, number] {
     if (world_.replica(node, group_) == nullptr) return static_cast<void>(calls_.answered(number));
     GroupLife& life = *world_.node(node).process->group(group_);
-    const replica::Ticket ticket = call(life, [this, answer, number](const Result<Applied>& result) {
-      if (calls_.answered(number, result) && answer) answer(result);
-    });
+    const replica::Ticket ticket =
+        call(life, [this, answer, number](const Result<Applied>& result) {
+          if (calls_.answered(number, result) && answer) answer(result);
+        });
     life.cancel_later(inquiry_patience, ticket);
   });
 }
@@ -144,6 +146,7 @@ void Inquiries::check_backup(NodeId node, SnapshotReader& backup, Index granted)
   files.restore({{"backup", *bytes}});
   const Result<SnapshotInfo> found = storage::verify_snapshot(files, "backup");
   if (!found) return require(false, "A3", node, "makes a damaged backup: " + found.error().detail);
+  checkers_.catch_up_to(found->meta.last.index);
   require(found->meta.last.index >= granted && checkers_.log().has(found->meta.last), "A3", node,
           "makes a backup up to " + to_string(found->meta.last) + " for a read of " +
               to_string(granted));
@@ -160,7 +163,8 @@ void Inquiries::compare(NodeId node) {
     const auto done = [=, this, &life](const Result<Applied>& result) {
       if (result) {
         const std::optional<StateComparison> last = life.replica()->status().comparison;
-        require(last && last->index > commit, "A4", node, "reports a comparison that began earlier");
+        require(last && last->index > commit, "A4", node,
+                "reports a comparison that began earlier");
         require(!was_healing, "A4", node, "compares a state that it has given up");
       }
       answer(result);
@@ -193,7 +197,9 @@ void Inquiries::await_membership(NodeId node) {
 void Inquiries::await_leadership(NodeId node) {
   ask(
       node, "await leadership",
-      [](GroupLife& life, const Answer& answer) { return life.replica()->await_leadership(answer); },
+      [](GroupLife& life, const Answer& answer) {
+        return life.replica()->await_leadership(answer);
+      },
       [this, node](const Result<Applied>& result) {
         if (result) lead(node, result->id);
       });

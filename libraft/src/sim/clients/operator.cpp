@@ -21,7 +21,8 @@ bool is_carried_out(const MembershipChange& change, const Membership& members) {
   const auto is_absent = [&](NodeId id) { return members.find(id) == nullptr; };
   const auto is_updated = [&](const MemberUpdate& update) {
     const Member* const member = members.find(update.id);
-    return member != nullptr && member->attributes == update.attributes.value_or(member->attributes);
+    return member != nullptr &&
+           member->attributes == update.attributes.value_or(member->attributes);
   };
   return !members.is_joint() && std::ranges::all_of(change.add_voters, is_added) &&
          std::ranges::all_of(change.promote, votes) && std::ranges::none_of(change.demote, votes) &&
@@ -140,12 +141,16 @@ void Operator::change(MembershipChange change) {
   });
 }
 
-/// A8: after a change has succeeded, some committed membership since its call is as it asked.
+/// A8, A9: after a change has succeeded, some committed membership since its call is as it asked.
 void Operator::check_change(GroupId group, const MembershipChange& change, Index since) {
   const CommittedLog& log = world_.checkers(group).log();
-  for (LoggedMembership logged = log.membership(); logged.membership && logged.index >= since;
+  for (LoggedMembership logged = log.membership(); logged.membership;
        logged = log.membership_at(logged.index.prev())) {
-    if (is_carried_out(change, *logged.membership)) return;
+    if (!is_carried_out(change, *logged.membership)) continue;
+    if (logged.index >= since) return;
+    return world_.violated(group, "A9",
+                           "a change of the membership succeeds because that of " +
+                               to_string(logged.index) + " was as it asks");
   }
   world_.violated(group, "A8", "a change of the membership succeeds without its effect");
 }
@@ -163,7 +168,8 @@ bool Operator::has_data(const Membership& members, NodeId member, GroupId group)
   const Node& node = world_.node(member);
   if (node.ledger.view(group).hard_state().erased) return false;
   const Damage damage = node.damage_of(group);
-  if (!damage.is_sound() || (damage.has_struck && !world_.profile().group.integrity.heal)) return false;
+  if (!damage.is_sound() || (damage.has_struck && !world_.profile().group.integrity.heal))
+    return false;
   return !node.is_lost && members.names(member, node.instance);
 }
 
@@ -306,7 +312,8 @@ void Operator::transfer(NodeId target) {
       for (Term term = since; term <= checkers.newest_term(); term = term.next()) {
         if (!target || checkers.leader_of(term) == target) return;
       }
-      world_.violated(group, "A8", "a transfer succeeds, but " + node_name(target) + " has not led");
+      world_.violated(group, "A8",
+                      "a transfer succeeds, but " + node_name(target) + " has not led");
     };
     const std::uint64_t ticket = replica->transfer_leadership(target, done);
     world_.node(node).process->group(group)->cancel_later(seconds(3), ticket);
@@ -324,7 +331,8 @@ void Operator::take_snapshot(NodeId id) {
     replica->take_snapshot([this, id, group, call, applied, &life](const Result<void>& result) {
       if (!calls_.answered(call, result) || !result || life.restorable() >= applied) return;
       if (world_.node(id).damage_of(group).has_struck || world_.node(id).is_lost) return;
-      world_.violated(group, "A8", node_name(id) + " reports a snapshot that a power cut would take");
+      world_.violated(group, "A8",
+                      node_name(id) + " reports a snapshot that a power cut would take");
     });
   });
 }

@@ -88,7 +88,8 @@ struct StatusJudge {
     const bool has_fallen = now.elections_started < before.elections_started ||
                             now.snapshots_taken < before.snapshots_taken ||
                             now.snapshots_installed < before.snapshots_installed ||
-                            now.comparisons < before.comparisons || now.healings < before.healings ||
+                            now.comparisons < before.comparisons ||
+                            now.healings < before.healings ||
                             now.proposals[0] < before.proposals[0];
     if (has_fallen || now.elections_won > now.elections_started) return "counters";
     if (now.propose_to_applied_us.count() != now.proposals[0]) return "counters";

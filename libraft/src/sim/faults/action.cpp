@@ -9,13 +9,19 @@ namespace {
 constexpr auto kinds = static_cast<std::size_t>(ActionKind::count_);
 
 constexpr std::array<const char*, kinds> action_names = {
-    "set-rate",   "partition", "one-way",   "bridge",     "reset",      "cut",
-    "slow-link",  "heal",      "crash",     "crash-at",   "power-cut",  "stop",
-    "restart",    "pause",     "slow-disk", "stall-disk", "fail-write", "fail-sync",
-    "fail-reads", "fill-disk", "rot",       "wipe",       "back-up",    "roll-back",
-    "jump-clock", "join",      "remove",    "replace",    "regroup",    "demote",
-    "promote",    "update",    "transfer",  "snapshot",   "burst",      "move",
-    "upgrade",    "downgrade", "damage",    "compare",    "stop-group", "erase-group", "fill-machine", "fail-machine", "hang-machine", "squeeze-disk", "rot-running", "fail-allocation", "large-command", "isolate"};
+    "set-rate",      "partition",    "one-way",      "bridge",
+    "reset",         "cut",          "slow-link",    "heal",
+    "crash",         "crash-at",     "power-cut",    "stop",
+    "restart",       "pause",        "slow-disk",    "stall-disk",
+    "fail-write",    "fail-sync",    "fail-reads",   "fill-disk",
+    "rot",           "wipe",         "back-up",      "roll-back",
+    "jump-clock",    "join",         "remove",       "replace",
+    "regroup",       "demote",       "promote",      "update",
+    "transfer",      "snapshot",     "burst",        "move",
+    "upgrade",       "downgrade",    "damage",       "compare",
+    "stop-group",    "erase-group",  "fill-machine", "fail-machine",
+    "hang-machine",  "squeeze-disk", "rot-running",  "fail-allocation",
+    "large-command", "isolate"};
 
 constexpr std::uint64_t micros_per_second = 1'000'000;
 
@@ -30,7 +36,8 @@ std::string to_string(const Action& action) {
   fraction.front() = '.';
   return std::to_string(micros / micros_per_second) + fraction + " " + to_string(action.kind) +
          " " + to_string(action.node) + " " + to_string(action.other) + " " +
-         std::to_string(action.amount) + (action.when ? std::string(" when ") + to_string(*action.when) : "");
+         std::to_string(action.amount) +
+         (action.when ? std::string(" when ") + to_string(*action.when) : "");
 }
 
 Result<Action> action_from(std::string_view line) {

@@ -9,14 +9,17 @@ namespace {
 constexpr auto fault_count = static_cast<std::size_t>(Fault::count_);
 
 constexpr std::array<const char*, fault_count> fault_names = {
-    "delay",         "drop",       "duplicate",    "late-replay", "reorder",       "reset",
-    "half-open",     "bit-flip",   "slow-link",    "partition",   "one-way",       "bridge",
-    "crash",         "power-cut",  "crash-loop",   "stop",        "quick-restart", "pause",
-    "unsynced-loss", "slow-disk",  "stalled-disk", "shared-disk", "blocking-sync", "write-error",
-    "sync-error",    "read-error", "no-space",     "rot",         "wipe",          "rollback",
-    "drift",         "clock-jump", "membership",   "transfer",    "overload",      "client-retry",
-    "small-limits",  "over-limit", "move",         "upgrade",     "damage",        "priorities",
-    "group-stop",    "group-erase", "machine-full", "machine-error", "machine-hang", "low-space", "running-rot", "no-memory", "large-commands", "idle-hours", "aimed"};
+    "delay",          "drop",          "duplicate",     "late-replay",   "reorder",
+    "reset",          "half-open",     "bit-flip",      "slow-link",     "partition",
+    "one-way",        "bridge",        "crash",         "power-cut",     "crash-loop",
+    "stop",           "quick-restart", "pause",         "unsynced-loss", "slow-disk",
+    "stalled-disk",   "shared-disk",   "blocking-sync", "write-error",   "sync-error",
+    "read-error",     "no-space",      "rot",           "wipe",          "rollback",
+    "drift",          "clock-jump",    "membership",    "transfer",      "overload",
+    "client-retry",   "small-limits",  "over-limit",    "move",          "upgrade",
+    "damage",         "priorities",    "group-stop",    "group-erase",   "machine-full",
+    "machine-error",  "machine-hang",  "low-space",     "running-rot",   "no-memory",
+    "large-commands", "idle-hours",    "aimed"};
 
 }  // namespace
 

@@ -51,7 +51,8 @@ void Nemesis::perform(const Action& action, GroupId group) {
   world_.trace().event(node, "nemesis", {static_cast<std::uint64_t>(action.kind)},
                        [&] { return to_string(action); });
   if (action.kind != ActionKind::set_rate) {
-    const bool is_of_all = action.kind == ActionKind::partition || action.kind == ActionKind::heal ||
+    const bool is_of_all = action.kind == ActionKind::partition ||
+                           action.kind == ActionKind::heal ||
                            action.kind == ActionKind::power_cut || action.kind == ActionKind::join;
     if (exists || is_of_all) world_.mark(is_of_all ? NodeId{} : node, to_string(action.kind));
   }
@@ -186,7 +187,9 @@ void Nemesis::perform(const Action& action, GroupId group) {
       const std::size_t limit = world_.profile().group.limits.command_bytes_max;
       const std::size_t bytes = limit >> std::min<std::uint64_t>(action.amount, 32);
       world_.effects().hit(Fault::large_commands);
-      return clients_.at(group.value).inquiries().propose_sized(node, action.other == NodeId{1} ? limit + 1 : bytes);
+      return clients_.at(group.value)
+          .inquiries()
+          .propose_sized(node, action.other == NodeId{1} ? limit + 1 : bytes);
     }
     default:
       return;
@@ -198,7 +201,8 @@ void Nemesis::strike_machine(const Action& action, NodeId id) {
   const Duration duration = milliseconds(action.amount);
   const bool is_odd = action.other.value % 2 == 1;
   if (action.kind == ActionKind::fail_machine) {
-    faults.failing = static_cast<MachineCall>(action.amount % static_cast<std::uint64_t>(MachineCall::count_));
+    faults.failing =
+        static_cast<MachineCall>(action.amount % static_cast<std::uint64_t>(MachineCall::count_));
     faults.throws = is_odd;
   } else if (action.kind == ActionKind::fill_machine) {
     faults.full_until = world_.now() + duration;

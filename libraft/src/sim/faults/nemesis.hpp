@@ -6,9 +6,9 @@
 #include <set>
 #include <vector>
 
-#include "sim/faults/action.hpp"
 #include "sim/clients/clients.hpp"
 #include "sim/clients/operator.hpp"
+#include "sim/faults/action.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {

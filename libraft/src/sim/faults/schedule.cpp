@@ -60,8 +60,8 @@ constexpr Choice choices[] = {
     {ActionKind::fill_disk, Fault::no_space, 3, 100, 2500},
     {ActionKind::rot, Fault::rot, 3},
     {ActionKind::wipe, Fault::wipe, 2},
-    {ActionKind::back_up, Fault::rollback, 6},
-    {ActionKind::roll_back, Fault::rollback, 3},
+    {ActionKind::back_up, Fault::rollback, 2},
+    {ActionKind::roll_back, Fault::rollback, 1},
     {ActionKind::jump_clock, Fault::clock_jump, 3, 10, 2000},
     {ActionKind::join, Fault::membership, 3},
     {ActionKind::remove, Fault::membership, 3},
@@ -175,8 +175,9 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
   return action;
 }
 
-/// With random numbers of their own, so that they do not change the other actions of a seed. Several
-/// may wait for one phase, and the phase that one of them causes may be the aim of the next.
+/// With random numbers of their own, so that they do not change the other actions of a seed.
+/// Several may wait for one phase, and the phase that one of them causes may be the aim of the
+/// next.
 void add_aimed(const Profile& profile, Schedule& schedule) {
   core::Random random(profile.seed * 16 + 15);
   const Urn urn(profile, random, true);
@@ -188,6 +189,15 @@ void add_aimed(const Profile& profile, Schedule& schedule) {
     action.at = at;
     action.node = NodeId{};
     action.when = static_cast<Phase>(random.between(0, phase_count));
+    schedule.push_back(action);
+  }
+}
+
+/// Peers notice an old copy only if its node has started twice since.
+void add_rollback(Action action, Schedule& schedule) {
+  for (const ActionKind kind : {ActionKind::restart, ActionKind::restart, ActionKind::roll_back}) {
+    action.kind = kind;
+    action.at += milliseconds(400);
     schedule.push_back(action);
   }
 }
@@ -214,6 +224,7 @@ Schedule draw_schedule(const Profile& profile) {
       heal.at = at + milliseconds(random.between(50, 3500));
       schedule.push_back(heal);
     }
+    if (action.kind == ActionKind::back_up && action.node) add_rollback(action, schedule);
     at += microseconds(random.between(0, gap));
   }
   add_aimed(profile, schedule);

@@ -35,8 +35,8 @@ struct Port {
 };
 
 /// Bytes that a process sends at one end arrive at the other as events of the process there, frame
-/// by frame, and on a slow link piece by piece. When a connection breaks, each end is notified, at once or late, unless it has closed
-/// itself.
+/// by frame, and on a slow link piece by piece. When a connection breaks, each end is notified, at
+/// once or late, unless it has closed itself.
 class Stream final : public std::enable_shared_from_this<Stream> {
  public:
   using Side = wire::ConnectionMachine::Side;

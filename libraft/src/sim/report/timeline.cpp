@@ -72,7 +72,8 @@ class Canvas {
 
   Pixels x_of(Duration at) const {
     const Duration length = std::max(end_ - begin_, Duration{1});
-    return lanes_left + (std::clamp(at, begin_, end_) - begin_) * (lanes_right - lanes_left) / length;
+    return lanes_left +
+           (std::clamp(at, begin_, end_) - begin_) * (lanes_right - lanes_left) / length;
   }
 
   void box(Pixels x, Pixels y, Pixels width, Pixels height, const char* colour,
@@ -93,7 +94,8 @@ class Canvas {
     for (int turn = 0; (end_ - begin_) / step > 16; ++turn) step *= turn % 2 == 0 ? 5 : 2;
     for (milliseconds at(0); at <= end_; at += step) {
       if (at < begin_) continue;
-      const std::string tenths = at.count() % 1000 == 0 ? "" : "." + std::to_string(at.count() / 100 % 10);
+      const std::string tenths =
+          at.count() % 1000 == 0 ? "" : "." + std::to_string(at.count() / 100 % 10);
       box(x_of(at), lanes_top, 1, bottom - lanes_top, "#e4e4e4");
       text(x_of(at), bottom + 12, std::to_string(at.count() / 1000) + tenths + " s",
            "text-anchor='middle'");
@@ -185,8 +187,8 @@ void Timeline::mark(Duration now, NodeId node, std::string text) {
 void Timeline::draw(std::ostream& out, const Picture& picture) const {
   const Pixels bottom = lanes_top + static_cast<Pixels>(lanes_.size()) * lane_height;
   const Pixels height = bottom + 48;
-  out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << picture_width << "' height='" << height
-      << "' viewBox='0 0 " << picture_width << ' ' << height
+  out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << picture_width << "' height='"
+      << height << "' viewBox='0 0 " << picture_width << ' ' << height
       << "' font-family='sans-serif' font-size='10' fill='#222222'>\n";
   const Duration shown = picture.violation ? shown_before_violation : picture.end;
   Canvas canvas(out, std::max(picture.end - shown, Duration{0}), picture.end);
@@ -195,7 +197,8 @@ void Timeline::draw(std::ostream& out, const Picture& picture) const {
   canvas.axis(bottom);
   Pixels top = lanes_top;
   for (const auto& [id, lane] : lanes_) {
-    canvas.text(8, top + bar_offset + 12, id ? "node " + to_string(id) : "cluster", "font-size='12'");
+    canvas.text(8, top + bar_offset + 12, id ? "node " + to_string(id) : "cluster",
+                "font-size='12'");
     if (const auto spans = lane.spans.find(picture.group); spans != lane.spans.end()) {
       canvas.roles(top, spans->second);
       canvas.phases(top, spans->second);
