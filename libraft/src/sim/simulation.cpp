@@ -120,6 +120,7 @@ void Simulation::safety_phase(const Schedule& schedule) {
     return std::all_of(clients_.begin(), clients_.end(),
                        [](const Clients& clients) { return clients.are_done(); });
   };
+  const Duration patience = std::max<Duration>(profile_.length() + seconds(1), seconds(8));
   std::size_t checked = 0;
   // The operator repairs permanent damage now and then, so that clients make progress.
   while (!checkers_.violation() && (world_.now() - begun < end || !are_done())) {
@@ -134,7 +135,7 @@ void Simulation::safety_phase(const Schedule& schedule) {
     }
     operator_.tend();
     // Time without faults finds little, so clients that were held up do not finish.
-    if (!schedule.empty() && world_.now() - begun > profile_.length() + seconds(1)) break;
+    if (!schedule.empty() && world_.now() - begun > patience) break;
     if (world_.now() - begun > profile_.length() + seconds(60)) break;
   }
   for (Clients& clients : clients_) clients.stop();
