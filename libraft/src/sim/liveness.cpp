@@ -5,9 +5,10 @@
 #include <utility>
 
 #include "core/quorum.hpp"
-#include "sim/damage.hpp"
-#include "sim/priorities.hpp"
-#include "sim/releases.hpp"
+#include "sim/faults/damage.hpp"
+#include "sim/faults/priorities.hpp"
+#include "sim/faults/releases.hpp"
+#include "sim/trials.hpp"
 
 namespace raft::sim {
 namespace {
@@ -60,12 +61,20 @@ Liveness::Liveness(const Parts& parts)
       timeout_(parts.world.profile().group.timing.election_timeout) {}
 
 void Liveness::require(bool is_so, const char* invariant, const std::string& what) {
-  if (!is_so) world_.checkers().violated(invariant, what);
+  if (is_so || is_given_up_) return;
+  is_given_up_ = is_beyond_repair(world_);
+  if (!is_given_up_) world_.violated({}, invariant, what);
 }
 
 void Liveness::judge() {
   const Profile& profile = world_.profile();
-  if (profile.only_core_recovers && choose_core()) {
+  // Healing needs a sound source, and replacing a damaged replica needs the operator.
+  const bool is_undamaged = std::ranges::all_of(world_.ids(), [&](NodeId id) {
+    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) {
+      return item.second.has_struck || !item.second.is_sound();
+    });
+  });
+  if (profile.only_core_recovers && is_undamaged && choose_core()) {
     nemesis_.stop(rest_);
     for (const NodeId id : rest_) strike(id);
     if (profile.core_restarts) {
@@ -77,11 +86,11 @@ void Liveness::judge() {
     nemesis_.stop();
   }
   settle();
+  heals();
   elects();
   commits_soon();
   converges();
-  if (profile.has(Fault::damage) || profile.has(Fault::priorities)) {
-    check_healing(world_);
+  if (profile.has(Fault::priorities) && !has_failed()) {
     check_priorities(world_);
     converges();
   }
@@ -97,6 +106,28 @@ void Liveness::judge() {
   if (profile.fills_leader) fills_leader();
   idles();
   if (profile.takes_snapshots) takes_snapshots();
+  if (profile.has_trial && core_.empty() && !has_failed()) {
+    Trials(world_, operator_, clients_.front().inquiries()).run_one();
+  }
+}
+
+// --- H2, H5 ---
+
+// The operator asks for comparisons, resolves splits, and replaces replicas that cannot heal.
+void Liveness::heals() {
+  const Duration end = world_.now() + 100 * timeout_ + seconds(60);
+  for (const GroupId group : world_.groups()) {
+    for (int round = 0; !has_failed() && !is_sound(world_, group) && world_.now() < end; ++round) {
+      const NodeId leader = world_.leader(group);
+      if (leader && round % 8 == 0) clients_.at(group.value).inquiries().compare(leader);
+      bring_up();
+      world_.run_for(milliseconds(500));
+      is_given_up_ = is_beyond_repair(world_);
+    }
+    if (has_failed() || is_sound(world_, group)) continue;
+    require(false, operator_.has_seen_split() ? "H5" : "H2",
+            "a damaged replica of group " + to_string(group) + " is not repaired");
+  }
 }
 
 // --- the core ---
@@ -580,6 +611,9 @@ void Liveness::idles() {
   if (has_failed()) return;
   // First lets old packets arrive and be answered.
   std::uint64_t told = 0;
+  // A probe and its answer for each pair; two of them may fall into one second.
+  const std::uint64_t nodes = judged().size();
+  const std::uint64_t probes = world_.profile().group.probe_members ? 4 * nodes * (nodes - 1) : 0;
   for (int second = 0; second < quiet_within && !has_failed(); ++second) {
     const std::uint64_t steps = world_.steps();
     const std::uint64_t before = news();
@@ -589,9 +623,9 @@ void Liveness::idles() {
         taken <= idle_steps_per_node_and_second_max * world_.ids().size() * world_.groups().size(),
         "V9", "busy while idle: " + std::to_string(taken) + " events in a second");
     told = news() - before;
-    if (told == 0) return;
+    if (told <= probes) return;
   }
-  require(has_failed() || told == 0, "V9",
+  require(has_failed() || told <= probes, "V9",
           "more than heartbeats while idle: " + std::to_string(told) + " messages in a second");
 }
 

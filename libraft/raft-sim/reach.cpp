@@ -1,0 +1,127 @@
+#include "reach.hpp"
+
+#include <iomanip>
+#include <ostream>
+
+namespace raft_sim {
+namespace {
+
+constexpr std::uint64_t usual_operations = 500;
+constexpr std::uint64_t runs_that_reach_all = 500;
+
+/// Situations that begin alike: each of `ends` follows `beginning`.
+struct Family {
+  std::string beginning;
+  std::vector<std::string> ends;
+};
+
+/// Each of these is reached in at least one run of fifty, so 500 runs miss none by chance.
+std::vector<Family> listed() {
+  return {
+      {"",
+       {"allocation fails",
+        "apply fails",
+        "asleep",
+        "backup verified",
+        "blocked",
+        "campaigning",
+        "capture fails",
+        "commit fails",
+        "commit without space",
+        "copies a wrong state",
+        "elected",
+        "founded on a backup",
+        "founded on a store",
+        "healing",
+        "is trusted",
+        "joining",
+        "joint",
+        "log rots",
+        "read of a wrong state",
+        "reading a capture fails",
+        "receiving",
+        "replaying",
+        "restore fails",
+        "restore without space",
+        "restoring",
+        "snapshot rots",
+        "state becomes unreadable",
+        "state becomes wrong",
+        "stopping",
+        "transferring",
+        "verdict equal",
+        "verdict incomplete",
+        "verdict outvoted",
+        "verdict split"}},
+      {"await end of leadership: ", {"failed", "ok", "stopped", "timed_out"}},
+      {"await leadership: ", {"failed", "ok", "stopped", "timed_out"}},
+      {"await membership: ", {"failed", "ok", "stopped", "timed_out"}},
+      {"backup: ", {"busy", "failed", "no_leader", "ok", "stopped", "timed_out"}},
+      {"bound write: ", {"busy", "failed", "not_leader", "ok", "unknown_outcome"}},
+      {"call while ",
+       {"asleep", "blocked", "campaigning", "elected", "healing", "joining", "joint", "receiving",
+        "replaying", "restoring", "stopping", "transferring"}},
+      {"change: ",
+       {"conflict", "invalid_argument", "ok", "stopped", "storage_full", "timed_out",
+        "unknown_outcome"}},
+      {"comparison: ", {"failed", "healing", "ok", "stopped", "timed_out", "version_too_old"}},
+      {"crash while ",
+       {"asleep", "blocked", "campaigning", "elected", "healing", "joining", "joint", "receiving",
+        "replaying", "restoring", "stopping", "transferring"}},
+      {"failure: ",
+       {"corrupt", "id_taken", "machine_failed", "newer_format", "removed", "storage_failed"}},
+      {"hang while ", {"campaigning", "replaying"}},
+      {"new term while ",
+       {"asleep", "blocked", "campaigning", "elected", "healing", "joining", "joint", "receiving",
+        "replaying", "restoring", "stopping", "transferring"}},
+      {"offer while ", {"joining", "joint", "receiving", "replaying", "restoring"}},
+      {"read while ",
+       {"asleep", "blocked", "campaigning", "elected", "joining", "joint", "receiving", "replaying",
+        "restoring", "stopping", "transferring"}},
+      {"read: ", {"busy", "failed", "healing", "no_leader", "ok", "stopped", "timed_out"}},
+      {"snapshot: ", {"conflict", "ok"}},
+      {"stale read: ", {"failed", "healing", "ok", "stopped"}},
+      {"start refused: ", {"corrupt", "storage_failed", "storage_full"}},
+      {"stop while ",
+       {"campaigning", "elected", "healing", "joining", "joint", "replaying", "stopping"}},
+      {"transfer: ", {"failed", "invalid_argument", "ok", "stopped", "timed_out"}},
+      {"trial: ",
+       {"a minority hangs", "a wrong state is restarted", "a wrong state may be copied",
+        "hours pass", "messages are counted", "requests wait for an election",
+        "the followers stop the group", "the links are slow"}},
+      {"write: ",
+       {"busy", "failed", "healing", "invalid_argument", "no_leader", "ok", "session_expired",
+        "stopped", "storage_full", "timed_out", "too_large", "unknown_outcome", "version_too_old"}},
+  };
+}
+
+}  // namespace
+
+void print_reached(std::ostream& out, const raft::sim::Summary& summary) {
+  out << "  runs that reached\n";
+  bool is_left = true;
+  for (const auto& [situation, runs] : summary.reached) {
+    out << "    " << std::left << std::setw(44) << situation << std::right << std::setw(6) << runs;
+    is_left = !is_left;
+    if (is_left) out << '\n';
+  }
+  if (!is_left) out << '\n';
+}
+
+std::vector<std::string> never_reached(const raft::sim::Options& options,
+                                       const raft::sim::Summary& summary) {
+  if (!options.draws_nodes || options.faults != raft::sim::Options::every_fault() ||
+      options.operations < usual_operations || summary.seeds < runs_that_reach_all) {
+    return {};
+  }
+  std::vector<std::string> missed;
+  for (const Family& family : listed()) {
+    for (const std::string& end : family.ends) {
+      if (!summary.reached.contains(family.beginning + end))
+        missed.push_back(family.beginning + end);
+    }
+  }
+  return missed;
+}
+
+}  // namespace raft_sim
