@@ -157,7 +157,9 @@ TEST_CASE("an unknown error is refused", "[protocol][encoding]") {
   };
   CHECK(is_read(static_cast<std::size_t>(Errc::machine_failed), 1));
   CHECK_FALSE(is_read(static_cast<std::size_t>(Errc::version_too_old), 1));
-  CHECK(is_read(errc_count - 1, 2));
+  CHECK(is_read(static_cast<std::size_t>(Errc::healing), 2));
+  CHECK_FALSE(is_read(errc_count - 1, 2));
+  CHECK(is_read(errc_count - 1, 3));
   CHECK_FALSE(is_read(errc_count, 2));
 }
 

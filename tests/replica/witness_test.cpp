@@ -71,6 +71,13 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
   t.restart(t.follower);
   t.group.run_for(5s);
   CHECK(t.text[t.follower].quarantined == std::vector{right});
+  t.take_down(t.follower);
+  t.fill();
+  t.group.heal();
+  t.restart(t.follower);
+  t.group.run_for(5s);
+  CHECK(t.text[t.follower].quarantined == std::vector{right});
+  CHECK(t.compare(t.leader).verdict == Verdict::split);  // Although all states are equal now.
 }
 
 TEST_CASE("a copy that was confirmed is a witness", "[healing]") {

@@ -82,8 +82,9 @@ struct Integrity {
   /// All replicas hash their state at the same index and compare the digests: see
   /// StateMachine::capture_for_digest(). One that differs from the majority fails with `corrupt`,
   /// or heals, and stays out of service after a restart. A state that came from another member's
-  /// snapshot counts towards that majority only once a comparison has confirmed it. If no majority
-  /// agrees, all go on and report it in Status::comparison.
+  /// snapshot counts towards that majority only once a comparison has confirmed it, if its node
+  /// runs release 0.3 or later. If no majority agrees, all go on and report it in
+  /// Status::comparison.
   bool compare = false;
   /// By the log's clock. 0: only on Group::async_compare().
   Duration compare_every = std::chrono::hours(1);

@@ -51,7 +51,7 @@ enum class Trouble : std::uint8_t {
   no_machine,  ///< It is being restored, or waits for a snapshot.
   full_disk,
   stuck_disk,
-  stuck_machine,
+  stuck_machine,  ///< From here on the load may be the cause, and move with the leader.
   slow_disk,
   slow_machine,
 };

@@ -18,9 +18,9 @@ constexpr Duration full_before_handover = std::chrono::seconds(2);
 // have been quick meanwhile, and not only before.
 constexpr int pace_counts_for = 2;
 constexpr int slow_before_handover = 4;
-constexpr int handovers_forgotten_after = 1200;
+constexpr int handovers_forgotten_after = 240;
 
-constexpr int slow_doublings_max = 6;
+constexpr int slow_doublings_max = 4;
 
 bool is_silent(const Progress& peer, const Outlook& outlook) {
   return peer.is_lost || outlook.now - peer.last_heard >= outlook.election_timeout;
@@ -163,12 +163,14 @@ std::optional<Error> objection_to(NodeId target, const Outlook& outlook) {
 
 Succession::Advice Succession::advise(const Outlook& outlook) {
   const Instant now = outlook.now;
+  if (now - doubled_at_ > handovers_forgotten_after * outlook.election_timeout) doublings_ = 0;
   const std::optional<Trouble> slowness = lasting_slowness(outlook);
+  const Duration stuck_for = outlook.election_timeout * (1 << doublings_);
   const std::pair<bool, Trouble> troubles[] = {
       {!outlook.own.has_machine(), Trouble::no_machine},
       {now - outlook.full_since.value_or(now) >= full_before_handover, Trouble::full_disk},
       {is_disk_stuck_alone(outlook), Trouble::stuck_disk},
-      {is_machine_stuck(outlook), Trouble::stuck_machine},
+      {now - outlook.applying_since.value_or(now) >= stuck_for, Trouble::stuck_machine},
       {slowness.has_value(), slowness.value_or(Trouble::slow_disk)}};
   for (const auto& found : troubles) {
     if (!found.first) continue;
@@ -176,7 +178,7 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
     const NodeId to =
         best_of(outlook, [&](const Progress& peer) { return is_remedy(peer, trouble, outlook); });
     if (!to) continue;
-    if (trouble == slowness) {
+    if (trouble >= Trouble::stuck_machine) {
       doublings_ = std::min(doublings_ + 1, slow_doublings_max);
       doubled_at_ = now;
     }
@@ -197,7 +199,6 @@ std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
   if (!is_slow || has_paused) slow_since_.reset();
   if (!is_slow) return std::nullopt;
   if (!slow_since_) slow_since_ = now;
-  if (now - doubled_at_ > handovers_forgotten_after * timeout) doublings_ = 0;
   if (now - *slow_since_ < timeout * (slow_before_handover << doublings_)) return std::nullopt;
   return has_slow_disk ? Trouble::slow_disk : Trouble::slow_machine;
 }

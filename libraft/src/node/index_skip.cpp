@@ -43,17 +43,11 @@ Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& stor
   return {};
 }
 
-/// The state after all entries of the log, committed or not.
-Result<replica::Capture> capture_whole_log(StateMachine& state, const RecoveredLog& log,
-                                           const storage::LogStore& store,
-                                           storage::SnapshotFiles& files) {
-  replica::Machine machine(state);
+Result<void> load(replica::Machine& machine, const RecoveredLog& log,
+                  const storage::LogStore& store, storage::SnapshotFiles& files) {
   std::optional<SnapshotInfo> newest;
-  Result<void> done = replica::lifecycle::load_machine(
+  return replica::lifecycle::load_machine(
       machine, log, [&](Index index) { return store.read(index, index, 0); }, files, newest);
-  if (done) done = apply_rest(machine, store, log.last);
-  if (!done) return done.error();
-  return machine.capture();
 }
 
 Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::SnapshotFiles& files,
@@ -68,7 +62,11 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
     return Error{Errc::conflict, "node " + to_string(self) + " is not the only member of group " +
                                      to_string(group) + ": recover it first"};
   }
-  Result<replica::Capture> capture = capture_whole_log(state, *log, store, files);
+  replica::Machine machine(state);
+  Result<void> done = load(machine, *log, store, files);
+  if (done) done = apply_rest(machine, store, log->last);
+  if (!done) return done.error();
+  Result<replica::Capture> capture = machine.capture();
   if (!capture) return capture.error();
   const Result<SnapshotMeta> base =
       files.write(skipped(capture->meta), capture->records,
@@ -105,7 +103,6 @@ Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
                    static_cast<std::uint64_t>(std::clamp<std::int64_t>(clock, 0, clock_max)))};
 }
 
-// The old replica is retired first: its store is about to get entries that may never be committed.
 Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Member self,
                            storage::KvEngine& engine, storage::FileSystem& snapshots) {
   storage::LogStore old_store(engine, lost);
@@ -128,9 +125,13 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
     return Error{Errc::corrupt, "a comparison has found this replica's state wrong (" +
                                     old_files.path_of(storage::StateMark::differs) + ")"};
   }
-  if (auto retired = old_files.set_mark(storage::StateMark::retired, true); !retired)
-    return retired;
-  Result<replica::Capture> capture = capture_whole_log(state, *log, old_store, old_files);
+  replica::Machine machine(state);
+  Result<void> done = load(machine, *log, old_store, old_files);
+  // Its store is about to get entries that may never be committed.
+  if (done) done = old_files.set_mark(storage::StateMark::retired, true);
+  if (done) done = apply_rest(machine, old_store, log->last);
+  if (!done) return done;
+  Result<replica::Capture> capture = machine.capture();
   if (!capture) return capture.error();
   if (const Member* former = capture->meta.membership.membership->find(self.id)) {
     self.attributes = former->attributes;

@@ -232,7 +232,8 @@ struct DigestReply {
   InstanceId instance;  ///< Of the sender.
   State state = State::absent;
   std::uint64_t value = 0;
-  bool is_copy = false;  ///< The state is from a peer, and not confirmed yet. Since version 3.
+  bool is_copy = false;   ///< The state is from a peer, and not confirmed yet. Since version 3.
+  bool is_split = false;  ///< The sender knows of a split that is not settled. Since version 3.
 
   bool operator==(const DigestReply&) const = default;
 };

@@ -154,7 +154,7 @@ void Replica::replace_state(const SnapshotInfo& file) {
   }
   comparisons_.abandon();
   machine_.look();
-  if (comparisons_.is_split() && options_.integrity.heal) {
+  if (comparisons_.is_disputed() && options_.integrity.heal) {
     const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
     machine_.handle(lifecycle::TroubleFound{why, true});
   }
@@ -165,7 +165,7 @@ void Replica::restored(const SnapshotInfo& file) {
   const SnapshotMeta& meta = file.meta;
   ++counters_.snapshots_installed;
   RAFT_LOG(ports_.log, info, "installed the snapshot at " + to_string(meta.last));
-  comparisons_.seek_confirmation();
+  comparisons_.state_was_copied();
   snapshots_.file_is_there(file);
   applied_membership_ = meta.membership;
   tell_if_simple_again();

@@ -29,7 +29,8 @@ Comparisons::Comparisons(const GroupOptions& options, core::Core& core, const Po
       ports_(ports),
       files_queue_(files_queue),
       last_at_start_(core.log().last()),
-      marks_(std::move(marks)) {
+      marks_(std::move(marks)),
+      is_original_(!marks_.contains(StateMark::copy)) {
   if (is_split() && integrity_.compare) {
     last_.emplace().verdict = Verdict::split;
     last_ended_at_ = core.now();
@@ -43,8 +44,6 @@ bool Comparisons::begins_at(const Entry& entry) const {
 }
 
 void Comparisons::begin(Capture capture, NodeId trusted) {
-  // A person's word is not lost because the next comparison comes early.
-  if (!trusted && round_) trusted = round_->testimony.trusted;
   abandon();
   const Index index = capture.meta.last.index;
   MembershipPtr members = capture.meta.membership.membership;
@@ -52,6 +51,7 @@ void Comparisons::begin(Capture capture, NodeId trusted) {
   Round& round =
       round_.emplace(Round{index, std::move(members), std::move(own), ports_.driver.now()});
   round.testimony.trusted = trusted;
+  round.testimony.is_split = is_split();
   if (marks_.contains(StateMark::copy)) round.testimony.copies.insert(core_.id());
 }
 
@@ -64,6 +64,11 @@ void Comparisons::abandon() {
 
 void Comparisons::state_may_be_copied() {
   if (integrity_.compare) marks_.insert(StateMark::copy);
+}
+
+void Comparisons::state_was_copied() {
+  is_original_ = is_trusted_ = false;
+  seek_confirmation();
 }
 
 void Comparisons::seek_confirmation() {
@@ -138,7 +143,10 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == period_ || !core_.has_space())) return;
   const bool is_under_way = round_ || appended_ > core_.commit();
-  if (is_under_way || leader.transfer) return;
+  // The next comparison would replace a ruling on members that have yet to draw its conclusions.
+  const bool has_just_ruled = ruling_.trusted && ruling_.index == ended() &&
+                              now - last_ended_at_ < 2 * timing_.election_timeout;
+  if (is_under_way || has_just_ruled || leader.transfer) return;
   if (core_.membership().membership->version.library < 2) return;
   const NodeId trusted = wanted_ ? wanted_->trusted : NodeId{};
   core_.begin_comparison(now, trusted);
@@ -210,11 +218,15 @@ bool Comparisons::ask_others(Round& round, const std::set<NodeId>& connected, In
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
   const auto answer = [&](State state, std::uint64_t value, bool is_copy = false) {
-    send(from, DigestReply{request.index, core_.options().instance, state, value, is_copy});
+    send(from,
+         DigestReply{request.index, core_.options().instance, state, value, is_copy, is_split()});
   };
   const bool is_stuck = core_.health().apply_delay >= 4 * timing_.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    answer(State::known, own->second.value, own->second.is_copy);
+    // An older release would take a copy for a witness.
+    const bool is_told = !own->second.is_copy || ports_.transport.version_with(from) >= 3;
+    is_told ? answer(State::known, own->second.value, own->second.is_copy)
+            : answer(State::absent, 0);
   } else if (round_ && round_->index == request.index &&
              !round_->testimony.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
@@ -238,6 +250,7 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   if (!testimony.digests.emplace(from, digest).second) return;
   if (state == State::healing) testimony.healing.insert(from);
   if (reply.is_copy) testimony.copies.insert(from);
+  testimony.is_split = testimony.is_split || reply.is_split;
 }
 
 // --- results ---
@@ -255,8 +268,10 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const bool is_kept = !is_receiving && !core_.is_restoring();
   if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
     set_mark(StateMark::copy, false);
+    is_original_ = true;
   }
   if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
+  if (testimony.trusted || settled || is_split()) is_trusted_ = testimony.trusted == core_.id();
   if (testimony.trusted) {
     ruling_ = {round.index, testimony.trusted, testimony.digest_of(testimony.trusted).has_value()};
   }
@@ -274,7 +289,7 @@ const char* Comparisons::doubt_after(const Round& round, const StateComparison& 
   const auto may_object = [&](NodeId member) {
     return round.members->is_voter(member) && !round.testimony.healing.contains(member);
   };
-  const bool is_open = result.verdict == Verdict::incomplete && ruling_.trusted != self &&
+  const bool is_open = result.verdict == Verdict::incomplete && !is_trusted_ &&
                        std::ranges::any_of(result.absent, may_object);
   return is_open ? "too few voters confirm its state" : nullptr;
 }

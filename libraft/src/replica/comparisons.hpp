@@ -46,6 +46,7 @@ class Comparisons {
 
   /// A peer's snapshot is on its way, and SnapshotFiles::receive() marks the state as a copy.
   void state_may_be_copied();
+  void state_was_copied();
   /// If the state is a copy, one more comparison is asked for that may confirm it.
   void seek_confirmation();
 
@@ -65,6 +66,8 @@ class Comparisons {
   Index ended() const { return last_ ? last_->index : Index{}; }
   const Ruling& last_ruling() const { return ruling_; }
   bool is_split() const { return marks_.contains(storage::StateMark::split); }
+  /// The state may be the only right one.
+  bool is_disputed() const { return is_split() && is_original_; }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
@@ -108,6 +111,8 @@ class Comparisons {
   SerialQueue& files_queue_;
   const EntryId last_at_start_;
   std::set<storage::StateMark> marks_;
+  bool is_original_;         ///< As StateMark::copy, but only once the snapshot has been restored.
+  bool is_trusted_ = false;  ///< By a person, in a dispute that no later comparison has closed.
   std::optional<Index> confirm_after_;  ///< A comparison above it is to confirm the copy.
   std::optional<Round> round_;
   std::map<Index, OwnDigest> own_digests_;  ///< The newest few, for slower members.

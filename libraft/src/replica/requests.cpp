@@ -298,7 +298,7 @@ void Replica::ask_leader() {
   if (core_.is_leader() && (core_.leader_state()->transfer || healer_)) return;
   std::vector<Ticket> readers;
   ReadRequest question{{}, true};
-  const bool sends_proposals = may_send_proposals();
+  bool sends_proposals = may_send_proposals();
   for (const Ticket ticket : callers_.all(Awaited::leader)) {
     const Caller& caller = callers_.at(ticket);
     const Term term = bound_term(caller);
@@ -310,6 +310,7 @@ void Replica::ask_leader() {
       continue;
     } else if (core_.is_leader()) {
       begin(ticket);
+      if (core_.leader_state()->transfer) sends_proposals = false;
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
       readers.push_back(ticket);
       question.lease = question.lease && read->lease;

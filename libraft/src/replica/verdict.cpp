@@ -68,6 +68,7 @@ std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
   if (const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership)) {
     return ruling;
   }
+  if (testimony.is_split && !testimony.copies.empty()) return std::nullopt;
   std::optional<std::uint64_t> only;
   for (const Member& member : membership.members) {
     if (testimony.healing.contains(member.id)) continue;

@@ -21,6 +21,7 @@ struct Testimony {
       copies{};  ///< Their states may all be the same wrong one: they are no witnesses.
   std::set<NodeId> healing{};  ///< They have no state.
   NodeId trusted{};            ///< A person has said that it is right.
+  bool is_split = false;       ///< Some member knows of an earlier split.
 
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };
@@ -29,7 +30,8 @@ struct Testimony {
 StateComparison judge(const Testimony& testimony, const Membership& membership);
 
 /// The digest that no member can be right to contradict: the trusted member's, that of a majority
-/// of witnesses, or the only one that there is among all members.
+/// of witnesses, or the only one that there is among all members. That copies agree settles no
+/// split: they may have taken the place of the right state.
 std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
                                             const Membership& membership);
 
