@@ -25,6 +25,7 @@
 #include "kvserver/http/http_server.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/caretaker.hpp"
+#include "kvserver/process/cores.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/find_cluster.hpp"
@@ -310,10 +311,11 @@ class App {
     cache_limits.default_ttl = options_.default_ttl;
     cache_ = std::make_unique<Cache>(*backend_, cache_limits);
     service_ = std::make_unique<Service>(*cache_, limits, counters_);
-    // Connections are served where the group runs, so that no request crosses threads.
     server_ = std::make_unique<HttpServer>(
         listener_->take(node_->executor()), *service_, counters_, http_limits,
-        [this](raft::LogLevel level, const std::string& line) { log_.write(level, "http", line); });
+        [this](raft::LogLevel level, const std::string& line) { log_.write(level, "http", line); },
+        io_threads_);
+    if (io_threads_ != 0) log_.info("I/O threads for clients: " + std::to_string(io_threads_));
     server_->set_tls(tls_);
     service_->set_tokens(tokens_);
     service_->set_certified_names(certified_names(tls_));
@@ -414,6 +416,7 @@ class App {
   StoreKind store_kind_ = StoreKind::memory;
   Failure store_damage_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
+  const std::size_t io_threads_ = options_.io_threads.value_or(default_io_threads(usable_cores()));
   const raft::LogWriter log_;
   // Connections count here until the context has dropped the last of them.
   HttpCounters counters_;

@@ -68,46 +68,40 @@ void append_progress(std::string& out, Index index, EventFormat format) {
                                         : text_of("progress", {{"index", index.value}}, format));
 }
 
-void EventWriter::append(std::string& out, const ChangeHistory::EntryPtr& entry,
-                         const KeyFilter& filter, EventFormat format, bool with_values) {
-  const Change* last = nullptr;
-  for (const Change& change : entry->changes) {
-    if (filter.matches(change.key)) last = &change;
-  }
-  for (const Change& change : entry->changes) {
-    if (!filter.matches(change.key)) continue;
-    if (&change == last) {
-      append_id(out, entry->index, format);
-    } else if (format == EventFormat::ndjson) {
-      out.append("{");
-    }
-    if (with_values) {
-      append(out, entry, change, format);
-    } else {
-      out.append(text_of(change, entry->index, format, false));
-    }
-  }
+void append_event_head(std::string& out, std::optional<Index> id, EventFormat format) {
+  if (id) return append_id(out, *id, format);
+  if (format == EventFormat::ndjson) out.append("{");
 }
 
-void EventWriter::append(std::string& out, const ChangeHistory::EntryPtr& entry,
-                         const Change& change, EventFormat format) {
-  if (change.item.size() < value_bytes_min) {
-    out.append(text_of(change, entry->index, format));
-    return;
+EventWriter::Text EventWriter::write(std::string& out, const ChangeHistory::EntryPtr& entry,
+                                     const Change& change, EventFormat format, bool with_value) {
+  if (!with_value || change.item.size() < value_bytes_min) {
+    out.append(text_of(change, entry->index, format, with_value));
+    return nullptr;
   }
-  const auto known = std::find_if(newest_.rbegin(), newest_.rend(), [&](const Event& event) {
-    return event.change == &change && event.format == format;
+  const auto known = std::find_if(events_.rbegin(), events_.rend(), [&](const Event& event) {
+    return event.change == &change && event.format == format && !event.entry.expired();
   });
-  if (known != newest_.rend()) {
-    out.append(known->text);
-    return;
+  if (known != events_.rend()) return known->text;
+  auto text = std::make_shared<std::string>(text_of(change, entry->index, format));
+  events_.push_back({entry, &change, format, text});
+  bytes_ += text->size();
+  make_room();
+  return text;
+}
+
+// Texts that no watcher holds go first. Then those watchers lose theirs who have stalled longest.
+void EventWriter::make_room() {
+  for (auto event = events_.begin(); event != events_.end();) {
+    if (events_.size() <= events_max && bytes_ <= std::min(bytes_max, held_bytes_max_)) return;
+    const bool is_held = event->text.use_count() > 1;
+    if (!is_held) bytes_ -= event->text->size();
+    event = is_held ? std::next(event) : events_.erase(event);
   }
-  newest_.push_back({entry, &change, format, text_of(change, entry->index, format)});
-  out.append(newest_.back().text);
-  bytes_ += newest_.back().text.size();
-  while (newest_.size() > 1 && (newest_.size() > events_max || bytes_ > bytes_max)) {
-    bytes_ -= newest_.front().text.size();
-    newest_.pop_front();
+  while (events_.size() > 1 && bytes_ > held_bytes_max_) {
+    bytes_ -= events_.front().text->size();
+    std::string().swap(*events_.front().text);
+    events_.pop_front();
   }
 }
 

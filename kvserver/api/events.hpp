@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "kvserver/kv/history.hpp"
@@ -25,27 +27,37 @@ void append_overflow(std::string& out, const ChangeHistory& history, EventFormat
 /// however long ago the last change was. No event to a browser, which only remembers the id.
 void append_progress(std::string& out, Index index, EventFormat format);
 
-/// Encodes changes: large ones once for all who read them at about the same time.
+/// Appends what precedes the text of a change. Only the last change of an entry that a watcher gets
+/// has an id: a watcher that goes on after an id misses nothing of its entry.
+void append_event_head(std::string& out, std::optional<Index> id, EventFormat format);
+
+/// Encodes changes: "put" with value, create_index and version, "delete", "expire" or "evict".
+/// Bytes that are no UTF-8 come in base64, as key_base64 and value_base64.
 class EventWriter {
  public:
-  /// Those of an entry that pass the filter: "put" with value, create_index and version, "delete",
-  /// "expire" or "evict". Bytes that are no UTF-8 come in base64, as key_base64 and value_base64.
-  /// Only the last one has an id: a watcher that goes on behind an id misses nothing of its entry.
-  void append(std::string& out, const ChangeHistory::EntryPtr& entry, const KeyFilter& filter,
-              EventFormat format, bool with_values = true);
+  using Text = std::shared_ptr<const std::string>;
+
+  /// Large texts that watchers still hold may take `held_bytes_max` together.
+  explicit EventWriter(std::size_t held_bytes_max = std::size_t{64} << 20)
+      : held_bytes_max_(held_bytes_max) {}
+
+  /// Appends a small event and returns null. Of a large one it returns the text, which all who read
+  /// it at about the same time share. A text that has been held too long becomes empty.
+  Text write(std::string& out, const ChangeHistory::EntryPtr& entry, const Change& change,
+             EventFormat format, bool with_value);
 
  private:
   struct Event {
-    ChangeHistory::EntryPtr entry;
+    std::weak_ptr<const ChangedEntry> entry;  ///< While it lives, no other change has the address.
     const Change* change;
     EventFormat format;
-    std::string text;
+    std::shared_ptr<std::string> text;
   };
 
-  void append(std::string& out, const ChangeHistory::EntryPtr& entry, const Change& change,
-              EventFormat format);
+  void make_room();
 
-  std::deque<Event> newest_;
+  const std::size_t held_bytes_max_;
+  std::deque<Event> events_;  // The oldest first.
   std::size_t bytes_ = 0;
 };
 

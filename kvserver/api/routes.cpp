@@ -183,15 +183,20 @@ std::string_view fixed_part(const Route& route) {
   return route.path.substr(0, route.path.find('{'));
 }
 
-const Route& find_route(Method method, std::string_view path) {
-  static constexpr Route options{"OPTIONS", "*", RouteClass::other, Right::none,
-                                 "",        "",  show_methods};
+const Route* match_route(Method method, std::string_view path) {
   const std::string_view name = to_string(method);
   for (const Route& route : routes()) {
     // No method's name is a part of another one's.
     const bool has_method = !name.empty() && route.methods.find(name) != std::string_view::npos;
-    if (has_method && matches(route, path)) return route;
+    if (has_method && matches(route, path)) return &route;
   }
+  return nullptr;
+}
+
+const Route& find_route(Method method, std::string_view path) {
+  static constexpr Route options{"OPTIONS", "*", RouteClass::other, Right::none,
+                                 "",        "",  show_methods};
+  if (const Route* const route = match_route(method, path)) return *route;
   Problem problem{ProblemCode::not_found, "no such route; GET / lists them"};
   problem.allow = allowed_methods(path);
   if (problem.allow.empty()) throw problem;

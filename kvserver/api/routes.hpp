@@ -54,7 +54,9 @@ std::vector<std::string> words(std::string_view list);
 /// The path before the part that is left to the handler.
 std::string_view fixed_part(const Route& route);
 
-/// The row for a request. Throws a Problem if there is none.
+/// The row for a request. Null: there is none.
+const Route* match_route(Method method, std::string_view path);
+/// The same, and one for OPTIONS. Throws a Problem if there is none.
 const Route& find_route(Method method, std::string_view path);
 
 }  // namespace kv

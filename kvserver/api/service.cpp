@@ -1,9 +1,11 @@
 #include "kvserver/api/service.hpp"
 
+#include <algorithm>
 #include <boost/algorithm/hex.hpp>
 #include <iterator>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "kvserver/api/browser_policy.hpp"
 #include "kvserver/api/refusals.hpp"
@@ -32,11 +34,24 @@ Response redirect_to(const std::string& leader, const Call& call) {
 
 class ServiceDialog final : public Dialog {
  public:
-  ServiceDialog(Service& service, Client& client) : service_(service), client_(client) {}
-
-  Answer serve(Request& request) override {
-    return service_.serve(call_.emplace(request, client_, service_.limits()));
+  ServiceDialog(Service& service, Client& client) : service_(service), client_(client) {
+    order_.let_next_begin = [&client] { client.let_next_write_begin(); };
   }
+
+  Answer serve(std::size_t place, Request& request) override {
+    if (place == calls_.size()) calls_.push_back(std::make_unique<std::optional<Call>>());
+    Call& call = calls_[place]->emplace(request, client_, service_.limits());
+    call.access.order = &order_;
+    // The whole run had arrived before its first barrier began. A request of another run may have
+    // arrived later, and a write in between may not have reached this node's store yet.
+    if (place != 0) {
+      const Access& last = call_at(place - 1).access;
+      if (last.level != raft::ReadLevel::stale) call.access.fresh_at = last.as_of;
+    }
+    return service_.serve(call);
+  }
+
+  void end_run() override { calls_.resize(std::min<std::size_t>(calls_.size(), 1)); }
 
   std::optional<Problem> explain(const std::exception& error) const override {
     const auto* const refusal = dynamic_cast<const Refusal*>(&error);
@@ -44,19 +59,23 @@ class ServiceDialog final : public Dialog {
     return problem_from(*refusal, service_.cache().backend());
   }
 
-  Receipt receipt() const override {
-    const Access& access = call_->access;
+  Receipt receipt(std::size_t place) const override {
+    const Call& call = call_at(place);
+    const Access& access = call.access;
     RaftFields position = service_.position();
     if (access.as_of) position.index = *access.as_of;
     if (access.entry) position.term = access.entry->term;
     if (access.entry) position.index = access.entry->index;
-    return {call_->group, call_->style, access.entry.has_value(), position};
+    return {call.group, call.style, access.entry.has_value(), position};
   }
 
  private:
+  const Call& call_at(std::size_t place) const { return calls_[place]->value(); }
+
   Service& service_;
   Client& client_;
-  std::optional<Call> call_;
+  WriteOrder order_;
+  std::vector<std::unique_ptr<std::optional<Call>>> calls_;  // The first is kept for the next run.
 };
 
 }  // namespace
@@ -84,7 +103,11 @@ Answer Service::serve_or_redirect(Call& call, const Route& route) {
 }
 
 boost::asio::awaitable<Replies> Service::write(Call& call, const Command& command) {
-  auto written = cache_.write(call.writing(), command, call.expected);
+  Access& access = call.writing();
+  // Older releases scope a session to all prefixes, and all nodes must give a retry the same one.
+  const bool has_choice = call.permit.prefixes.size() > 1 && !access.session.client.empty();
+  if (has_choice && cache_.backend().status().version.machine >= 3) call.narrow_session(command);
+  auto written = cache_.write(access, command, call.expected);
   std::string().swap(call.request.body);  // It may be large, and the cache has a copy now.
   return written;
 }
@@ -106,6 +129,12 @@ std::unique_ptr<Dialog> Service::connect(Client& client) {
 bool Service::is_health_check(std::string_view target) const {
   const std::string_view path = target.substr(0, target.find('?'));
   return path == "/livez" || path == "/readyz";
+}
+
+bool Service::is_write(const Request& request) const {
+  const auto target = split_target(request.target);
+  const Route* const route = target ? match_route(request.method, target->path) : nullptr;
+  return route != nullptr && route->right == Right::write;
 }
 
 RaftFields Service::position() const {

@@ -37,6 +37,7 @@ class Service final : public Responder {
 
   std::unique_ptr<Dialog> connect(Client& client) override;
   bool is_health_check(std::string_view target) const override;
+  bool is_write(const Request& request) const override;
   RaftFields position() const override;
   bool draining() const override { return cache_.draining(); }
 

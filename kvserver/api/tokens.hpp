@@ -21,7 +21,7 @@ raft::Result<std::string> read_token(const std::string& file, Right needed);
 
 /// The keys that a request may use.
 struct Permit {
-  std::vector<std::string> prefixes;  ///< Empty: all keys.
+  std::vector<std::string> prefixes;  ///< In the order of the file. Empty: all keys.
   bool is_anonymous = false;          ///< A token might permit more.
 
   /// For a prefix: whether all keys that begin with it are covered.

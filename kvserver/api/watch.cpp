@@ -1,4 +1,5 @@
 // `/v1/watch`: a reply without an end.
+#include <algorithm>
 #include <utility>
 
 #include "kvserver/api/handlers.hpp"
@@ -27,6 +28,12 @@ class WatchStream final : public BodyStream {
   }
 
   More read(std::string& out, std::size_t bytes) override {
+    const std::size_t end = out.size() + bytes;
+    if (text_ && text_->empty()) {
+      watchers_.count_overflow();
+      return More::broken;  // In the middle of an event nothing else can be said.
+    }
+    if (!append_text(out, end)) return More::now;
     if (watchers_.is_closed() || service_.cache().is_cut_off() || !is_allowed()) return More::never;
     const auto page = watchers_.history().read(next_, filter_, bytes);
     if (!page) {
@@ -36,20 +43,49 @@ class WatchStream final : public BodyStream {
     }
     // A client that is cut off before the first change must know already where to go on.
     if (!std::exchange(has_begun_, true)) beat(out);
-    const std::size_t end = out.size() + bytes;
     for (const auto& entry : page->entries) {
-      events_.append(out, entry, filter_, format_, with_values_);
-      next_ = entry->index.next();
-      if (out.size() >= end && entry != page->entries.back()) return More::now;
+      if (!append_entry(out, end, entry)) return More::now;
     }
     next_ = page->next;
     return page->at_end ? More::later : More::now;
   }
 
-  void beat(std::string& out) override { append_progress(out, next_.prev(), format_); }
+  void beat(std::string& out) override {
+    if (!text_) append_progress(out, next_.prev(), format_);
+  }
   bool is_endless() const override { return true; }
 
  private:
+  // Both return false if `out` has reached `end` before all was appended.
+  bool append_entry(std::string& out, std::size_t end, const ChangeHistory::EntryPtr& entry) {
+    const auto& changes = entry->changes;
+    std::size_t count = changes.size();  // Up to the last one that passes the filter.
+    while (count > 0 && !filter_.matches(changes[count - 1].key)) --count;
+    next_ = entry->index;
+    for (std::size_t at = next_change_; at < count; ++at) {
+      if (!filter_.matches(changes[at].key)) continue;
+      if (out.size() >= end) return false;
+      const bool is_last = at + 1 == count;
+      append_event_head(out, is_last ? std::optional(entry->index) : std::nullopt, format_);
+      text_ = events_.write(out, entry, changes[at], format_, with_values_);
+      next_change_ = is_last ? 0 : at + 1;
+      if (is_last) next_ = entry->index.next();
+      if (!append_text(out, end)) return false;
+    }
+    return true;
+  }
+
+  bool append_text(std::string& out, std::size_t end) {
+    if (!text_) return true;
+    const std::size_t bytes = std::min(text_->size() - text_sent_, end - std::min(end, out.size()));
+    out.append(*text_, text_sent_, bytes);
+    text_sent_ += bytes;
+    if (text_sent_ < text_->size()) return false;
+    text_.reset();
+    text_sent_ = 0;
+    return true;
+  }
+
   // Asks again whenever the tokens have been reloaded.
   bool is_allowed() {
     if (std::exchange(tokens_, service_.tokens()) == service_.tokens()) return true;
@@ -67,6 +103,9 @@ class WatchStream final : public BodyStream {
   EventWriter& events_;
   const KeyFilter filter_;
   Index next_;
+  std::size_t next_change_ = 0;  // In the entry at `next_`.
+  EventWriter::Text text_;       // Of a large event that is sent in parts; else null.
+  std::size_t text_sent_ = 0;
   const EventFormat format_;
   const bool with_values_;
   bool has_begun_ = false;

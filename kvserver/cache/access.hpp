@@ -6,6 +6,7 @@
 #include <optional>
 
 #include <libraft/request.hpp>
+#include "kvserver/cache/write_order.hpp"
 
 namespace kv {
 
@@ -18,6 +19,10 @@ class Access {
   raft::ReadLevel level = raft::ReadLevel::linearizable;
   raft::Session session;  ///< Makes a write exactly-once. An empty client: none.
   raft::Duration timeout = std::chrono::seconds(5);
+  WriteOrder* order = nullptr;  ///< Null: the client has one write under way at a time.
+  /// The `as_of` of the client's last operation, if that was a read whose barrier began after this
+  /// one had arrived. This one then needs no barrier of its own.
+  std::optional<raft::Index> fresh_at;
 
   // Set by the cache.
   std::optional<raft::EntryId> entry;  ///< The entry that has carried out the write.

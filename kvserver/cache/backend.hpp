@@ -50,6 +50,9 @@ class Backend {
   /// What this node has applied. It outlives the backend.
   virtual Store& store() = 0;
 
+  /// False while this node has yet to find its cluster or to read its log. Reads wait for that.
+  virtual bool has_group() const = 0;
+  /// Hands the command to libraft before it first suspends, which keeps the order of commands.
   virtual Task<raft::Applied> propose(Bytes command, raft::ProposeOptions options) = 0;
   /// Calls `look` once the store is as fresh as the level asks for: on this executor if it is in
   /// memory, else where it may wait for the disk.

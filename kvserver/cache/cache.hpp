@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include <libraft/session_pool.hpp>
 #include "kvserver/cache/access.hpp"
 #include "kvserver/cache/backend.hpp"
 #include "kvserver/cache/facts.hpp"
@@ -116,7 +117,7 @@ class Cache {
   Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
   Awaitable<Backup> back_up(Access& access);
 
-  // Writes: writes.cpp.
+  // Writes: writes.cpp, and proposals.cpp for their order.
 
   /// The time to live for a put or an increment. An explicit 0 stays: it means for ever.
   raft::Duration ttl_of(std::optional<raft::Duration> asked) const {
@@ -174,7 +175,8 @@ class Cache {
     std::vector<std::pair<std::size_t, Bytes>> reads;  ///< Place and key of each get and touch.
     bool is_evictable = false;                         ///< It writes a key that may be evicted.
     bool frees_space = false;
-    Fingerprint fingerprint;  ///< If the client has named a session.
+    bool lets_next_begin = true;  ///< It takes one entry, and its reply is small.
+    Fingerprint fingerprint;      ///< If the client has named a session.
     bool sends_fingerprint = false;
   };
 
@@ -193,6 +195,7 @@ class Cache {
     Access::Clock::time_point shown_until{};
   };
 
+  raft::ReadLevel level_for(const Access& access) const;
   void count_lookup(const Bytes& key, const std::optional<Item>& item);
   Awaitable<> scan(Access& access, const Look& look);
   Awaitable<> wait_for_key(const Bytes& key, Index from, const Poll& poll);
@@ -210,6 +213,13 @@ class Cache {
   bool is_known_to_fit(std::uint64_t growth, const State& state) const;
   Awaitable<> refuse_if_growing(Access& access, BytesView command, const Shape& shape);
   Awaitable<> read_values_again(Access& access, const Shape& shape, Replies& replies);
+  void count_reads(const Shape& shape, const Replies& replies, Index entry);
+  Awaitable<> mark_read_keys();
+
+  Backend::Task<raft::Applied> submit(Access& access, Bytes command, const Shape& shape);
+  Backend::Task<raft::Applied> forward(Access& access, Bytes command, raft::ProposeOptions options);
+  static void count_answer(const Access& access);
+  Awaitable<> read_after_earlier_writes(Access& access, const Look& look);
 
   Backend& backend_;
   Store& store_;
@@ -222,6 +232,11 @@ class Cache {
   std::atomic<std::uint64_t> hits_{0};
   std::atomic<std::uint64_t> misses_{0};
   ReadMarks read_marks_;
+  // Evictable keys that entries up to `last_reader_` have read, until they are in `read_marks_`.
+  std::vector<Bytes> unmarked_;
+  Index last_reader_;
+  bool is_marking_ = false;
+  raft::SessionPool sessions_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
   Room room_;

@@ -70,22 +70,11 @@ asio::awaitable<raft::Duration> GroupBackend::wait_for_group(raft::Duration limi
 }
 
 Backend::Task<raft::Applied> GroupBackend::propose(Bytes command, raft::ProposeOptions options) {
-  if (group_ == nullptr) options.deadline = co_await wait_for_group(options.deadline);
   if (group_ == nullptr) co_return raft::Errc::no_leader;
-  // What a leader has begun ends with it, and so do its clients' connections.
-  const Position where = position();
-  const bool is_numbered_here = options.session.client.empty() && where.leader != where.self;
-  raft::Session session;
-  if (is_numbered_here) options.session = session = sessions_.take();
   auto [error, applied] =
       co_await group_->async_propose(std::move(command), std::move(options), as_results);
-  if (!error) {
-    if (is_numbered_here) sessions_.give_back(std::move(session));
-    co_return std::move(applied);
-  }
-  // The client knows nothing of a session that it did not name. Others have taken its place.
-  const bool is_crowded = is_numbered_here && error == raft::Errc::session_expired;
-  co_return is_crowded ? raft::Error{raft::Errc::busy} : result_of(error).error();
+  if (error) co_return result_of(error).error();
+  co_return std::move(applied);
 }
 
 asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration deadline,

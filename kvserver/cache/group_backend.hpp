@@ -5,7 +5,6 @@
 #include <chrono>
 #include <string>
 
-#include <libraft/session_pool.hpp>
 #include "kvserver/cache/backend.hpp"
 
 namespace kv {
@@ -25,6 +24,7 @@ class GroupBackend final : public Backend {
   Position position() const override;
   std::string client_address(raft::NodeId id) const override;
   Store& store() override { return store_; }
+  bool has_group() const override { return group_ != nullptr; }
   Task<raft::Applied> propose(Bytes command, raft::ProposeOptions options) override;
   boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
                                     Look look) override;
@@ -52,8 +52,6 @@ class GroupBackend final : public Backend {
   Store& store_;
   const FreeBytes free_bytes_;
   const boost::asio::any_io_executor executor_;
-
-  raft::SessionPool sessions_;
 
   boost::asio::thread_pool readers_{2};
   // A whole Status is several kilobytes: too much to copy for the four numbers in a reply's head.

@@ -1,7 +1,9 @@
 // Reads of the cache: their freshness, their deadlines, and who may wait for changes.
 #include <algorithm>
 #include <boost/asio/as_tuple.hpp>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
+#include <boost/asio/detached.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <utility>
@@ -17,6 +19,10 @@ constexpr std::size_t page_bytes = std::size_t{1} << 20;
 constexpr long backups_max = 4;
 // The leader's entries let a key expire within this time, if the log can be written.
 constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
+
+// Beyond so many keys that wait for their read marks, further ones get none.
+constexpr std::size_t unmarked_max = 1024;
+constexpr auto marking_patience = std::chrono::seconds(1);
 
 // A page ends when it has passed over so many keys in folders, and the next one skips the rest.
 constexpr std::size_t folded_max = 10'000;
@@ -102,11 +108,17 @@ raft::Result<void> look_up(const Store& store, Lookup& lookup) {
 
 }  // namespace
 
+// A store that is being replaced may have gone back since the barrier.
+raft::ReadLevel Cache::level_for(const Access& access) const {
+  const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
+  return is_fresh ? raft::ReadLevel::stale : access.level;
+}
+
 // No coroutine, and a closure that std::function holds without an allocation: each would make a
 // read about a tenth dearer.
 Cache::Awaitable<> Cache::get(Lookup& lookup) {
   Access& access = lookup.access;
-  return backend_.read(access.level, access.time_left(), [this, &lookup](const Store& store) {
+  return backend_.read(level_for(access), access.time_left(), [this, &lookup](const Store& store) {
     auto found = look_up(store, lookup);
     if (found && lookup.item) refuse_if_overdue(lookup.item->expires);
     if (found) count_lookup(lookup.key, lookup.item);
@@ -180,7 +192,7 @@ Cache::Awaitable<Listing> Cache::get(Access& access, std::vector<Bytes> keys) {
     listing.items = *std::move(items);
     return {};
   };
-  co_await backend_.read(access.level, access.time_left(), look);
+  co_await backend_.read(level_for(access), access.time_left(), look);
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     if (const auto& item = listing.items[at]) refuse_if_overdue(item->expires);
     count_lookup(listing.keys[at], listing.items[at]);
@@ -206,9 +218,50 @@ void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
+// A touch and a get in a batch are reads too. Far from the limit the log does not record them.
+void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry) {
+  for (const auto& [at, key] : shape.reads) {
+    if (replies[at].ttl.count() == 0 || unmarked_.size() >= unmarked_max) continue;
+    unmarked_.push_back(key);
+    last_reader_ = std::max(last_reader_, entry);
+  }
+  if (unmarked_.empty() || std::exchange(is_marking_, true)) return;
+  asio::co_spawn(backend_.executor(), mark_read_keys(), asio::detached);
+}
+
+// A mark names its key's deadline, which a follower's store has only a moment after the reply. One
+// that is lost only makes a key look less used.
+Cache::Awaitable<> Cache::mark_read_keys() {
+  while (!unmarked_.empty()) {
+    const std::vector<Bytes> keys = std::exchange(unmarked_, {});
+    try {
+      if (store_.applied() < last_reader_) {
+        co_await backend_.read(raft::ReadLevel::linearizable, marking_patience, {});
+      }
+      auto until = Access::Clock::now() + turn;
+      for (const Bytes& key : keys) {
+        const Look look = [this, &key](const Store& store) -> raft::Result<void> {
+          const auto found = store.get(key);
+          if (!found) return found.error();
+          const std::optional<Item>& item = *found;
+          if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
+          return {};
+        };
+        co_await backend_.read(raft::ReadLevel::stale, marking_patience, look);
+        if (Access::Clock::now() < until) continue;
+        co_await asio::post(backend_.executor(), asio::deferred);
+        until = Access::Clock::now() + turn;
+      }
+    } catch (const Refusal&) {
+      unmarked_.clear();
+    }
+  }
+  is_marking_ = false;
+}
+
 Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listing::Shown shown,
                                       std::size_t limit, BytesView delimiter) {
-  if (access.level != raft::ReadLevel::stale) {
+  if (level_for(access) != raft::ReadLevel::stale) {
     co_await backend_.read(access.level, access.time_left(), {});
   }
   Listing listing;

@@ -141,6 +141,7 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
     if (operation.kind == Kind::get || operation.kind == Kind::touch) {
       shape.reads.emplace_back(at, operation.key);
     }
+    if (!shape.reads.empty() || operation.kind == Kind::erase_prefix) shape.lets_next_begin = false;
   }
   if (!access.session.client.empty()) {
     shape.fingerprint = fingerprint_of(command, any_of);
@@ -152,6 +153,7 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
+  if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
   // This node may not have heard yet that the version was raised. Without space it cannot learn
   // that, but still forwards writes.
   if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
@@ -170,10 +172,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
       (shape.is_evictable && !is_known_to_fit(growth_max_of(command, shape.operations), state))) {
     co_await refuse_if_growing(access, command, shape);
   }
-  raft::ProposeOptions options(access.session, access.time_left());
-  options.machine_version = shape.version;
-  options.frees_space = shape.frees_space;
-  const auto applied = co_await backend_.propose(std::move(command), std::move(options));
+  const auto applied = co_await submit(access, std::move(command), shape);
+  count_answer(access);
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
   if (const Fingerprint first = fingerprint_in(applied->reply);
       first && first != shape.fingerprint) {
@@ -194,6 +194,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
       access.entry = raft::EntryId{applied->id.term, reply.change_index};
     }
   }
+  count_reads(shape, *replies, applied->id.index);
   if (std::ranges::any_of(*replies, &Reply::lacks_value)) {
     co_await read_values_again(access, shape, *replies);
   }
@@ -213,7 +214,7 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, Finge
     }
     return {};
   };
-  co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
+  co_await read_after_earlier_writes(access, look);
   command = encode(decoded, fingerprint);
 }
 
@@ -246,8 +247,8 @@ Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command, c
     return {};
   };
   co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-  // A node that lags must not refuse what an acknowledged deletion has made room for.
-  if (!fits) co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
+  // A node that lags must not refuse what an earlier deletion has made room for.
+  if (!fits) co_await read_after_earlier_writes(access, look);
   room_ = room;
   if (fits) co_return;
   if (state.full == 0)

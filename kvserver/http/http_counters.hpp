@@ -1,7 +1,8 @@
-// What the HTTP server counts. Plain numbers, touched on the server's executor only.
+// What the HTTP server counts.
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -18,18 +19,25 @@ inline constexpr std::size_t route_class_count = 8;
 /// "plain", "kv", ...
 std::string_view to_string(RouteClass);
 
+/// The totals are all that I/O threads share. The rest is for the service's executor only.
 struct HttpCounters {
+  using Total = std::atomic<std::uint64_t>;
+
   /// How many there were of each status.
   std::array<std::map<unsigned, std::uint64_t>, route_class_count> replies;
-  std::uint64_t connections_open = 0;
-  std::uint64_t connections_accepted = 0;
-  std::uint64_t connections_refused = 0;  ///< Above the cap.
-  std::uint64_t connections_idle = 0;     ///< Closed because nothing came.
-  std::uint64_t connections_slow = 0;     ///< Cut: a head, body or reply took too long.
-  std::uint64_t body_bytes_inflight = 0;  ///< Bodies being received or waiting for their entry.
-  std::uint64_t reply_bytes_unsent = 0;   ///< Replies that clients have not taken yet.
-  std::uint64_t bytes_received = 0;
-  std::uint64_t bytes_sent = 0;
+  Total connections_open = 0;
+  Total connections_arriving = 0;  ///< Accepted, and on their way to an I/O thread.
+  Total connections_regular = 0;   ///< Open, and no spare ones.
+  Total connections_unended = 0;   ///< Their clients may still get something.
+  Total connections_accepted = 0;
+  Total connections_refused = 0;  ///< Above the cap.
+  Total connections_idle = 0;     ///< Closed because nothing came.
+  Total connections_slow = 0;     ///< Cut: a head, body or reply took too long.
+  Total requests_pipelined = 0;   ///< Unanswered, and not the first of their run.
+  Total body_bytes_inflight = 0;  ///< Bodies being received or waiting for their entry.
+  Total reply_bytes_unsent = 0;   ///< Replies that clients have not taken yet.
+  Total bytes_received = 0;
+  Total bytes_sent = 0;
   CertificateExpiry certificate;
 
   void count(RouteClass route, unsigned status) {

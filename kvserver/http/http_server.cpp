@@ -6,10 +6,10 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <ctime>
-#include <random>
 #include <set>
 #include <utility>
+
+#include "kvserver/http/io_loop.hpp"
 
 namespace kv {
 namespace {
@@ -21,6 +21,8 @@ using boost::system::error_code;
 // The log and the keys keep up to 256 files open each; the rest is for snapshots and other nodes.
 constexpr std::size_t kept_descriptors = 640;
 constexpr auto accept_backoff = std::chrono::milliseconds(100);
+// Connections that busy I/O threads have yet to take hold descriptors beyond the cap.
+constexpr std::uint64_t arriving_max = 32;
 
 raft::Error listen_error(const raft::Address& address, const std::string& why) {
   return {raft::Errc::invalid_argument, "cannot listen on " + to_string(address) + ": " + why};
@@ -80,16 +82,17 @@ HttpLimits within(HttpLimits limits, std::size_t descriptors_max) {
 
 class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(Acceptors acceptors, HttpShared* shared)
-      : acceptors_(std::move(acceptors)),
-        sweep_timer_(acceptors_.front().get_executor()),
-        shared_(shared) {
-    // Unique enough to find a request in the logs of several nodes and lives.
-    shared_->next_request_id = std::uint64_t{std::random_device{}()} << 32;
-    tell_time();
+  Impl(Acceptors acceptors, std::shared_ptr<const HttpSetup> setup, std::size_t io_threads)
+      : acceptors_(std::move(acceptors)), setup_(std::move(setup)) {
+    while (loops_.size() < std::max<std::size_t>(io_threads, 1)) {
+      loops_.push_back(std::make_unique<IoLoop>(setup_, io_threads));
+    }
   }
 
-  HttpShared& shared() { return *shared_; }
+  void set_tls(const HttpTls& tls) {
+    setup_->counters.certificate = first_expiry(tls);
+    for (const auto& loop : loops_) loop->set_tls(tls);
+  }
 
   void start() {
     for (tcp::acceptor& acceptor : acceptors_) {
@@ -98,25 +101,22 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
       };
       asio::co_spawn(acceptor.get_executor(), accept_all, asio::detached);
     }
-    sweep();
   }
 
-  void stop_accepting() {
+  void drain() {
     error_code ignored;
     for (tcp::acceptor& acceptor : acceptors_) acceptor.close(ignored);
+    for (const auto& loop : loops_) loop->drain();
   }
 
+  // In this order: a connection is counted as unended before it has arrived.
   bool has_ended() const {
-    return std::all_of(connections_.begin(), connections_.end(),
-                       [](const auto& connection) { return connection->has_ended(); });
+    return setup_->counters.connections_arriving == 0 && setup_->counters.connections_unended == 0;
   }
 
   void close() {
-    stop_accepting();
-    sweep_timer_.cancel();
-    for (const auto& connection : connections_) connection->close();
-    connections_.clear();
-    spares_.clear();
+    drain();
+    loops_.clear();
   }
 
  private:
@@ -125,108 +125,48 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     while (acceptor.is_open()) {
       auto [error, socket] = co_await acceptor.async_accept(asio::as_tuple(asio::use_awaitable));
       if (!acceptor.is_open()) co_return;
-      if (!error) {
-        admit(std::move(socket));
-        continue;
-      }
-      warn("cannot accept a connection: " + error.message());
-      if (!is_shortage(error)) continue;
-      // Trying again at once would spin: the connection that cannot be taken stays in the queue.
-      pause.expires_after(accept_backoff);
-      co_await pause.async_wait(asio::as_tuple(asio::use_awaitable));
-    }
-  }
-
-  void admit(tcp::socket socket) {
-    HttpCounters& counters = shared_->counters;
-    ++counters.connections_accepted;
-    std::erase_if(spares_, [](const auto& spare) { return spare->is_closed(); });
-    const std::uint64_t open = counters.connections_open - spares_.size();
-    const bool is_spare = open >= shared_->limits.connections_max && !close_idle();
-    connections_.push_back(serve_client(std::move(socket), shared_, is_spare));
-    if (!is_spare) return;
-    warn("refusing connections: " + std::to_string(open) + " are open");
-    if (spares_.size() >= shared_->limits.spare_connections_max) {
-      spares_.front()->close();
-      spares_.erase(spares_.begin());
-    }
-    spares_.push_back(connections_.back());
-  }
-
-  // Of all connections at rest, the one that has rested longest makes room, if that is not a
-  // moment.
-  bool close_idle() {
-    HttpSession* oldest = nullptr;
-    auto since = shared_->now - shared_->limits.rest_min;
-    for (const auto& connection : connections_) {
-      const auto idle = connection->idle_since();
-      if (!idle || *idle > since) continue;
-      oldest = connection.get();
-      since = *idle;
-    }
-    if (oldest == nullptr) return false;
-    ++shared_->counters.connections_idle;
-    oldest->close();
-    return true;
-  }
-
-  // One timer for all connections: setting one per request costs more than answering a read.
-  void sweep() {
-    tell_time();
-    std::size_t at = 0;
-    while (at < connections_.size()) {
-      connections_[at]->check_deadline();
-      if (connections_[at]->is_closed()) {
-        connections_[at] = std::move(connections_.back());
-        connections_.pop_back();
+      if (error) {
+        warn("cannot accept a connection: " + error.message());
       } else {
-        ++at;
+        loops_[setup_->counters.connections_accepted++ % loops_.size()]->admit(std::move(socket));
+      }
+      // Trying again at once would spin: the connection that cannot be taken stays in the queue.
+      if (is_shortage(error)) {
+        pause.expires_after(accept_backoff);
+        co_await pause.async_wait(asio::as_tuple(asio::use_awaitable));
+      }
+      while (acceptor.is_open() && setup_->counters.connections_arriving >= arriving_max) {
+        pause.expires_after(std::chrono::milliseconds(1));
+        co_await pause.async_wait(asio::as_tuple(asio::use_awaitable));
       }
     }
-    sweep_timer_.expires_after(shared_->limits.sweep);
-    sweep_timer_.async_wait([self = shared_from_this()](error_code cancelled) {
-      if (!cancelled) self->sweep();
-    });
-  }
-
-  void tell_time() {
-    shared_->now = HttpShared::Clock::now();
-    const std::time_t second = std::time(nullptr);
-    if (second == second_) return;
-    second_ = second;
-    shared_->common_fields = common_fields(second);
   }
 
   void warn(const std::string& line) {
-    if (shared_->now - warned_ < std::chrono::seconds(1)) return;
-    warned_ = shared_->now;
-    shared_->log(raft::LogLevel::warning, line);
+    const auto now = HttpShared::Clock::now();
+    if (now - warned_ < std::chrono::seconds(1)) return;
+    warned_ = now;
+    setup_->log(raft::LogLevel::warning, line);
   }
 
   Acceptors acceptors_;
-  asio::steady_timer sweep_timer_;
-  const std::shared_ptr<HttpShared> shared_;
+  const std::shared_ptr<const HttpSetup> setup_;
+  std::vector<std::unique_ptr<IoLoop>> loops_;
   HttpShared::Clock::time_point warned_{};
-  std::time_t second_ = 0;
-  /// Open ones, those that are being refused, and closed ones until the next sweep.
-  std::vector<std::shared_ptr<HttpSession>> connections_;
-  /// Of them, those above the cap, oldest first.
-  std::vector<std::shared_ptr<HttpSession>> spares_;
 };
 
 HttpServer::HttpServer(Acceptors acceptors, Responder& service, HttpCounters& counters,
-                       const HttpLimits& limits, HttpLog log)
-    : impl_(std::make_shared<Impl>(std::move(acceptors),
-                                   new HttpShared{service, counters, limits, std::move(log)})) {}
+                       const HttpLimits& limits, HttpLog log, std::size_t io_threads) {
+  auto setup = std::make_shared<const HttpSetup>(
+      HttpSetup{service, acceptors.front().get_executor(), counters, limits, std::move(log)});
+  impl_ = std::make_shared<Impl>(std::move(acceptors), std::move(setup), io_threads);
+}
 
 HttpServer::~HttpServer() { close(); }
 
-void HttpServer::set_tls(HttpTls tls) {
-  impl_->shared().counters.certificate = first_expiry(tls);
-  impl_->shared().tls = std::move(tls);
-}
+void HttpServer::set_tls(const HttpTls& tls) { impl_->set_tls(tls); }
 void HttpServer::start() { impl_->start(); }
-void HttpServer::drain() { impl_->stop_accepting(); }
+void HttpServer::drain() { impl_->drain(); }
 bool HttpServer::has_ended() const { return impl_->has_ended(); }
 void HttpServer::close() { impl_->close(); }
 

@@ -1,4 +1,4 @@
-// Accepts client connections and watches their deadlines.
+// Accepts client connections and hands them to the I/O loops.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -11,7 +11,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/settings.hpp>
-#include "kvserver/http/session.hpp"
+#include "kvserver/http/http_shared.hpp"
 
 namespace kv {
 
@@ -40,19 +40,21 @@ class HttpListener {
 /// is for files and other nodes.
 HttpLimits within(HttpLimits limits, std::size_t descriptors_max);
 
-/// Serves on one executor, a strand or a thread, where all members are called, too.
+/// The service runs on the acceptors' executor, a strand or a thread, where all members are called,
+/// too.
 class HttpServer {
  public:
-  /// The service and the counters outlive it, and all connections.
+  /// The service and the counters outlive it, and all connections. Sockets, TLS, parsing and
+  /// formatting are done by `io_threads` threads; if 0, on the service's executor.
   HttpServer(Acceptors acceptors, Responder& service, HttpCounters& counters,
-             const HttpLimits& limits, HttpLog log);
+             const HttpLimits& limits, HttpLog log, std::size_t io_threads = 0);
   /// Closes everything. Handlers that are still queued then do nothing.
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
   /// For connections that begin from now on. Null: plain HTTP.
-  void set_tls(HttpTls tls);
+  void set_tls(const HttpTls& tls);
 
   void start();
 
@@ -61,7 +63,8 @@ class HttpServer {
   /// Whether every client has got all that it will get.
   bool has_ended() const;
 
-  /// Closes all connections at once.
+  /// Closes all connections at once and joins the I/O threads. The state of their connections is
+  /// freed in the executor's next turn.
   void close();
 
  private:

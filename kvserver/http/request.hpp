@@ -49,13 +49,16 @@ struct Request {
   bool is_encrypted = false;  ///< It came over TLS.
 };
 
-/// The connection that a request came from, as a handler sees it that waits for long.
+/// The connection that a request came from, as its handler sees it.
 class Client {
  public:
   virtual ~Client() = default;
   /// Calls `leave`, should the client go before its reply comes. Null: not any more. False: it has
   /// gone already.
   virtual bool on_leaving(std::function<void()> leave) = 0;
+  /// The present write has its place in the order of writes, so the client's next one may begin
+  /// once the handler suspends.
+  virtual void let_next_write_begin() {}
 };
 
 }  // namespace kv

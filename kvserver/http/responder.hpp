@@ -2,6 +2,7 @@
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
+#include <cstddef>
 #include <exception>
 #include <memory>
 #include <optional>
@@ -14,11 +15,12 @@
 
 namespace kv {
 
-/// Answers the requests of one connection, one after the other. It holds the state of the present
-/// request, so that a request needs no memory of its own for that.
+/// Answers the requests of one connection, run by run. All requests of a run have arrived
+/// completely before the first is served, and `place` counts them from 0. It holds their state, so
+/// that a run of one request needs no memory of its own for that.
 class Dialog {
  public:
-  /// What the connection has to know of the present request beside its reply.
+  /// What the connection has to know of a request beside its reply.
   struct Receipt {
     RouteClass group = RouteClass::other;
     Style style = Style::json;  ///< Of an error's reply.
@@ -28,22 +30,28 @@ class Dialog {
 
   virtual ~Dialog() = default;
 
-  /// The request is valid until the reply. May throw, here or while it is awaited.
-  virtual boost::asio::awaitable<Response> serve(Request& request) = 0;
+  /// Called in the order of the places, once all earlier requests are answered; for a write also
+  /// after Client::let_next_write_begin(). The request is valid until the reply. May throw, here or
+  /// while it is awaited.
+  virtual boost::asio::awaitable<Response> serve(std::size_t place, Request& request) = 0;
   /// What an exception of serve() other than a Problem means. Absent: it is unexpected.
   virtual std::optional<Problem> explain(const std::exception& error) const = 0;
-  virtual Receipt receipt() const = 0;
+  virtual Receipt receipt(std::size_t place) const = 0;
+  /// All requests of the run are answered.
+  virtual void end_run() = 0;
 };
 
-/// Used on the server's executor only.
+/// Used on the server's executor only, unless a function says otherwise.
 class Responder {
  public:
   virtual ~Responder() = default;
 
   /// For a new connection, which outlives the result.
   virtual std::unique_ptr<Dialog> connect(Client& client) = 0;
-  /// Whether a request is answered even when there are too many connections.
+  /// Whether a request is answered even when there are too many connections. Any thread.
   virtual bool is_health_check(std::string_view target) const = 0;
+  /// Whether a request may begin while earlier writes are under way. Any thread.
+  virtual bool is_write(const Request& request) const = 0;
   /// For replies to what is no request.
   virtual RaftFields position() const = 0;
   /// Whether connections are to end with their present reply.

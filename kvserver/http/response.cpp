@@ -88,7 +88,7 @@ void append_response(std::string& out, const Response& response, const Envelope&
   out.append(http::obsolete_reason(http::int_to_status(response.status)));
   out.append("\r\n").append(envelope.common_fields);
   if (may_have_body(response.status)) {
-    if (response.stream == nullptr) {
+    if (!envelope.has_stream) {
       append_field(out, "Content-Length: ", response.body.size());
     } else if (!envelope.http_1_0) {
       out.append("Transfer-Encoding: chunked\r\n");
@@ -112,7 +112,7 @@ void append_response(std::string& out, const Response& response, const Envelope&
     out.append("Connection: close\r\n");
   }
   // Else nginx holds a reply without a length back until it has enough of it.
-  if (response.stream) out.append("X-Accel-Buffering: no\r\n");
+  if (envelope.has_stream) out.append("X-Accel-Buffering: no\r\n");
   out.append("\r\n");
   if (!envelope.head_only && may_have_body(response.status)) out.append(response.body);
 }

@@ -86,6 +86,7 @@ struct Envelope {
   /// Absent: the connection ends with this reply. Else after so long without a request.
   std::optional<std::chrono::seconds> keep_alive;
   bool http_1_0 = false;
+  bool has_stream = false;  ///< The body follows in parts.
 };
 
 /// The header fields that are the same in all replies of a second, as whole lines.

@@ -138,6 +138,12 @@ std::string read_priority(const std::string& text, Options& to) {
   return expect(priority && *priority <= 1000, "a number from 0 to 1000 is meant");
 }
 
+std::string read_io_threads(const std::string& text, Options& to) {
+  const auto threads = raft::parse_number(text);
+  if (threads) to.io_threads = *threads;
+  return expect(threads && *threads <= 64, "a number from 0 to 64 is meant");
+}
+
 std::string read_join(const std::string& text, Options& to) {
   to.join_wait = input::word(text) == "wait";
   if (to.join_wait) return {};
@@ -257,6 +263,9 @@ constexpr Flag flags[] = {
      "address that other nodes dial; default: --raft"},
     {"idle-timeout", "75s", read_duration<&Options::idle_timeout, 100, 86'400'000>,
      "how long an idle client connection stays open"},
+    {"io-threads", "", read_io_threads,
+     "threads for the clients' sockets, TLS and HTTP; default: two fewer than the usable cores, "
+     "at most 4"},
     {"max-value", "1MiB", read_size<&Options::value_bytes_max, 1, std::size_t{4} << 20>,
      "largest value"},
     {"max-data", "", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,

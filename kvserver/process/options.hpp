@@ -51,6 +51,7 @@ struct Options {
   std::optional<std::uint32_t> hold_version;  ///< The cluster is not raised above it.
   raft::Duration compare_every{0};            ///< 0: only on request.
   std::uint32_t priority = 1;
+  std::optional<std::size_t> io_threads;  ///< Absent: as the usable cores suggest.
 
   /// This node's entry in `members`; null if it has none.
   const raft::InitialMember* listed() const;

@@ -7,6 +7,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <csignal>
@@ -106,6 +107,7 @@ asio::awaitable<void> Shutdown::stop_in_order() {
   co_await parts.node.async_stop(grace, asio::as_tuple(asio::deferred));
   co_await wait_until(is_empty, last_replies_grace);
   parts.server.close();
+  co_await asio::post(parts.node.executor(), asio::deferred);  // See HttpServer::close().
   log_.info("stopped");
   context_.stop();
   // A snapshot that is being restored would hold the end up. The next start does that again.

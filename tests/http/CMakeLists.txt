@@ -14,6 +14,7 @@ raft_test(http_test QUICK
     lists_test.cpp
     metrics_test.cpp
     options_test.cpp
+    pipeline_test.cpp
     problem_test.cpp
     raw_client.cpp
     repetition_test.cpp

@@ -51,7 +51,7 @@ class Hanging final : public raft::SnapshotReader {
 
 // Catches a backup that ends like a whole one where the disk failed in its middle.
 TEST_CASE("a backup comes to its end, or its connection does", "[http][backup]") {
-  ServerFixture f;
+  ServerFixture f({}, {}, GENERATE(0U, 2U));
   const bool is_broken = GENERATE(false, true);
   f.backend.backup = std::make_unique<Parts>(20, is_broken);
   RawClient client = f.client();

@@ -50,14 +50,21 @@ void FakeBackend::release_one() {
   held_.pop_front();
 }
 
+void FakeBackend::release_newest() {
+  held_.back()->cancel();
+  held_.pop_back();
+}
+
 kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
                                                       raft::ProposeOptions with) {
+  if (is_starting) co_return raft::Errc::no_leader;
+  const auto session = std::pair(with.session.client, with.session.sequence);
   commands.push_back(command);
   options.push_back(std::move(with));
   co_await turn();
   if (failure) co_return *failure;
+  if (forgets_sessions && session.second > 1) co_return raft::Errc::session_expired;
   raft::Applied applied;
-  const auto session = std::pair(options.back().session.client, options.back().session.sequence);
   const auto known = session.first.empty() ? replies_.end() : replies_.find(session);
   const bool is_repeated = remembers_sessions && known != replies_.end();
   if (is_repeated) state.applied = where.applied = where.applied.next();
@@ -72,6 +79,7 @@ kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
 
 asio::awaitable<void> FakeBackend::read(raft::ReadLevel level, raft::Duration deadline, Look look) {
   read_deadlines.push_back(deadline);
+  if (is_starting) co_await turn();
   if (level != raft::ReadLevel::stale) {
     ++barriers;
     if (at_barrier) at_barrier();

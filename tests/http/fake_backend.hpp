@@ -27,6 +27,8 @@ class FakeBackend final : public kv::Backend {
   std::optional<raft::Error> refusal;  ///< Of changes of the cluster only.
   std::function<void()> at_barrier;    ///< What is learned by then.
   bool holding = false;
+  bool is_starting = false;       ///< There is no group yet, so stale reads wait, too.
+  bool forgets_sessions = false;  ///< A request after the first of its session finds that expired.
   bool remembers_sessions = false;               ///< A repeated proposal gets the first reply.
   std::unique_ptr<raft::SnapshotReader> backup;  ///< Given once.
   kv::Position where{{1}, {1}, {7}, {40}};
@@ -64,6 +66,7 @@ class FakeBackend final : public kv::Backend {
   void set_members(const std::vector<raft::NodeId>& voters);
   /// Lets the oldest operation that is held back go on.
   void release_one();
+  void release_newest();
   std::size_t held() const { return held_.size(); }
 
   boost::asio::any_io_executor executor() const override { return context_.get_executor(); }
@@ -71,6 +74,7 @@ class FakeBackend final : public kv::Backend {
   kv::Position position() const override { return where; }
   std::string client_address(raft::NodeId id) const override;
   kv::Store& store() override { return *store_; }
+  bool has_group() const override { return !is_starting; }
   Task<raft::Applied> propose(kv::Bytes command, raft::ProposeOptions with) override;
   boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
                                     Look look) override;

@@ -108,22 +108,6 @@ TEST_CASE("a hundred pipelined requests are answered in order", "[http][server][
   }
 }
 
-// While the first is under way, the second must not even begin.
-TEST_CASE("one request of a connection is carried out at a time", "[http][server][H10]") {
-  ServerFixture f;
-  f.backend.holding = true;
-  RawClient client = f.client();
-  client.send(put("/v1/kv/a", "1") + put("/v1/kv/b", "2"));
-  REQUIRE(f.run_until([&] { return f.backend.held() == 1; }));
-  f.context.poll();
-  CHECK(f.backend.commands.size() == 1);
-  f.backend.release_one();
-  CHECK(client.receive().status == 201);
-  REQUIRE(f.run_until([&] { return f.backend.held() == 1; }));
-  f.backend.release_one();
-  CHECK(client.receive().status == 201);
-}
-
 TEST_CASE("a bad second request leaves the first its reply", "[http][server][H10][H11]") {
   ServerFixture f;
   RawClient client = f.client();

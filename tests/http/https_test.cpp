@@ -88,7 +88,7 @@ void append_file(const std::string& to, const std::string& from) {
 TEST_CASE("a server with TLS answers whole replies and nothing else", "[http][tls][S01]") {
   const test::Authority authority;
   const raft::TlsFiles files = authority.issue("node");
-  ServerFixture f;
+  ServerFixture f({}, {}, GENERATE(0U, 2U));
   const std::string large(std::size_t{1} << 20, 'v');
   f.backend.put("k", large);
   f.server->set_tls(*kv::read_server_tls(files.certificate, files.key));
@@ -119,7 +119,7 @@ TEST_CASE("a new certificate is shown to new clients only", "[http][tls][S03]") 
   const test::Authority next;
   const raft::TlsFiles before = old.issue("node");
   const raft::TlsFiles after = next.issue("node");
-  ServerFixture f;
+  ServerFixture f({}, {}, GENERATE(0U, 2U));
   f.server->set_tls(*kv::read_server_tls(before.certificate, before.key));
   TlsClient first(f, kv::read_client_tls(before.authority)->context);
   f.server->set_tls(*kv::read_server_tls(after.certificate, after.key));

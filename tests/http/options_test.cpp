@@ -62,8 +62,10 @@ TEST_CASE("comparing is on by default, and a priority is a small number", "[http
   CHECK(good({"--dev", "--compare-every=0"}).options.compare_every.count() == 0);
   CHECK(good({"--dev"}).options.priority == 1);
   CHECK(good({"--dev", "--priority=0"}).options.priority == 0);
-  for (const char* bad :
-       {"--compare-every=5ms", "--compare-every=often", "--priority=-1", "--priority=4294967296"}) {
+  CHECK_FALSE(good({"--dev"}).options.io_threads);
+  CHECK(good({"--dev", "--io-threads=0"}).options.io_threads == std::size_t{0});
+  for (const char* bad : {"--compare-every=5ms", "--compare-every=often", "--priority=-1",
+                          "--priority=4294967296", "--io-threads=-1", "--io-threads=65"}) {
     CHECK(ended({"--dev", bad}).code == 2);
   }
 }

@@ -1,11 +1,15 @@
 // What the cache admits near its limit and on a short disk, over a fake cluster.
+#include <sched.h>
+
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <set>
 
 #include "http/service_fixture.hpp"
 #include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/process/cores.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/system.hpp"
 
@@ -162,6 +166,54 @@ TEST_CASE("the usable memory is the least limit of the control groups", "[http][
   write("/proc/self/cgroup", "5:cpu:/other\n4:memory:/unit");
   write("/sys/fs/cgroup/memory/unit/memory.limit_in_bytes", "6000");
   CHECK(usable_memory(root) == 6000);
+}
+
+TEST_CASE("I/O threads follow the cores that the control groups allow", "[http][process]") {
+  const auto folder = *TemporaryFolder::make();
+  const std::string root = folder->path();
+  const auto write = [&](const std::string& file, const std::string& text) {
+    std::filesystem::create_directories(std::filesystem::path(root + file).parent_path());
+    std::ofstream(root + file) << text << '\n';
+  };
+  cpu_set_t allowed;
+  REQUIRE(::sched_getaffinity(0, sizeof(allowed), &allowed) == 0);
+  const auto cores = static_cast<std::size_t>(CPU_COUNT(&allowed));
+  write("/proc/self/cgroup", "0::/slice/unit");
+  write("/sys/fs/cgroup/slice/unit/cpu.max", "max 100000");
+  CHECK(usable_cores(root) == cores);
+  write("/sys/fs/cgroup/slice/cpu.max", GENERATE("150000 100000", "5000 100000"));
+  CHECK(usable_cores(root) == 1);
+  write("/proc/self/cgroup", "5:cpuset:/other\n4:cpu,cpuacct:/unit");
+  write("/sys/fs/cgroup/cpu/unit/cpu.cfs_period_us", "100000");
+  write("/sys/fs/cgroup/cpu/unit/cpu.cfs_quota_us", "-1");
+  CHECK(usable_cores(root) == cores);
+  write("/sys/fs/cgroup/cpu/unit/cpu.cfs_quota_us", "100000");
+  CHECK(usable_cores(root) == 1);
+
+  std::string threads;
+  for (const std::size_t usable : {1U, 2U, 3U, 4U, 6U, 64U}) {
+    threads += std::to_string(default_io_threads(usable));
+  }
+  CHECK(threads == "001244");
+}
+
+// Catches keys in use that a scan evicts, because they were used before the cache was near its
+// limit.
+TEST_CASE("a touch and a get in a batch leave read marks", "[http][cache][evict]") {
+  Limited f;
+  for (const char* key : {"touched", "read", "unused"}) f.store(key, 10, 1h);
+  f.store("pinned", 10);
+  f.serve(Method::post, "/v1/kv/touched?op=touch&ttl=2h");
+  f.serve(Method::post, "/v1/batch", R"([{"op":"get","key":"read"},{"op":"get","key":"pinned"}])");
+  f.context.poll();
+  const Bytes command = f.cache.read_marks().take().at(0);
+  const std::vector<Mark> marks = decode_marks(decode_command(command)->front().value).value();
+  std::set<BytesView> keys;
+  for (const auto& [key, expires] : marks) {
+    keys.insert(key);
+    CHECK(expires == f.backend.store().get(key).value().value().expires);
+  }
+  CHECK(keys == std::set<BytesView>{"read", "touched"});
 }
 
 TEST_CASE("the default limit evicts nothing that version 1 has admitted", "[http][cache]") {

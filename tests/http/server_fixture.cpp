@@ -16,14 +16,22 @@ kv::HttpLimits impatient() {
   return limits;
 }
 
-ServerFixture::ServerFixture(const kv::HttpLimits& http, const kv::CacheLimits& bounds)
+ServerFixture::ServerFixture(const kv::HttpLimits& http, const kv::CacheLimits& bounds,
+                             std::size_t io_threads)
     : cache(backend, bounds), service(cache, {}, counters) {
   auto listener = kv::HttpListener::open({"127.0.0.1", 0});
   const std::string address = (*listener)->address();
   port = static_cast<unsigned short>(std::stoi(address.substr(address.rfind(':') + 1)));
   server = std::make_unique<kv::HttpServer>((*listener)->take(context.get_executor()), service,
-                                            counters, http, [](auto, const auto&) {});
+                                            counters, http, [](auto, const auto&) {}, io_threads);
   server->start();
+}
+
+// See HttpServer::close().
+ServerFixture::~ServerFixture() {
+  server.reset();
+  context.restart();
+  context.poll();
 }
 
 std::string get(const std::string& target, const std::string& fields) {

@@ -1,4 +1,4 @@
-// A server on a free loopback port, over a fake cluster, on one thread that the test drives.
+// A server on a free loopback port, over a fake cluster, whose service runs on the test's thread.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -17,7 +17,9 @@ kv::HttpLimits impatient();
 
 class ServerFixture {
  public:
-  explicit ServerFixture(const kv::HttpLimits& http = {}, const kv::CacheLimits& bounds = {});
+  explicit ServerFixture(const kv::HttpLimits& http = {}, const kv::CacheLimits& bounds = {},
+                         std::size_t io_threads = 0);
+  ~ServerFixture();
 
   RawClient client() { return RawClient(context, port); }
   bool run_until(const std::function<bool()>& condition) {

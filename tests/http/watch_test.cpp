@@ -301,15 +301,12 @@ TEST_CASE("a watch of what rarely changes tells how far it has got", "[http][wat
   CHECK(ids(read_until(f, client, "id: 140\n\n")).empty());
 }
 
-// All together hold so much that nobody has read; whoever does not read is cut, and makes room.
-TEST_CASE("what silent watchers have not read is bounded", "[http][watch]") {
+// Catches stalled watchers that each hold a copy of a large event, and so fill the node's budget.
+TEST_CASE("stalled watchers hold up neither other watchers nor large replies", "[http][watch]") {
   kv::HttpLimits limits;
   limits.all_reply_bytes_max = std::size_t{4} << 20;
-  limits.sweep = std::chrono::milliseconds(5);
-  limits.write_grace = std::chrono::seconds(2);
-  limits.write_periods = 1;
-  limits.idle = limits.linger_pause = std::chrono::minutes(1);
-  Watched f(limits);
+  limits.write_grace = std::chrono::minutes(10);
+  Watched f(limits, {}, GENERATE(0U, 2U));
   std::vector<std::unique_ptr<RawClient>> silent;
   for (int i = 0; i < 30; ++i) {
     silent.push_back(std::make_unique<RawClient>(f.client()));
@@ -317,21 +314,63 @@ TEST_CASE("what silent watchers have not read is bounded", "[http][watch]") {
     silent.back()->socket().set_option(boost::asio::socket_base::receive_buffer_size(4096));
     silent.back()->send(get("/v1/watch"));
   }
-  REQUIRE(f.await_watchers(30));
   RawClient reader = f.client();
   reader.send(get("/v1/watch"));
   REQUIRE(f.await_watchers(31));
   const std::string value(std::size_t{900} << 10, 'v');
-  std::size_t most = 0;
-  for (int i = 1; i <= 8; ++i) {
+  for (int i = 1; i <= 2; ++i) {
     f.put("k", value);
-    read_until(f, reader, "id: " + std::to_string(40 + i) + "\n");
-    most = std::max<std::size_t>(most, f.counters.reply_bytes_unsent);
+    read_until(f, reader, "\"version\":" + std::to_string(i) + "}\n\n");
+    CHECK(f.counters.reply_bytes_unsent <= std::size_t{31} * (33 << 10));
   }
-  CHECK(most >= limits.all_reply_bytes_max / 2);
-  CHECK(most <= limits.all_reply_bytes_max + 2 * value.size());
-  CHECK(f.run_until([&] { return f.counters.connections_slow > 0; }));
-  CHECK(f.run_until([&] { return f.counters.reply_bytes_unsent == 0; }));
+  CHECK((f.client().ask(get("/v1/kv/k")).body == value));
+  CHECK(f.counters.connections_slow == 0);
+}
+
+TEST_CASE("an entry that is sent in parts arrives whole", "[http][watch][batch]") {
+  Watched f({}, {}, GENERATE(0U, 2U));
+  RawClient client = f.client();
+  client.send("GET /v1/watch?format=ndjson&prefix=a HTTP/1.0\r\n\r\n");
+  const std::size_t begin = read_until(f, client, "\"progress\"}\n").size();
+  std::vector<std::pair<std::string, std::string>> items;
+  for (std::size_t i = 0; i < 40; ++i) {
+    items.emplace_back((i % 4 == 3 ? "b" : "a") + std::to_string(i),
+                       std::string(i % 10 == 0 ? 70'000 + i : 3000, 'v'));
+  }
+  kv::Command batch;
+  for (const auto& [key, value] : items) batch.push_back({kv::Kind::put, key, value});
+  f.backend.apply(batch);
+  f.erase("a0");
+  std::istringstream lines(read_until(f, client, "\"delete\"}\n").substr(begin));
+  for (const auto& [key, value] : items) {
+    if (key.starts_with('b')) continue;
+    std::string line;
+    std::getline(lines, line);
+    const auto event = boost::json::parse(line).as_object();
+    CHECK(event.at("key").as_string().c_str() == key);
+    CHECK(event.at("value").as_string().size() == value.size());
+    CHECK(event.contains("id") == (key == "a38"));
+  }
+}
+
+TEST_CASE("large events that watchers hold are bounded, and the oldest is lost", "[http][watch]") {
+  Watched f;
+  for (int i = 0; i < 4; ++i) f.put("k", std::string(10'000, 'v'));
+  const auto page = f.cache.watchers().history().read({41}, {"k"}, 100'000).value();
+  kv::EventWriter writer(25'000);
+  const auto text_of = [&](std::size_t at) {
+    std::string out;
+    const auto& entry = page.entries.at(at);
+    return writer.write(out, entry, entry->changes.front(), kv::EventFormat::sse, true);
+  };
+  const auto first = text_of(0);
+  CHECK(text_of(0) == first);
+  text_of(1);
+  const auto third = text_of(2);
+  CHECK_FALSE(first->empty());
+  const auto fourth = text_of(3);
+  CHECK(first->empty());
+  CHECK_FALSE(third->empty());
 }
 
 TEST_CASE("who asked for more gets it after the end of a watch", "[http][watch]") {

@@ -1,0 +1,80 @@
+// How a write reaches the log: in its client's order, and with a session if it is forwarded.
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <utility>
+
+#include "kvserver/cache/cache.hpp"
+
+namespace kv {
+namespace {
+
+// The cluster forgets a session in use only after so many other clients: see raft::Session.
+constexpr std::uint64_t remembered_clients = 65'536;
+
+}  // namespace
+
+// The command must be with libraft before the caller suspends, so nothing here waits first.
+Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {
+  raft::ProposeOptions options(access.session, access.time_left());
+  options.machine_version = shape.version;
+  options.frees_space = shape.frees_space;
+  if (WriteOrder* const order = access.order) {
+    ++order->proposed;
+    ++order->unanswered;
+    if (shape.lets_next_begin) order->let_next_begin();
+  }
+  // What a leader has begun ends with it, and so do its clients' connections.
+  const Position where = backend_.position();
+  if (options.session.client.empty() && where.leader != where.self) {
+    return forward(access, std::move(command), std::move(options));
+  }
+  return backend_.propose(std::move(command), std::move(options));
+}
+
+// The client knows nothing of a session that it did not name, so one that has expired is replaced.
+Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
+                                            raft::ProposeOptions options) {
+  const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
+  for (;;) {
+    const Index before = backend_.position().applied;
+    options.session = sessions_.take();
+    auto applied = co_await backend_.propose(command, options);
+    if (applied) sessions_.give_back(std::move(options.session));
+    if (applied || applied.code() != raft::Errc::session_expired) co_return applied;
+    sessions_ = raft::SessionPool();  // Those that are not in use have been silent as long.
+
+    // libraft may have sent the command twice. Only if the session can have been forgotten between
+    // these attempts, the first one may have been applied.
+    try {
+      co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
+    } catch (const Refusal&) {
+      co_return raft::Errc::unknown_outcome;
+    }
+    if (backend_.status().applied.value >= before.value + remembered_clients) {
+      co_return raft::Errc::unknown_outcome;
+    }
+    const bool is_overtaken = access.order != nullptr && access.order->proposed != number;
+    if (is_overtaken || access.is_late()) co_return raft::Errc::busy;
+    options.deadline = access.time_left();
+  }
+}
+
+void Cache::count_answer(const Access& access) {
+  WriteOrder* const order = access.order;
+  if (order == nullptr || --order->unanswered != 0 || !order->on_all_answered) return;
+  std::exchange(order->on_all_answered, nullptr)();
+}
+
+// A barrier covers only what has been answered. The earlier writes end by their own deadlines.
+Cache::Awaitable<> Cache::read_after_earlier_writes(Access& access, const Look& look) {
+  if (access.order != nullptr && access.order->unanswered != 0) {
+    boost::asio::steady_timer timer(backend_.executor(), Access::Clock::time_point::max());
+    access.order->on_all_answered = [&timer] { timer.cancel(); };
+    co_await timer.async_wait(boost::asio::as_tuple(boost::asio::deferred));
+    access.restart();
+  }
+  co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
+}
+
+}  // namespace kv

@@ -1,0 +1,22 @@
+// The writes of one client that sends the next one before it has the answer to the last.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+
+namespace kv {
+
+/// libraft applies commands in the order in which they are proposed. So the client's next write
+/// begins only when this one is proposed, and a write is proposed again only while it is the
+/// newest.
+struct WriteOrder {
+  std::uint64_t proposed = 0;  ///< So many writes so far; the newest has this number.
+  std::size_t unanswered = 0;  ///< Of them.
+  /// The next write may begin, as soon as the present one suspends.
+  std::function<void()> let_next_begin{};
+  /// Set by a write that waits until `unanswered` is 0.
+  std::function<void()> on_all_answered{};
+};
+
+}  // namespace kv

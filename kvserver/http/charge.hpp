@@ -1,0 +1,29 @@
+// One holder's part of a total that all connections share.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <utility>
+
+namespace kv {
+
+/// Adds its amount to the total until it is destroyed. One thread at a time; the total outlives it.
+class Charge {
+ public:
+  explicit Charge(std::atomic<std::uint64_t>& total, std::uint64_t amount = 0) : total_(total) {
+    set(amount);
+  }
+  ~Charge() { set(0); }
+  Charge(const Charge&) = delete;
+  Charge& operator=(const Charge&) = delete;
+
+  void set(std::uint64_t amount) {
+    if (amount != amount_) total_ += amount - std::exchange(amount_, amount);
+  }
+
+ private:
+  std::atomic<std::uint64_t>& total_;
+  std::uint64_t amount_ = 0;
+};
+
+}  // namespace kv

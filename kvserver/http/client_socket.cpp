@@ -1,0 +1,239 @@
+#include "kvserver/http/client_socket.hpp"
+
+#include <netinet/tcp.h>
+
+#include <algorithm>
+#include <array>
+#include <boost/asio/buffer.hpp>
+#include <boost/asio/ssl/error.hpp>
+#include <boost/asio/ssl/stream.hpp>
+#include <cstring>
+#include <utility>
+
+#include "kvserver/http/silence.hpp"
+
+namespace kv {
+namespace {
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+using boost::system::error_code;
+
+constexpr std::size_t read_bytes = std::size_t{8} << 10;
+constexpr std::size_t tls_record_bytes = std::size_t{16} << 10;
+constexpr std::size_t bulk_read_bytes = std::size_t{64} << 10;
+// Of a reply, the kernel takes so much more than the client has room for.
+constexpr int kernel_bytes_max = 128 << 10;
+
+// Whether a handshake has failed on bytes that are no TLS, of which OpenSSL knows some as HTTP.
+bool is_plain_text(const error_code& error) {
+  const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
+  return error.category() == asio::error::get_ssl_category() &&
+         (reason == SSL_R_HTTP_REQUEST || reason == SSL_R_WRONG_VERSION_NUMBER);
+}
+
+bool would_block(const error_code& error) {
+  return error == asio::error::would_block || error == asio::error::try_again;
+}
+
+}  // namespace
+
+struct ClientSocket::Tls : asio::ssl::stream<tcp::socket&> {
+  using stream::stream;
+};
+
+ClientSocket::ClientSocket(tcp::socket socket, HttpShared& shared)
+    : socket_(std::move(socket)), shared_(shared) {
+  error_code ignored;
+  // Replies are small and whole: waiting for more to send would only add delay.
+  socket_.set_option(tcp::no_delay(true), ignored);
+  socket_.non_blocking(true, ignored);
+  ::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kernel_bytes_max,
+               sizeof(kernel_bytes_max));
+  break_when_silent(socket_.native_handle(), std::chrono::seconds(30));
+}
+
+ClientSocket::~ClientSocket() = default;
+
+void ClientSocket::start(std::weak_ptr<Owner> owner) {
+  owner_ = std::move(owner);
+  if (!shared_.tls) return;
+  state_ = State::greeting;
+  tls_ = std::make_unique<Tls>(socket_, *shared_.tls);
+  tls_->async_handshake(asio::ssl::stream_base::server,
+                        [this, held = owner_.lock()](const error_code& error) {
+                          if (is_closed()) return;
+                          state_ = State::open;
+                          lacks_tls_ = error && is_plain_text(error);
+                          if (lacks_tls_) tls_.reset();
+                          if (error && !lacks_tls_) close();
+                          held->advance();
+                        });
+}
+
+// --- input ---
+
+void ClientSocket::receive(bool is_body) {
+  if (is_receiving_ || input_error_ || (state_ != State::open && state_ != State::parted)) return;
+  is_receiving_ = true;
+  make_room(is_body ? bulk_read_bytes : tls_ ? tls_record_bytes : read_bytes);
+  const auto room = asio::buffer(in_.get() + held_, capacity_ - held_);
+  auto done = [this, held = owner_.lock()](const error_code& error, std::size_t bytes) {
+    is_receiving_ = false;
+    if (is_closed()) return;
+    received(error, bytes);
+    held->advance();
+  };
+  // After the farewell of TLS there is nothing left to understand.
+  if (tls_ && state_ == State::open) return tls_->async_read_some(room, std::move(done));
+  socket_.async_read_some(room, std::move(done));
+}
+
+// Moves the input to the front of a buffer with so much room after it. A large buffer is given up
+// when it is not needed, since thousands of connections at rest keep theirs.
+void ClientSocket::make_room(std::size_t bytes) {
+  const std::string_view kept = input();
+  const std::size_t needed = kept.size() + bytes;
+  if (needed > capacity_ || (needed <= small_bytes_max && capacity_ > small_bytes_max)) {
+    // In whole steps, or a head that trickles in would be copied for each byte.
+    capacity_ = (needed + read_bytes - 1) / read_bytes * read_bytes;
+    auto fresh = std::make_unique_for_overwrite<char[]>(capacity_);
+    std::ranges::copy(kept, fresh.get());
+    in_ = std::move(fresh);
+  } else if (taken_ != 0) {
+    std::memmove(in_.get(), kept.data(), kept.size());
+  }
+  taken_ = 0;
+  held_ = kept.size();
+}
+
+void ClientSocket::received(const error_code& error, std::size_t bytes) {
+  input_error_ = error;
+  held_ += bytes;
+  // A pipeline that fills a small buffer would else be served as two runs.
+  if (!error && !tls_ && held_ == capacity_ && capacity_ < bulk_read_bytes) {
+    make_room(bulk_read_bytes);
+    const auto room = asio::buffer(in_.get() + held_, capacity_ - held_);
+    const std::size_t more = socket_.read_some(room, input_error_);
+    if (would_block(input_error_)) input_error_.clear();
+    held_ += more;
+    bytes += more;
+  }
+  setup_.counters.bytes_received += bytes;
+}
+
+bool ClientSocket::is_at_end() const {
+  return input_error_ == asio::error::eof || input_error_ == asio::ssl::error::stream_truncated;
+}
+
+// --- output ---
+
+std::string& ClientSocket::output() {
+  if (out_.empty()) out_.swap(shared_.spare_bytes);
+  return out_;
+}
+
+// After an error the kernel has taken nothing, and flush() meets the error again.
+void ClientSocket::append_body(std::string_view body) {
+  if (!tls_ && !is_sending_ && body.size() > small_bytes_max) {
+    const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(body)};
+    error_code ignored;
+    const std::size_t bytes = socket_.write_some(buffers, ignored);
+    setup_.counters.bytes_sent += bytes;
+    const std::size_t of_out = std::min(bytes, out_.size());
+    out_.erase(0, of_out);
+    body.remove_prefix(bytes - of_out);
+  }
+  out_.append(body);
+  // The pipeline's charge for a large body ends now.
+  if (body.size() > small_bytes_max) unsent_.set(unsent());
+}
+
+void ClientSocket::flush() {
+  if (is_closed()) return;
+  if (is_sending_ || out_.empty()) return unsent_.set(unsent());
+  std::swap(sending_, out_);
+  // Nearly always the kernel takes it all at once, without a turn through the event loop. TLS must
+  // not meet a socket that takes only a part.
+  while (!tls_ && sent_ < sending_.size()) {
+    error_code error;
+    const std::size_t bytes = socket_.write_some(asio::buffer(sending_) + sent_, error);
+    if (would_block(error)) break;
+    if (error) return lose(error);
+    setup_.counters.bytes_sent += bytes;
+    sent_ += bytes;
+  }
+  if (sent_ == sending_.size()) return all_sent();
+  is_sending_ = true;
+  pace_.begin(shared_.now, sent_);
+  send_rest();
+}
+
+void ClientSocket::send_rest() {
+  unsent_.set(unsent());
+  const auto rest = asio::buffer(sending_) + sent_;
+  auto done = [this, held = owner_.lock()](const error_code& error, std::size_t bytes) {
+    if (is_closed()) return;
+    sent(error, bytes);
+    if (!is_sending_) held->advance();
+  };
+  if (tls_) return tls_->async_write_some(rest, std::move(done));
+  socket_.async_write_some(rest, std::move(done));
+}
+
+void ClientSocket::sent(const error_code& error, std::size_t bytes) {
+  if (error) return lose(error);
+  setup_.counters.bytes_sent += bytes;
+  sent_ += bytes;
+  if (sent_ < sending_.size()) return send_rest();
+  is_sending_ = false;
+  drained_at_ = shared_.now;
+  all_sent();
+}
+
+void ClientSocket::all_sent() {
+  sending_.clear();
+  sent_ = 0;
+  unsent_.set(unsent());
+  // The next reply of any connection takes the same memory: it is in the processor's cache.
+  if (sending_.capacity() <= small_bytes_max) sending_.swap(shared_.spare_bytes);
+  std::string().swap(sending_);
+}
+
+bool ClientSocket::is_reader_slow(int periods) {
+  return is_sending_ && pace_.is_slow(shared_.now, sent_, periods);
+}
+
+// --- the end ---
+
+void ClientSocket::shut_down() {
+  const auto stop_sending = [this] {
+    state_ = State::parted;
+    error_code error;
+    socket_.shutdown(tcp::socket::shutdown_send, error);
+    if (error) close();
+  };
+  if (!tls_) return stop_sending();
+  state_ = State::parting;
+  tls_->async_shutdown([this, stop_sending, held = owner_.lock()](const error_code&) {
+    if (is_closed()) return;
+    stop_sending();
+    held->advance();
+  });
+}
+
+void ClientSocket::lose(const error_code& error) {
+  setup_.log(raft::LogLevel::debug,
+             "a client has gone, perhaps before its last reply: " + error.message());
+  close();
+}
+
+void ClientSocket::close() {
+  state_ = State::closed;
+  is_sending_ = false;
+  unsent_.set(0);
+  error_code ignored;
+  socket_.close(ignored);
+}
+
+}  // namespace kv

@@ -1,0 +1,162 @@
+#include "kvserver/http/io_loop.hpp"
+
+#include <pthread.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/asio/steady_timer.hpp>
+#include <ctime>
+#include <random>
+#include <utility>
+#include <vector>
+
+#include "kvserver/http/session.hpp"
+
+namespace kv {
+
+namespace asio = boost::asio;
+
+class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
+ public:
+  Connections(const asio::any_io_executor& executor, HttpShared shared, std::size_t spares_max)
+      : sweep_timer_(executor),
+        shared_(std::make_shared<HttpShared>(std::move(shared))),
+        spares_max_(spares_max) {
+    // Unique enough to find a request in the logs of several nodes and lives.
+    shared_->next_request_id = std::uint64_t{std::random_device{}()} << 32;
+  }
+
+  HttpShared& shared() { return *shared_; }
+
+  void admit(const asio::ip::tcp& protocol, int descriptor) {
+    const HttpSetup& setup = *shared_->setup;
+    asio::ip::tcp::socket socket(sweep_timer_.get_executor());
+    boost::system::error_code error;
+    socket.assign(protocol, descriptor, error);
+    if (error) {
+      ::close(descriptor);
+      return;
+    }
+    std::erase_if(spares_, [](const auto& spare) { return spare->is_closed(); });
+    const std::uint64_t open = setup.counters.connections_regular;
+    const bool is_spare = open >= setup.limits.connections_max && !close_idle();
+    sessions_.push_back(serve_client(std::move(socket), shared_, is_spare));
+    if (!is_spare) return;
+    if (shared_->now - warned_ >= std::chrono::seconds(1)) {
+      warned_ = shared_->now;
+      setup.log(raft::LogLevel::warning,
+                "refusing connections: " + std::to_string(open) + " are open");
+    }
+    if (spares_.size() >= spares_max_) {
+      spares_.front()->close();
+      spares_.erase(spares_.begin());
+    }
+    spares_.push_back(sessions_.back());
+  }
+
+  // One timer for all connections: setting one per request costs more than answering a read.
+  void sweep() {
+    tell_time();
+    for (const auto& session : sessions_) session->check_deadline();
+    std::erase_if(sessions_, [](const auto& session) { return session->is_closed(); });
+    sweep_timer_.expires_after(shared_->setup->limits.sweep);
+    sweep_timer_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
+      if (!self->is_closed_) self->sweep();
+    });
+  }
+
+  void close() {
+    is_closed_ = true;
+    sweep_timer_.cancel();
+    for (const auto& session : sessions_) session->close();
+    sessions_.clear();
+    spares_.clear();
+  }
+
+ private:
+  // Of this loop's connections at rest, the one that has rested longest makes room, if that is not
+  // a moment.
+  bool close_idle() {
+    HttpSession* oldest = nullptr;
+    auto since = shared_->now - shared_->setup->limits.rest_min;
+    for (const auto& session : sessions_) {
+      const auto idle = session->idle_since();
+      if (!idle || *idle > since) continue;
+      oldest = session.get();
+      since = *idle;
+    }
+    if (oldest == nullptr) return false;
+    ++shared_->setup->counters.connections_idle;
+    oldest->close();
+    return true;
+  }
+
+  void tell_time() {
+    shared_->now = HttpShared::Clock::now();
+    const std::time_t second = std::time(nullptr);
+    if (second == second_) return;
+    second_ = second;
+    shared_->common_fields = common_fields(second);
+  }
+
+  asio::steady_timer sweep_timer_;
+  const std::shared_ptr<HttpShared> shared_;
+  const std::size_t spares_max_;
+  bool is_closed_ = false;
+  HttpShared::Clock::time_point warned_{};
+  std::time_t second_ = 0;
+  /// Open ones, those that are being refused, and closed ones until the next sweep.
+  std::vector<std::shared_ptr<HttpSession>> sessions_;
+  /// Of them, those above the cap, oldest first.
+  std::vector<std::shared_ptr<HttpSession>> spares_;
+};
+
+IoLoop::IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads)
+    : setup_(setup), context_(threads != 0 ? std::make_unique<asio::io_context>(1) : nullptr) {
+  const asio::any_io_executor executor =
+      context_ ? asio::any_io_executor(context_->get_executor()) : setup->executor;
+  mailbox_ = std::make_shared<Mailbox>(setup->executor, executor);
+  HttpShared shared{setup, std::make_shared<Mailbox>(executor, setup->executor), mailbox_};
+  const std::size_t spares =
+      setup->limits.spare_connections_max / std::max<std::size_t>(threads, 1);
+  connections_ =
+      std::make_shared<Connections>(executor, std::move(shared), std::max<std::size_t>(spares, 1));
+  connections_->sweep();
+  if (!context_) return;
+  // It ends by itself when the timer is cancelled and the last operation has ended.
+  thread_ = std::thread([context = context_.get()] {
+    ::pthread_setname_np(::pthread_self(), "kv-io");
+    context->run();
+  });
+}
+
+IoLoop::~IoLoop() {
+  mailbox_->send([connections = std::move(connections_)] { connections->close(); });
+  mailbox_->close();
+  if (thread_.joinable()) thread_.join();
+}
+
+// A socket belongs to its executor's reactor, so only the descriptor travels.
+void IoLoop::admit(asio::ip::tcp::socket socket) {
+  boost::system::error_code error;
+  const asio::ip::tcp protocol = socket.local_endpoint(error).protocol();
+  const int descriptor = socket.release(error);
+  if (error) return;
+  HttpCounters& counters = setup_->counters;
+  ++counters.connections_arriving;
+  mailbox_->send([connections = connections_, protocol, descriptor, &counters] {
+    connections->admit(protocol, descriptor);
+    --counters.connections_arriving;
+  });
+}
+
+void IoLoop::set_tls(HttpTls tls) {
+  mailbox_->send(
+      [connections = connections_, tls = std::move(tls)] { connections->shared().tls = tls; });
+}
+
+void IoLoop::drain() {
+  mailbox_->send([connections = connections_] { connections->shared().is_draining = true; });
+}
+
+}  // namespace kv

@@ -1,0 +1,39 @@
+// A share of the client connections, and the thread that serves their sockets.
+#pragma once
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <memory>
+#include <thread>
+
+#include "kvserver/http/http_shared.hpp"
+
+namespace kv {
+
+/// All functions are called on the service's executor.
+class IoLoop {
+ public:
+  /// The server has `threads` loops with a thread each. 0: this is its only one, and it runs on the
+  /// service's executor.
+  IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads);
+  /// Closes all connections and joins the thread. Their pipelines hear of it in the next turn.
+  ~IoLoop();
+  IoLoop(const IoLoop&) = delete;
+  IoLoop& operator=(const IoLoop&) = delete;
+
+  void admit(boost::asio::ip::tcp::socket socket);
+  void set_tls(HttpTls tls);
+  /// Connections end once they rest.
+  void drain();
+
+ private:
+  class Connections;
+
+  const std::shared_ptr<const HttpSetup> setup_;
+  std::unique_ptr<boost::asio::io_context> context_;  // Null without a thread.
+  std::shared_ptr<Mailbox> mailbox_;
+  std::shared_ptr<Connections> connections_;  // Only ever named in messages to them.
+  std::thread thread_;
+};
+
+}  // namespace kv

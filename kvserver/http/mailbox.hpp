@@ -1,0 +1,50 @@
+// Carries tasks from one thread to another, all those of a turn with one wake-up.
+#pragma once
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/post.hpp>
+#include <functional>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace kv {
+
+/// Used on the sender's executor only. Tasks run, and are destroyed, on the receiver's, in the
+/// order in which they were sent.
+class Mailbox : public std::enable_shared_from_this<Mailbox> {
+ public:
+  Mailbox(boost::asio::any_io_executor sender, boost::asio::any_io_executor receiver)
+      : is_local_(sender == receiver), sender_(std::move(sender)), receiver_(std::move(receiver)) {}
+
+  /// If sender and receiver are the same, the task runs within this call.
+  template <class Task>
+  void send(Task task) {
+    if (is_local_) return task();
+    if (!receiver_) return;
+    if (tasks_.empty()) boost::asio::post(sender_, [self = shared_from_this()] { self->flush(); });
+    tasks_.emplace_back(std::move(task));
+  }
+
+  /// Hands over what has been sent. Later tasks for another executor are dropped, so that executor
+  /// may end.
+  void close() {
+    flush();
+    receiver_ = nullptr;
+  }
+
+ private:
+  void flush() {
+    if (tasks_.empty()) return;
+    boost::asio::post(receiver_, [tasks = std::exchange(tasks_, {})] {
+      for (const auto& task : tasks) task();
+    });
+  }
+
+  const bool is_local_;
+  const boost::asio::any_io_executor sender_;
+  boost::asio::any_io_executor receiver_;
+  std::vector<std::function<void()>> tasks_;
+};
+
+}  // namespace kv

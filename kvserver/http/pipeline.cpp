@@ -1,0 +1,290 @@
+#include "kvserver/http/pipeline.hpp"
+
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <utility>
+
+namespace kv {
+namespace {
+
+namespace asio = boost::asio;
+
+// A stream holds one part until its client has read it. With 1,024 stalled watchers that is half of
+// HttpLimits::all_reply_bytes_max, so streams need not wait for room, and leave some to replies.
+constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
+constexpr std::size_t usual_head_bytes = 512;
+// How long a run is served before others on the executor have their turn.
+constexpr auto run_turn = std::chrono::milliseconds(1);
+
+// Completes when the handler that it leaves in `sleeper` is called.
+auto sleep_in(asio::any_completion_handler<void()>& sleeper) {
+  return asio::async_initiate<const asio::deferred_t&, void()>(
+      [&sleeper](auto handler) {
+        // Assigning to a handler never returns with Boost 1.81.
+        asio::any_completion_handler<void()>(std::move(handler)).swap(sleeper);
+      },
+      asio::deferred);
+}
+
+}  // namespace
+
+Pipeline::Pipeline(const HttpShared& shared, std::shared_ptr<const Run> run,
+                   std::weak_ptr<Receiver> receiver)
+    : setup_(shared.setup),
+      mailbox_(shared.from_service),
+      run_(std::move(run)),
+      receiver_(std::move(receiver)) {}
+
+void Pipeline::start() {
+  dialog_ = setup_->service.connect(*this);
+  asio::co_spawn(
+      setup_->executor, [self = shared_from_this()] { return self->work(); }, asio::detached);
+}
+
+void Pipeline::submit() {
+  size_ = run_->size();
+  begun_ = delivered_ = reply_bytes_ = 0;
+  wake();
+}
+
+// One coroutine serves all requests but overlapping writes: a further one would make each dearer.
+asio::awaitable<void> Pipeline::work() {
+  Clock::time_point turn_ends;
+  while (!is_closed_) {
+    if (!may_begin()) {
+      co_await sleep_in(sleeper_);
+      continue;
+    }
+    if (begun_ == 0 && size_ > 1) turn_ends = Clock::now() + run_turn;
+    if (begun_ > 0 && Clock::now() > turn_ends) {
+      co_await asio::post(setup_->executor, asio::deferred);
+      turn_ends = Clock::now() + run_turn;
+      continue;
+    }
+    const std::size_t place = begun_++;
+    ++unanswered_;
+    lets_write_begin_ = false;
+    Exchange& exchange = at(place);
+    if (exchange.problem) {
+      Dialog::Receipt receipt;
+      receipt.position = setup_->service.position();
+      finish(place, to_response(*exchange.problem, Style::json), receipt);
+      continue;
+    }
+    if (exchange.is_write && begun_ < size_ && at(begun_).is_write) {
+      asio::co_spawn(setup_->executor, serve_overlapped(place, shared_from_this()), asio::detached);
+      continue;
+    }
+    // A large reply for which there is no room is thrown away, and made again once there is.
+    for (Clock::time_point until;;) {
+      Response response;
+      try {
+        response = co_await dialog_->serve(place, exchange.reader.request());
+      } catch (...) {
+        response = explain(place, std::current_exception());
+      }
+      const std::size_t bytes = response.body.size();
+      const bool waits = is_too_much(bytes) && !dialog_->receipt(place).has_written;
+      if (waits && until == Clock::time_point{}) until = Clock::now() + setup_->limits.write_grace;
+      if (!waits || is_closed_ || Clock::now() > until) {
+        answer(place, std::move(response));
+        break;
+      }
+      std::string().swap(response.body);
+      co_await wait_for_room(bytes, until);
+    }
+  }
+}
+
+bool Pipeline::may_begin() const {
+  if (begun_ == size_ || is_paused_ || stream_) return false;
+  return unanswered_ == 0 || (lets_write_begin_ && at(begun_).is_write);
+}
+
+asio::awaitable<void> Pipeline::serve_overlapped(std::size_t place,
+                                                 std::shared_ptr<Pipeline> self) {
+  Response response;
+  try {
+    response = co_await dialog_->serve(place, at(place).reader.request());
+  } catch (...) {
+    response = explain(place, std::current_exception());
+  }
+  self->answer(place, std::move(response));
+}
+
+// The write proceeds to its proposal before anything that is posted here runs.
+void Pipeline::let_next_write_begin() {
+  lets_write_begin_ = true;
+  if (sleeper_) asio::post(setup_->executor, [self = shared_from_this()] { self->wake(); });
+}
+
+asio::awaitable<void> Pipeline::wait_for_room(std::size_t bytes, Clock::time_point until) {
+  asio::steady_timer pause(setup_->executor);
+  while (!is_closed_ && is_too_much(bytes) && Clock::now() <= until) {
+    pause.expires_after(setup_->limits.sweep);
+    co_await pause.async_wait(asio::as_tuple(asio::deferred));
+  }
+}
+
+bool Pipeline::is_too_much(std::size_t bytes) const {
+  return bytes > small_bytes_max &&
+         setup_->counters.reply_bytes_unsent + bytes > setup_->limits.all_reply_bytes_max;
+}
+
+Response Pipeline::explain(std::size_t place, const std::exception_ptr& thrown) const {
+  const Style style = dialog_->receipt(place).style;
+  try {
+    std::rethrow_exception(thrown);
+  } catch (const Problem& problem) {
+    return to_response(problem, style);
+  } catch (const std::exception& error) {
+    if (const auto problem = dialog_->explain(error)) return to_response(*problem, style);
+    setup_->log(raft::LogLevel::error, std::string("a request failed: ") + error.what());
+  }
+  return to_response({ProblemCode::internal, "unexpected error", Effect::unknown}, style);
+}
+
+// --- replies ---
+
+void Pipeline::answer(std::size_t place, Response response) {
+  const Dialog::Receipt receipt = dialog_->receipt(place);
+  // A browser would ask for a password itself, and send it with other sites' requests.
+  if (response.status == 401 && !is_browser(at(place).reader.request().headers)) {
+    response.add("WWW-Authenticate", "Basic realm=\"kvserver\"");
+  }
+  if (is_too_much(response.body.size())) {
+    const Effect effect = receipt.has_written ? Effect::yes : Effect::no;
+    const Problem unread{ProblemCode::overloaded, "too many replies are not read", effect};
+    response = to_response(unread, Style::json);
+  }
+  finish(place, std::move(response), receipt);
+}
+
+void Pipeline::finish(std::size_t place, Response response, const Dialog::Receipt& receipt) {
+  --unanswered_;
+  if (is_closed_) return;
+  Exchange& exchange = at(place);
+  const bool is_newest = place + 1 == begun_;
+  // Every request that has begun gets its reply, so only the newest one can end the connection.
+  if (is_newest && (response.close || is_abandoned_ || setup_->service.draining() ||
+                    (response.stream && exchange.is_http_1_0))) {
+    exchange.keeps_alive = false;
+  }
+  if (!exchange.keeps_alive) size_ = begun_;
+  if (is_newest) lets_write_begin_ = true;
+
+  exchange.outcome = is_abandoned_ ? Exchange::Outcome::abandoned : Exchange::Outcome::reply;
+  if (!is_abandoned_) setup_->counters.count(receipt.group, response.status);
+  if (response.stream) {
+    stream_ = std::move(response.stream);
+    exchange.outcome =
+        stream_->is_endless() ? Exchange::Outcome::endless_stream : Exchange::Outcome::stream;
+    is_paused_ = may_have_part_ = true;
+    stream_->start([weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (!self) return;
+      self->may_have_part_ = true;
+      self->read_stream();
+    });
+  }
+  if (response.body.size() > small_bytes_max) exchange.reply_bytes.set(response.body.size());
+  reply_bytes_ += usual_head_bytes + response.body.size();
+  if (begun_ < size_ && reply_bytes_ > unsent_bytes_max(setup_->limits, setup_->counters)) {
+    is_paused_ = true;
+  }
+  exchange.position = receipt.position;
+  exchange.response = std::move(response);
+
+  if (unanswered_ == 0 && (begun_ == size_ || is_paused_)) return deliver();
+  deliver_soon();
+  if (is_newest || unanswered_ == 0) wake();
+}
+
+void Pipeline::deliver() {
+  const std::size_t before = delivered_;
+  while (delivered_ < begun_ && at(delivered_).outcome != Exchange::Outcome::open) ++delivered_;
+  if (delivered_ == before || is_closed_) return;
+  if (delivered_ == size_) dialog_->end_run();
+  const bool is_paused = is_paused_ && unanswered_ == 0;
+  mailbox_->send([receiver = receiver_, count = delivered_, is_paused] {
+    if (const auto session = receiver.lock()) session->take_replies(count, is_paused);
+  });
+}
+
+// Replies to requests that came together leave together, unless the next one takes long.
+void Pipeline::deliver_soon() {
+  if (std::exchange(will_deliver_, true)) return;
+  asio::post(setup_->executor, [self = shared_from_this()] {
+    self->will_deliver_ = false;
+    self->deliver();
+  });
+}
+
+void Pipeline::resume() {
+  is_paused_ = false;
+  reply_bytes_ = 0;
+  if (stream_) return read_stream();
+  wake();
+}
+
+// --- streams ---
+
+void Pipeline::read_stream() {
+  if (!stream_ || is_paused_ || !may_have_part_) return;
+  std::string part;
+  const BodyStream::More more = stream_->read(part, stream_part_bytes);
+  may_have_part_ = more == BodyStream::More::now;
+  if (more == BodyStream::More::later && part.empty()) return;
+  if (more == BodyStream::More::never || more == BodyStream::More::broken) stream_.reset();
+  deliver_part(std::move(part), more);
+}
+
+void Pipeline::beat() {
+  if (!stream_ || is_paused_) return;
+  std::string part;
+  stream_->beat(part);
+  if (!part.empty()) deliver_part(std::move(part), BodyStream::More::later);
+}
+
+// After the last part of the run's last request there is nothing to resume.
+void Pipeline::deliver_part(std::string part, BodyStream::More more) {
+  is_paused_ = stream_ || begun_ < size_;
+  mailbox_->send([receiver = receiver_, part = std::move(part), more] {
+    if (const auto session = receiver.lock()) session->take_part(part, more);
+  });
+}
+
+// --- the client's end ---
+
+bool Pipeline::on_leaving(std::function<void()> leave) {
+  is_abandoned_ = has_left_ && (is_abandoned_ || leave != nullptr);
+  leave_ = has_left_ ? nullptr : std::move(leave);
+  return !has_left_;
+}
+
+void Pipeline::leave() {
+  has_left_ = true;
+  if (!leave_) return;
+  is_abandoned_ = true;
+  std::exchange(leave_, nullptr)();
+}
+
+void Pipeline::close() {
+  is_closed_ = true;
+  stream_.reset();
+  leave();
+  wake();
+}
+
+void Pipeline::wake() {
+  if (!sleeper_) return;
+  asio::any_completion_handler<void()> sleeper;
+  sleeper.swap(sleeper_);
+  std::move(sleeper)();
+}
+
+}  // namespace kv
