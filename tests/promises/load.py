@@ -10,6 +10,7 @@ from leases import Lessee
 from model import Timeline
 from observers import Reader, Watcher
 from owner import Owner
+from pipelines import Pipeliner
 
 
 class Load:
@@ -23,6 +24,7 @@ class Load:
             *(Reader(make_api(f"reader {number}"), timelines) for number in range(2)),
             *(Counter(make_api(f"counter {number}"), tally) for number in range(2)),
             Lessee(make_api("lessee")),
+            *(Pipeliner(make_api(f"pipeliner {number}")) for number in range(2)),
         ]
         self.changed = threading.Condition()
         self.is_paused, self.busy, self.steps = False, set(), 0

@@ -46,9 +46,11 @@ ATOMIC = Promise("A command or batch is atomic")
 AVAILABLE = Promise("Writes continue while a majority is up")
 DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
 MAJORITY = Promise("Without a majority, no write is acknowledged")
+IN_ORDER = Promise("pipelined on one connection take effect and are answered in their order")
 
 # Reads
 LINEARIZABLE = Promise("sees every write that was acknowledged before it began")
+FRESH_IN_PIPELINE = Promise("A pipelined read sees every write")
 STALE = Promise("`consistency=stale` shows what this node has applied")
 ONE_STATE = Promise("each see one consistent state")
 

@@ -9,10 +9,12 @@ from types import SimpleNamespace
 import promises
 import trials_of_space
 import upgrade
+from api import on_key
 from check import required_promises
 from model import Item, Refusal, Result, Timeline, execute
 from observers import Watcher, check_among
 from owner import Owner
+from pipelines import Register, Response
 from promises import Broken
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -106,6 +108,26 @@ class WrongAnswers(unittest.TestCase):
         refusal = SimpleNamespace(status=503, body=b"", headers={"X-KV-Applied": "no"})
         increment = [{"op": "incr", "key": "a", "by": 1}]
         self.assertRaises(Broken, self.owner(SECOND).settle, increment, refusal, 0)
+
+    def test_a_pipeline_out_of_order(self):
+        def written(index):
+            return Response(200, {"ETag": f'"{index}"'}, b"")
+
+        def failed(applied):
+            return Response(503, {"X-KV-Applied": applied}, b"")
+
+        def follow(writes, *reads):
+            register = Register()
+            for number, response in enumerate(writes):
+                register.follow(on_key("PUT", "k", str(number)), response)
+            for value in reads:
+                register.follow(on_key("GET", "k"), Response(200, {}, value))
+
+        follow([written(5), failed("unknown"), None], b"0", b"1", b"2")
+        self.assertRaises(Broken, follow, [written(5), written(4)])
+        self.assertRaises(Broken, follow, [failed("unknown"), written(5)], b"0")
+        self.assertRaises(Broken, follow, [written(5), failed("no")], b"1")
+        self.assertRaises(Broken, follow, [None, None], b"1", b"0")
 
     def test_an_event_that_is_skipped_or_sent_twice(self):
         def event(item):
