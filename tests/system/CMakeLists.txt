@@ -24,6 +24,7 @@ raft_test_program(system_test
     membership_test.cpp
     moving_test.cpp
     offline_test.cpp
+    pipeline_test.cpp
     ports.cpp
     power_cut_test.cpp
     probe_test.cpp
@@ -86,6 +87,11 @@ function(register_kind prefix kind server patience)
     PROPERTIES COST 1 TIMEOUT 900)
   set_property(TEST ${test_prefix}${prefix}system.${kind} PROPERTY ENVIRONMENT_MODIFICATION
     SERVER_UNDER_TEST=set:${server} SERVER_PATIENCE=set:${patience} SIMULATOR=set:$<TARGET_FILE:raft-sim>)
+  # By default a small machine has no I/O threads, and ThreadSanitizer would not see them.
+  if(prefix MATCHES tsan OR LIBRAFT_SANITIZE MATCHES thread)
+    set_property(TEST ${test_prefix}${prefix}system.${kind} APPEND PROPERTY ENVIRONMENT_MODIFICATION
+      SERVER_IO_THREADS=set:2)
+  endif()
 endfunction()
 
 set(kinds crash membership session retry watch stop raft-port token)

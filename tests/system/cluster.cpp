@@ -124,6 +124,9 @@ void Cluster::launch(int id, const Words& more) {
     command.environment = {std::string("LD_PRELOAD=") + sync_shim_library(),
                            "SYNC_SHIM_FOLDER=" + switches(id).native()};
   }
+  if (const char* threads = std::getenv("SERVER_IO_THREADS")) {
+    command.environment.push_back(std::string("KVSERVER_IO_THREADS=") + threads);
+  }
   command.folder = folder_.path();
   command.log = folder_.path() / ("node-" + std::to_string(id) + ".log");
   node.process.reset();
