@@ -44,6 +44,8 @@ def figures_of(line):
 class Cluster:
     """All its nodes are voters when it is made, and stopped behind `with`."""
 
+    environment: dict[str, str] | None = None  # Of the nodes; None: that of this process.
+
     def __init__(self, binary, folder, nodes=3, flags=()):
         self.binary, self.folder, self.flags = binary, folder, flags
         self.processes = {}
@@ -64,7 +66,7 @@ class Cluster:
             self.processes[node] = subprocess.Popen(
                 [self.binary, f"--node={node}", f"--http=127.0.0.1:{self.http[node]}",
                  f"--raft=127.0.0.1:{self.raft[node]}", f"--data={self.folder}/{node}", *begin,
-                 *self.flags], stdout=log, stderr=log)
+                 *self.flags], stdout=log, stderr=log, env=self.environment)
         self.wait_until(lambda: self.get(node, "/readyz"), 120)
 
     def kill(self, node):
