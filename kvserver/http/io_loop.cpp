@@ -130,6 +130,7 @@ IoLoop::IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t thread
   });
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): only a lack of memory throws, and that is fatal.
 IoLoop::~IoLoop() {
   mailbox_->send([connections = std::move(connections_)] { connections->close(); });
   mailbox_->close();

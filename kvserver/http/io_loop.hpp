@@ -17,7 +17,7 @@ class IoLoop {
   /// service's executor.
   IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads);
   /// Closes all connections and joins the thread. Their pipelines hear of it in the next turn.
-  ~IoLoop();
+  ~IoLoop();  // NOLINT(bugprone-exception-escape): only a lack of memory throws.
   IoLoop(const IoLoop&) = delete;
   IoLoop& operator=(const IoLoop&) = delete;
 

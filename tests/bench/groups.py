@@ -21,7 +21,10 @@ class Figures(NamedTuple):
 
 def run(bench: str, groups: int) -> Figures:
     command = [bench, "--seconds=2", f"--in-flight={COMMANDS}", f"--groups={groups}"]
-    line = subprocess.check_output(command, text=True).splitlines()[-1]
+    ended = subprocess.run(command, stdout=subprocess.PIPE, text=True)
+    if ended.returncode != 0:
+        raise SystemExit(f"raft-bench has failed with {groups} groups")
+    line = ended.stdout.splitlines()[-1]
     print(line, flush=True)
     return Figures(float(line.split()[2]), float(line.split()[5]))
 
