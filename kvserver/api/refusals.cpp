@@ -56,6 +56,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
               attempt.is_write ? "writes resume once there is space, which deleting keys can free"
                                : "without space this node cannot follow the leader; "
                                  "ask another one, or with consistency=stale"};
+    case Errc::compacted:
     case Errc::corrupt:
     case Errc::data_missing:
     case Errc::newer_format:

@@ -12,10 +12,11 @@ namespace raft::replica {
 namespace {
 
 // SnapshotFiles::quarantine() appends the ending.
-std::optional<storage::SnapshotName> parse_also_if_damaged(std::string name) {
+std::optional<GroupId> owner_of_file(std::string name) {
   constexpr std::string_view ending = ".damaged";
   if (name.ends_with(ending)) name.resize(name.size() - ending.size());
-  return storage::parse_snapshot_name(name);
+  const auto snapshot = storage::parse_snapshot_name(name);
+  return snapshot ? snapshot->group : storage::group_of_mark(name);
 }
 
 template <class Predicate>
@@ -24,8 +25,8 @@ Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_er
   if (!names) return names.error();
   bool has_removed = false;
   for (const std::string& name : *names) {
-    const auto parsed = parse_also_if_damaged(name);
-    if (!parsed || !is_erased(parsed->group)) continue;
+    const std::optional<GroupId> owner = owner_of_file(name);
+    if (!owner || !is_erased(*owner)) continue;
     if (const Result<void> removed = snapshots.remove(name); !removed) return removed.error();
     has_removed = true;
   }

@@ -213,13 +213,16 @@ void Replica::begin(Ticket ticket, Read& read) {
 }
 
 void Replica::begin(Ticket ticket, Change& change) {
+  const Index last = core_.log().last_index();
   const Result<EntryId> entry = core_.change_membership(change.what, now());
   if (!entry) return refused(ticket, entry.error());
-  change.term = entry->term;
-  callers_.wait_for(ticket, {Awaited::entry, entry->index.value});
-  // The membership was already as the change wants it.
-  Outcome outcome{*entry, Bytes()};
-  if (entry->index <= reached_) entry_applied(ticket, outcome);
+  // The membership is already as the change wants it, unless this node has been deposed. An empty
+  // entry finds that out.
+  if (entry->index <= last) core_.record_time(now());
+  if (core_.log().last_index() == last) return refused(ticket, {Errc::transferring, {}});
+  const Index awaited = entry->index <= last ? core_.log().last_index() : entry->index;
+  change.term = core_.term();
+  callers_.wait_for(ticket, {Awaited::entry, awaited.value});
 }
 
 void Replica::begin(Ticket ticket, Transfer& transfer) {

@@ -407,8 +407,22 @@ Result<Bytes> SnapshotFiles::Contents::read(std::size_t max) {
   if (bytes->size() != wanted) {
     return Error{Errc::corrupt, "snapshot " + files_->path_of(name_) + ": it is cut short"};
   }
+  if (const Result<void> sound = add_to_sum(*bytes); !sound) return sound.error();
   offset_ += wanted;
   return bytes;
+}
+
+// A file may wait long for its restore, and rot meanwhile.
+Result<void> SnapshotFiles::Contents::add_to_sum(BytesView bytes) {
+  if (offset_ == head_.machine_begin)
+    crc_ = util::crc32c(encode_snapshot_head(meta(), head_.records));
+  crc_ = util::crc32c(bytes, crc_);
+  if (bytes.size() < remaining()) return {};
+  const Bytes expected = encode_snapshot_trailer(crc_);
+  const Result<Bytes> trailer = files_->read(name_, head_.machine_end, expected.size());
+  if (!trailer) return trailer.error();
+  if (*trailer == expected) return {};
+  return Error{Errc::corrupt, "snapshot " + files_->path_of(name_) + ": the checksum is wrong"};
 }
 
 }  // namespace raft::storage

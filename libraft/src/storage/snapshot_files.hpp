@@ -81,7 +81,7 @@ class SnapshotFiles {
   /// Reads a finished file again, all of it. Errors name the file.
   Result<void> verify(const SnapshotInfo& info) const;
 
-  /// A reader over the machine's bytes; the checksum was verified when the file was finished.
+  /// A reader over the machine's bytes.
   Result<Contents> open(const SnapshotInfo& info) const;
 
   /// Removes every finished or partly received snapshot below `keep`.
@@ -162,13 +162,17 @@ class SnapshotFiles::Contents final : public SnapshotReader {
   /// The machine's bytes that were not yet read.
   std::uint64_t remaining() const { return head_.machine_end - offset_; }
 
+  /// The last bytes come only if the checksum of the whole file is right; else `corrupt`.
   Result<Bytes> read(std::size_t max) override;
 
  private:
+  Result<void> add_to_sum(BytesView bytes);
+
   const FileSystem* files_;
   std::string name_;
   SnapshotHead head_;
   std::uint64_t offset_;
+  std::uint32_t crc_ = 0;  ///< Of all before `offset_`, once the reading has begun.
 };
 
 }  // namespace raft::storage

@@ -215,6 +215,14 @@ std::string mark_name(GroupId group, StateMark mark) {
          endings[static_cast<std::size_t>(mark)];
 }
 
+std::optional<GroupId> group_of_mark(const std::string& name) {
+  GroupId group;
+  const std::size_t digits = std::min(name.find('-') + 1, name.size());
+  std::from_chars(name.data() + digits, name.data() + name.size(), group.value);
+  const auto is_named = [&](StateMark mark) { return name == mark_name(group, mark); };
+  return std::ranges::any_of(state_marks, is_named) ? std::optional(group) : std::nullopt;
+}
+
 std::string begun_name(GroupId group, EntryId last) {
   return snapshot_name(group, last) + std::string(temporary_ending);
 }

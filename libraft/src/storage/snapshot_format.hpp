@@ -45,6 +45,8 @@ enum class StateMark : std::uint8_t {
 inline constexpr StateMark state_marks[] = {StateMark::copy, StateMark::split, StateMark::differs,
                                             StateMark::retired};
 std::string mark_name(GroupId group, StateMark mark);
+/// Absent: not the name of a mark.
+std::optional<GroupId> group_of_mark(const std::string& name);
 
 /// The parts of a snapshot file's name.
 struct SnapshotName {
