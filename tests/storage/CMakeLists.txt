@@ -53,6 +53,14 @@ if(NOT LIBRAFT_SANITIZE)
       watched_env.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
   raft_register(storage_crash_test COMMAND storage_crash_test PROPERTIES COST 1 TIMEOUT 900)
+  # Apart, because it defines pread() for the whole program.
+  raft_test(storage_damage_test QUICK
+    SOURCES
+      bad_blocks_test.cpp
+      damaged_erasure_test.cpp
+      lost_end_test.cpp
+      map_folder_test.cpp
+    USES raft_rocks raft_replica raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
   raft_register(rocksdb_versions
     COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
 endif()

@@ -60,8 +60,10 @@ class World {
       put(*engine, "b", random_bytes(300));
       wal_ = only_wal_in(folder_ / "live");
       synced_ = end_of(read_file(folder_ / ("live/" + wal_)));
+      const Bytes ends = read_file(folder_ / "live/synced");
       put(*engine, "c", random_bytes(last_bytes) + last_end);
       fs::copy(folder_ / "live", folder_ / "cut", fs::copy_options::recursive);
+      write_file(folder_ / "cut/synced", ends);
     }
     whole_ = read_file(folder_ / ("cut/" + wal_));
     closed_bytes_ = fs::file_size(folder_ / ("live/" + wal_));
@@ -235,8 +237,10 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
     const auto engine = value_of(open(folder / "live"));
     const Bytes current = read_file(folder / "live/CURRENT");
     const Bytes records = read_file(folder / ("live/" + current.substr(0, current.size() - 1)));
+    const Bytes ends = read_file(folder / "live/synced");
     World::put(*engine, "a", Bytes(page_bytes, 'x') + records);
     fs::copy(folder / "live", folder / "cut", fs::copy_options::recursive);
+    write_file(folder / "cut/synced", ends);
   }
   const std::string wal = folder / ("cut/" + only_wal_in(folder / "cut"));
   SECTION("the first sector shows that records have marks") {

@@ -20,7 +20,8 @@ namespace raft {
 
 /// Keys have 1 to 65,535 bytes, values less than 4 GiB. "The writer" is one thread at a time: the
 /// one that calls apply(). Who may read beside it, depends on the kind of map. Errors are those of
-/// a disk: corrupt, storage_full, storage_failed.
+/// a disk: corrupt (also a block that cannot be read, or a file that has vanished), storage_full,
+/// storage_failed.
 class OrderedMap {
  public:
   /// Keys with a prefix, in ascending order of their bytes, or in descending order.
@@ -151,7 +152,9 @@ Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options = {});
 
 /// Renames the folder of a map that no process has open to FOLDER.damaged, in place of an earlier
-/// one, so that open_disk_map() finds an empty map. Errors: storage_full, storage_failed.
+/// one, so that open_disk_map() finds an empty map. A mount point or a link stays, and its files
+/// move to FOLDER/damaged. After a crash the map is as before or empty. Errors: storage_full,
+/// storage_failed.
 Result<void> quarantine_disk_map(const std::string& folder);
 
 /// Reads and verifies all of a map that no process has open, and changes nothing. Returns its

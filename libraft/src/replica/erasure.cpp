@@ -1,10 +1,12 @@
 #include "replica/erasure.hpp"
 
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 
+#include "storage/keys.hpp"
 #include "storage/log_store.hpp"
 #include "storage/snapshot_format.hpp"
 
@@ -32,14 +34,41 @@ Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_er
   return has_removed ? snapshots.sync_folder() : Result<void>();
 }
 
+/// The damage that the next start of the group would meet in what was erased.
+std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine) {
+  const Result<void> scanned =
+      engine.scan({storage::base_key(group), storage::key_behind(group, Index{~std::uint64_t{0}})},
+                  [](BytesView, BytesView) { return false; });
+  if (scanned || (scanned.code() != Errc::corrupt && scanned.code() != Errc::data_missing)) {
+    return std::nullopt;
+  }
+  return scanned.error();
+}
+
+// The engine removes damage with the erasure that follows the read that has met it. Damage in
+// records that were compacted earlier is met only after the first erasure.
+Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
+  storage::KvBatch batch;
+  if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;
+  if (batch.empty()) return {};
+  std::optional<Error> left;
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    if (auto written = engine.write(batch, true); !written) return written;
+    left = damage_left(group, engine);
+    if (!left) return {};
+  }
+  return Error{Errc::corrupt,
+               left->detail +
+                   "; the erasure cannot remove this damage: unless the disk is full, it is in a "
+                   "file that all groups share, and the node must be replaced"};
+}
+
 }  // namespace
 
 // The log goes first: a compacted log without its snapshot could not start again.
 Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
                          IdentityKeeper& keeper) {
-  storage::KvBatch batch;
-  Result<void> done = storage::LogStore(engine, group).stage_erasure(batch);
-  if (done && !batch.empty()) done = engine.write(batch, true);
+  Result<void> done = erase_log(group, engine);
   if (done) done = remove_snapshots_if(snapshots, [group](GroupId of) { return of == group; });
   if (!done || !keeper.identity()->joining.contains(group)) return done;
   return keeper.change_identity([group](storage::Identity& own) { own.joining.erase(group); });

@@ -26,11 +26,13 @@ raft_layer(rocks
     disk_map.cpp
     disk_space.cpp
     map_database.cpp
+    map_folder.cpp
     posix_files.cpp
     rocks_common.cpp
     rocks_engine.cpp
     rocks_iterator.cpp
     storage_thread.cpp
+    synced_ends.cpp
     wal_files.cpp
     wal_tail.cpp
   USES raft_storage raft_util RocksDB::rocksdb-shared Threads::Threads)

@@ -293,8 +293,10 @@ Result<void> LogStore::stage_erasure(KvBatch& batch) const {
     wrong = error;
     return false;
   });
+  const bool is_damaged =
+      wrong && (wrong->code == Errc::corrupt || wrong->code == Errc::data_missing);
   // Without a term, a damaged log has lost its hard state, and with it its vote.
-  if (wrong && (wrong->code != Errc::corrupt || kept->term == Term{})) return *std::move(wrong);
+  if (wrong && (!is_damaged || kept->term == Term{})) return *std::move(wrong);
   if (kept->term == Term{}) return {};
   // Where a damaged log ends is not known, but none of its entries is of a later term.
   const EntryId last = wrong ? EntryId{kept->term, Index{term_limit - 1}}

@@ -19,6 +19,7 @@
 
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
+#include "storage/map_folder.hpp"
 #include "storage/posix.hpp"
 #include "storage/posix_files.hpp"
 #include "storage/rocks_iterator.hpp"
@@ -28,7 +29,16 @@ namespace raft::storage {
 // Learns from RocksDB's flushes up to which commit the files reach.
 class FlushListener final : public rocksdb::EventListener {
  public:
-  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override { read(*db); }
+  // RocksDB goes on writing to a folder that was emptied, although no start could open the result.
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override {
+    std::error_code error;
+    if (!std::filesystem::exists(db->GetName() + "/CURRENT", error) && !error) {
+      has_lost_files_ = true;
+    } else {
+      read(*db);
+    }
+  }
+  bool has_lost_files() const { return has_lost_files_; }
 
   // The flush that was asked for may never come to an end; another request may try again.
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status*) override { asked_ = 0; }
@@ -61,6 +71,7 @@ class FlushListener final : public rocksdb::EventListener {
     durable_ = 0;
     asked_ = 0;
     waits_for_space_ = false;
+    has_lost_files_ = false;
   }
 
   Index durable() const { return {durable_}; }
@@ -77,6 +88,7 @@ class FlushListener final : public rocksdb::EventListener {
   std::atomic<std::uint64_t> durable_{0};
   std::atomic<std::uint64_t> asked_{0};
   std::atomic<bool> waits_for_space_{false};
+  std::atomic<bool> has_lost_files_{false};
 };
 
 namespace {
@@ -93,9 +105,7 @@ IOStatus marked(IOStatus status) {
   if (status.ok()) return status;
   const std::string text = status.ToString();
   if (storage_error(text).code != Errc::storage_full) return status;
-  const bool lacks_descriptors =
-      text.find(std::generic_category().message(EMFILE)) != std::string::npos;
-  if (!status.IsNoSpace() && !lacks_descriptors) status = IOStatus::NoSpace(text);
+  if (!status.IsNoSpace() && !names_error(status, EMFILE)) status = IOStatus::NoSpace(text);
   status.SetRetryable(true);
   return status;
 }
@@ -186,14 +196,6 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
   }
 };
 
-bool has_tables(const std::string& path) {
-  std::error_code ignored;
-  for (const auto& file : std::filesystem::directory_iterator(path, ignored)) {
-    if (file.path().extension() == ".sst") return true;
-  }
-  return false;
-}
-
 bool is_all_flushed(rocksdb::DB& db) {
   const auto is_zero = [&db](const std::string& property) {
     std::uint64_t number = 0;
@@ -271,6 +273,7 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
 
 Result<void> MapDatabase::open_to_write() {
   if (auto made = make_private_folder(path_); !made) return made;
+  if (auto finished = finish_quarantine(path_); !finished) return finished;
   rocksdb::Options opened = make_options(options_);
   opened.env = env_.get();
   deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
@@ -283,10 +286,13 @@ Result<void> MapDatabase::open_to_write() {
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::string& path) {
   const auto files = PosixFiles::open_present(path);
   if (!files) return files.error();
-  if (!(*files)->size("CURRENT") && !has_tables(path)) return std::shared_ptr<MapDatabase>();
+  const bool is_new = !(*files)->size("CURRENT") && !has_tables(path);
+  if (is_new || is_quarantine_unfinished(path)) return std::shared_ptr<MapDatabase>();
   const std::shared_ptr<MapDatabase> database(
       new MapDatabase(path, {}, rocksdb::FileSystem::Default()));
-  Result<void> done = database->open_files(make_options({}), true);
+  rocksdb::Options options = make_options({});
+  options.env = database->env_.get();
+  Result<void> done = database->open_files(options, true);
   if (done) done = database->result_of(database->db_->VerifyChecksum());
   if (!done) return done.error();
   return database;
@@ -308,7 +314,7 @@ MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
     : path_(std::move(path)),
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(files))) {
+      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(with_checked_reads(files)))) {
   // All databases of a process share RocksDB's threads, and the log's uses one of each kind.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
   // Merging files takes seconds of a core, which the threads that serve clients would lack.
@@ -378,15 +384,16 @@ Result<void> MapDatabase::verify(const rocksdb::LiveFileMetaData& table) const {
       rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path_ + table.name);
   const auto is_it = [&](const auto& live) { return live.file_number == table.file_number; };
   if (status.ok() || std::ranges::none_of(tables(), is_it)) return {};
-  const bool is_missing = status.IsPathNotFound() || status.IsNotFound();
-  return error_of(is_missing ? rocksdb::Status::Corruption(status.ToString()) : status);
+  return error_of(status.IsNotFound() ? rocksdb::Status::Corruption(status.ToString()) : status);
 }
 
 Error MapDatabase::error_of(const rocksdb::Status& status) const {
   Error error = storage_error(path_ + ": " + status.ToString());
   // RocksDB never recovers from such a status, whatever has caused it.
   if (status.severity() >= rocksdb::Status::kFatalError) error.code = Errc::storage_failed;
-  if (!status.IsCorruption()) return error;
+  // RocksDB names only files that it has made, so a missing one was taken from it.
+  const bool has_vanished = db_ && (status.IsPathNotFound() || names_error(status, ENOENT));
+  if (!status.IsCorruption() && !has_vanished) return error;
   error.code = Errc::corrupt;
   const util::MutexLock lock(mutex_);
   if (!damage_) damage_ = error;
@@ -416,7 +423,8 @@ Result<void> MapDatabase::result_of(const rocksdb::Status& status) const {
 
 std::optional<Error> MapDatabase::damage() const {
   const util::MutexLock lock(mutex_);
-  return damage_;
+  if (damage_ || !listener_->has_lost_files()) return damage_;
+  return Error{Errc::corrupt, path_ + ": its files were removed while it was open"};
 }
 
 Index MapDatabase::durable() const { return listener_->durable(); }
@@ -546,19 +554,3 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
 }
 
 }  // namespace raft::storage
-
-// A folder without tables holds no data, and does not take the place of one that does.
-raft::Result<void> raft::quarantine_disk_map(const std::string& folder) {
-  namespace fs = std::filesystem;
-  const fs::path from = (fs::path(folder) / "").parent_path();
-  const std::string to = from.native() + ".damaged";
-  std::error_code error;
-  if (!storage::has_tables(from) && fs::exists(to, error)) {
-    fs::remove_all(from, error);
-  } else {
-    fs::remove_all(to, error);
-    if (!error) fs::rename(from, to, error);
-  }
-  if (error) return storage::posix_error(error.value(), "set aside", folder);
-  return storage::make_private_folder(from);  // This also syncs the renaming.
-}

@@ -66,7 +66,7 @@ class MapDatabase {
   rocksdb::DB* operator->() const { return db_.get(); }
   rocksdb::DB* get() const { return db_.get(); }
 
-  /// Names the folder. A corruption is remembered: see damage().
+  /// Names the folder. A corruption or a vanished file is remembered: see damage().
   Error error_of(const rocksdb::Status& status) const RAFT_EXCLUDES(mutex_);
   Result<void> result_of(const rocksdb::Status& status) const;
   std::optional<Error> damage() const RAFT_EXCLUDES(mutex_);

@@ -38,9 +38,26 @@ Error sync_error(int error_number, const std::string& path) {
   return {Errc::storage_failed, posix_error(error_number, "sync", path).detail};
 }
 
+bool is_bad_block(int error_number) {
+  return std::ranges::count(bad_block_errors, error_number) > 0;
+}
+
+// Repeats a call once that has met a bad block, which may have been a passing fault.
+template <class Call>
+auto reread(Call call) {
+  const auto result = retried(call);
+  return result < 0 && is_bad_block(errno) ? retried(call) : result;
+}
+
 Error read_error(int error_number, const std::string& path) {
   Error error = posix_error(error_number, "read", path);
   if (error_number == ENOENT) error.code = Errc::corrupt;
+  return error;
+}
+
+Error reread_error(int error_number, const std::string& path) {
+  Error error = read_error(error_number, path);
+  if (is_bad_block(error_number)) error.code = Errc::corrupt;
   return error;
 }
 
@@ -173,8 +190,8 @@ Result<Bytes> PosixFiles::read(const std::string& name, std::uint64_t offset,
                                std::size_t max) const {
   RAFT_ASSERT(is_plain(name), name);
   const FileDescriptor file(
-      retried([&] { return ::openat(folder_.get(), name.c_str(), O_RDONLY | O_CLOEXEC); }));
-  if (!file) return read_error(errno, path_of(name));
+      reread([&] { return ::openat(folder_.get(), name.c_str(), O_RDONLY | O_CLOEXEC); }));
+  if (!file) return reread_error(errno, path_of(name));
 
   // The buffer is no larger than the rest of the file.
   struct stat status {};
@@ -185,11 +202,11 @@ Result<Bytes> PosixFiles::read(const std::string& name, std::uint64_t offset,
 
   std::size_t filled = 0;
   while (filled < bytes.size()) {
-    const ssize_t got = retried([&] {
+    const ssize_t got = reread([&] {
       return ::pread(file.get(), bytes.data() + filled, bytes.size() - filled,
                      static_cast<off_t>(offset + filled));
     });
-    if (got < 0) return read_error(errno, path_of(name));
+    if (got < 0) return reread_error(errno, path_of(name));
     if (got == 0) break;
     filled += static_cast<std::size_t>(got);
   }

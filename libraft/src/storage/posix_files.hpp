@@ -1,6 +1,8 @@
 // FileSystem over a real folder.
 #pragma once
 
+#include <array>
+#include <cerrno>
 #include <memory>
 #include <string>
 
@@ -8,6 +10,10 @@
 #include "storage/posix.hpp"
 
 namespace raft::storage {
+
+/// What a read of a bad sector gives, and one of rot on a file system with checksums. A read that
+/// fails so twice in a row has met damage.
+inline constexpr std::array bad_block_errors{EIO, EBADMSG, EUCLEAN};
 
 /// Files are made with mode 0600. The folder is opened once: renaming or replacing it later does
 /// not affect this object. remove() frees a large file in pieces, and returns when all are free.

@@ -1,18 +1,22 @@
 #include "storage/rocks_common.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdarg>
 #include <cstdint>
 #include <cstdio>
 #include <limits>
+#include <system_error>
 #include <thread>
 #include <utility>
 
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_manager.h>
 
+#include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
+#include "storage/posix_files.hpp"
 #include "storage/wal_tail.hpp"
 
 namespace raft::storage {
@@ -49,7 +53,98 @@ class SteadyRate final : public rocksdb::RateLimiter {
   Clock::time_point due_ RAFT_GUARDED_BY(mutex_) = Clock::now();
 };
 
+template <class Read>
+rocksdb::IOStatus corrupt_if_unreadable(Read read) {
+  const auto has_met_bad_block = [](const rocksdb::IOStatus& status) {
+    return status.IsIOError() && std::ranges::any_of(bad_block_errors, [&](int error_number) {
+             return names_error(status, error_number);
+           });
+  };
+  rocksdb::IOStatus status = read();
+  if (has_met_bad_block(status)) status = read();
+  return has_met_bad_block(status) ? rocksdb::IOStatus::Corruption(status.ToString()) : status;
+}
+
+class CheckedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  using FSRandomAccessFileOwnerWrapper::FSRandomAccessFileOwnerWrapper;
+
+  rocksdb::IOStatus Read(std::uint64_t offset, std::size_t bytes, const rocksdb::IOOptions& options,
+                         rocksdb::Slice* result, char* scratch,
+                         rocksdb::IODebugContext* context) const override {
+    return corrupt_if_unreadable(
+        [&] { return target()->Read(offset, bytes, options, result, scratch, context); });
+  }
+};
+
+std::uint64_t take_varint(util::Reader& in) {
+  std::uint64_t number = 0;
+  for (unsigned shift = 0; shift < 64; shift += 7) {
+    const std::uint8_t byte = in.u8();
+    number |= std::uint64_t{byte & 0x7fU} << shift;
+    if (byte < 0x80) break;
+  }
+  return number;
+}
+
+// table  := ... properties trailer metaindex trailer footer
+// footer := checksum_type:u8 metaindex_offset:varint metaindex_size:varint ...
+//
+// RocksDB parses the properties before it verifies their checksum. Their last bit announces a hash
+// index, which they never have, and a build with assertions aborts on it. Everything else that is
+// wrong with a table is left to RocksDB.
+bool has_damaged_properties(const rocksdb::FSRandomAccessFile& table, std::uint64_t size) {
+  constexpr std::size_t footer_bytes = 53;
+  constexpr std::size_t trailer_bytes = 5;
+  std::array<char, footer_bytes> scratch{};
+  rocksdb::Slice bytes;
+  const auto read = [&](std::uint64_t offset, std::size_t count) {
+    return table.Read(offset, count, {}, &bytes, scratch.data(), nullptr).ok() &&
+           bytes.size() == count;
+  };
+  if (size < footer_bytes || !read(size - footer_bytes, footer_bytes)) return false;
+  util::Reader footer(to_view(bytes).substr(1));
+  const std::uint64_t metaindex = take_varint(footer);
+  const std::uint64_t metaindex_end = metaindex + take_varint(footer);
+  if (metaindex <= trailer_bytes || metaindex_end + trailer_bytes + footer_bytes != size) {
+    return false;
+  }
+  return read(metaindex - trailer_bytes - 1, 1) && static_cast<unsigned char>(bytes[0]) >= 0x80;
+}
+
+class CheckedReads final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "CheckedReads"; }
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* context) override {
+    rocksdb::IOStatus opened = corrupt_if_unreadable(
+        [&] { return target()->NewRandomAccessFile(path, options, file, context); });
+    if (!opened.ok()) return opened;
+    *file = std::make_unique<CheckedFile>(std::move(*file));
+    std::uint64_t size = 0;
+    if (!path.ends_with(".sst") || !GetFileSize(path, {}, &size, context).ok() ||
+        !has_damaged_properties(**file, size)) {
+      return opened;
+    }
+    file->reset();
+    return rocksdb::IOStatus::Corruption("the properties of " + path + " are damaged");
+  }
+};
+
 }  // namespace
+
+std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
+    const std::shared_ptr<rocksdb::FileSystem>& files) {
+  return std::make_shared<CheckedReads>(files);
+}
+
+bool names_error(const rocksdb::Status& status, int error_number) {
+  return status.ToString().find(std::generic_category().message(error_number)) != std::string::npos;
+}
 
 void RocksWarnings::Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) {
   const bool is_warning =

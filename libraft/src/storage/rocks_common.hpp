@@ -9,6 +9,7 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/slice.h>
@@ -57,6 +58,14 @@ class RocksWarnings final : public rocksdb::Logger {
 /// already, or too small.
 rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
+
+/// Reports as a corruption a block of a table or blob file that cannot be read twice in a row, and
+/// damage to a table on which RocksDB would abort.
+std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
+    const std::shared_ptr<rocksdb::FileSystem>& files);
+
+/// Whether the status has the system's message for this error, for which RocksDB has no code.
+bool names_error(const rocksdb::Status& status, int error_number);
 
 /// Checks the manifest first. Sets `db` if it succeeds.
 rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,

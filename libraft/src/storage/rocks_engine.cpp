@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <random>
 #include <shared_mutex>
@@ -19,8 +20,10 @@
 #include "storage/posix.hpp"
 #include "storage/rocks_common.hpp"
 #include "storage/rocks_iterator.hpp"
+#include "storage/synced_ends.hpp"
 #include "storage/wal_files.hpp"
 #include "storage/wal_tail.hpp"
+#include "util/mutex.hpp"
 #include "util/shared_mutex.hpp"
 
 namespace raft::storage {
@@ -58,6 +61,41 @@ class ErrorWatch final : public rocksdb::EventListener {
 
  private:
   std::atomic<bool> sync_failed_{false};
+};
+
+class SyncWatch final : public rocksdb::EventListener {
+ public:
+  bool ShouldBeNotifiedOnFileIO() override { return true; }
+
+  void OnFileWriteFinish(const rocksdb::FileOperationInfo& info) override {
+    if (info.status.ok()) ends.appended(info.path, info.length);
+  }
+  void OnFileSyncFinish(const rocksdb::FileOperationInfo& info) override {
+    if (info.status.ok()) ends.synced(info.path);
+  }
+
+  SyncedEndsWriter ends;
+};
+
+// The ranges of keys in which reads have met damage. Any thread.
+class DamagedRanges {
+ public:
+  void add(BytesView first, BytesView last) RAFT_EXCLUDES(mutex_) {
+    const util::MutexLock lock(mutex_);
+    Bytes& known = last_by_first_[Bytes(first)];
+    if (known < last) known = last;
+  }
+
+  /// Forgets those that overlap [first, last). False: there were none.
+  bool take(BytesView first, BytesView last) RAFT_EXCLUDES(mutex_) {
+    const util::MutexLock lock(mutex_);
+    const auto overlaps = [&](const auto& one) { return one.first < last && first < one.second; };
+    return std::erase_if(last_by_first_, overlaps) > 0;
+  }
+
+ private:
+  util::Mutex mutex_;
+  std::map<Bytes, Bytes> last_by_first_ RAFT_GUARDED_BY(mutex_);
 };
 
 void set_table_options(const RocksOptions& from, rocksdb::Options& options) {
@@ -130,6 +168,10 @@ rocksdb::Status add_to(rocksdb::WriteBatch& batch, const KvBatch::Operation& ope
 class RocksEngine::Impl {
  public:
   explicit Impl(const RocksOptions& options) : options_(options), folder_(options.folder) {}
+  ~Impl() {
+    db_.reset();
+    syncs_->ends.sync();
+  }
 
   Result<void> open() {
     // While there is no space the database is opened repeatedly: only the first warnings are
@@ -143,12 +185,15 @@ class RocksEngine::Impl {
       deleting_->set_options(options);
       if (const Result<void> made = make_private_folder(folder_); !made) return made;
       if (const Result<void> mended = mend(); !mended) return mended;
+      if (const Result<void> begun = syncs_->ends.begin(folder_); !begun) return begun;
+      options.listeners.push_back(syncs_);
     }
     options.listeners.push_back(errors_);
     const rocksdb::Status status = open_database(options, folder_, options_.read_only, db_);
     const Result<void> opened = status.ok() ? Result<void>{} : open_error(status);
     is_waiting_ = !opened && opened.code() == Errc::storage_full;
     if (!opened) return opened;
+    if (!options_.read_only) syncs_->ends.opened();
     warnings->unmute();
     compacts_at_once_ = false;
     return {};
@@ -171,7 +216,10 @@ class RocksEngine::Impl {
     // written together with one that does.
     rocksdb::WriteOptions options;
     options.sync = true;
-    return written(db_->Write(options, &out));
+    if (const Result<void> done = written(db_->Write(options, &out)); !done) return done;
+    syncs_->ends.acknowledged();
+    purge_erased_damage(batch);
+    return {};
   }
 
   Result<std::optional<Bytes>> get(BytesView key) const {
@@ -182,7 +230,7 @@ class RocksEngine::Impl {
     const rocksdb::Status status = db_->Get({}, to_slice(key), &value);
     if (status.ok()) return std::optional<Bytes>(std::move(value));
     if (status.IsNotFound()) return std::optional<Bytes>();
-    return read_error(status, key);
+    return read_error(status, key, Bytes(key) + '\0');
   }
 
   Result<void> scan(const KeyRange& range, const Visit& visit) const {
@@ -202,7 +250,7 @@ class RocksEngine::Impl {
     for (; at->Valid(); at->Next()) {
       if (!visit(to_view(at->key()), to_view(at->value()))) return {};
     }
-    if (!at->status().ok()) return read_error(at->status(), range.first);
+    if (!at->status().ok()) return read_error(at->status(), range.first, range.last);
     return {};
   }
 
@@ -239,6 +287,23 @@ class RocksEngine::Impl {
   }
 
  private:
+  // Before 8.6 a scan reads the values under a range tombstone too, until a compaction drops their
+  // keys. So it would meet a damaged blob again. A compaction reads no blobs, but a damaged table
+  // would make it fail, and with it the database. The next write reports a failure.
+  void purge_erased_damage(const KvBatch& batch) {
+    for (const auto& [kind, first, last] : batch.operations) {
+      if (kind != KvBatch::Kind::erase_range || !damaged_.take(first, last)) continue;
+      if (!has_space_to_flush() || !db_->VerifyChecksum().ok()) continue;
+      rocksdb::CompactRangeOptions options;
+      options.exclusive_manual_compaction = false;
+      options.allow_write_stall = true;
+      options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kDisable;
+      const rocksdb::Slice begin = to_slice(first);
+      const rocksdb::Slice end = to_slice(last);
+      db_->CompactRange(options, &begin, &end).PermitUncheckedError();
+    }
+  }
+
   bool has_space_to_flush() const {
     std::uint64_t free = 0;
     return env_->GetFreeSpace(folder_, &free).ok() && free >= 2 * count_bytes_to_open();
@@ -331,9 +396,11 @@ class RocksEngine::Impl {
            text.find("While fdatasync: ") != std::string::npos;
   }
 
-  Error read_error(const rocksdb::Status& status, BytesView key) const {
-    return with_missing_file(
-        error_of(status, "log database " + folder_ + ", at " + describe_key(key)));
+  Error read_error(const rocksdb::Status& status, BytesView first, BytesView last) const {
+    Error error = with_missing_file(
+        error_of(status, "log database " + folder_ + ", at " + describe_key(first)));
+    if (error.code == Errc::corrupt || error.code == Errc::data_missing) damaged_.add(first, last);
+    return error;
   }
 
   Error refusal() const {
@@ -344,14 +411,16 @@ class RocksEngine::Impl {
 
   const RocksOptions options_;
   const std::string folder_;
-  const std::unique_ptr<rocksdb::Env> own_env_ =
-      rocksdb::NewCompositeEnv(std::make_shared<WalFiles>());
+  const std::unique_ptr<rocksdb::Env> own_env_ = rocksdb::NewCompositeEnv(
+      std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())));
   rocksdb::Env* const env_ = options_.env != nullptr ? options_.env : own_env_.get();
   const Bytes mark_ =
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
   const std::shared_ptr<PacedDeletion> deleting_ =
       std::make_shared<PacedDeletion>(env_, folder_, growth_per_second);
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
+  const std::shared_ptr<SyncWatch> syncs_ = std::make_shared<SyncWatch>();
+  mutable DamagedRanges damaged_;
   /// Held by readers, and by resume() alone while it exchanges the database.
   mutable util::SharedMutex reopening_;
   std::unique_ptr<rocksdb::DB> db_;      ///< Null: the last resume() found no space.

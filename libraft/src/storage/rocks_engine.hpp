@@ -38,8 +38,9 @@ struct RocksOptions {
 /// still no space, until a later resume() succeeds.
 class RocksEngine final : public KvEngine {
  public:
-  /// Errors: corrupt names the damaged file, data_missing the missing one; busy: another
-  /// process has it open; storage_full, storage_failed. The detail names the folder.
+  /// Errors: corrupt names the damaged file, data_missing the one that is missing or has lost
+  /// synced batches; busy: another process has it open; storage_full, storage_failed. The detail
+  /// names the folder.
   static Result<std::unique_ptr<RocksEngine>> open(const RocksOptions& options);
   ~RocksEngine() override;
 

@@ -12,7 +12,7 @@ namespace raft::storage {
 /// the file's new size and blocks takes half as long again.
 class WalFiles final : public rocksdb::FileSystemWrapper {
  public:
-  WalFiles() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  using FileSystemWrapper::FileSystemWrapper;
 
   const char* Name() const override { return "WalFiles"; }
   rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,

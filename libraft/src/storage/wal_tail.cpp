@@ -19,8 +19,8 @@
 // bytes that did not reach the disk are beyond the end of the file or read as zeros. A damaged
 // fragment without a sector of zeros was damaged later, too.
 //
-// One case cannot be distinguished: damage in the last record, in its length or to zeros. It is
-// taken for torn.
+// The bytes alone cannot distinguish damage in the last record, in its length or to zeros, nor a
+// file that was cut short. These are taken for torn unless synced_ends.hpp knows of their sync.
 #include "storage/wal_tail.hpp"
 
 #include <algorithm>
@@ -36,6 +36,7 @@
 #include <libraft/bytes.hpp>
 #include "storage/posix.hpp"
 #include "storage/posix_files.hpp"
+#include "storage/synced_ends.hpp"
 #include "util/crc32c.hpp"
 
 namespace raft::storage {
@@ -220,6 +221,72 @@ Result<std::vector<std::string>> find_wals(const FileSystem& files) {
   return wals;
 }
 
+// Where the valid fragments at the front of a file end.
+std::size_t valid_bytes(BytesView file) {
+  std::size_t valid = 0;
+  for (std::size_t offset = 0; offset < file.size();) {
+    const std::optional<Fragment> fragment = fragment_at(file, offset);
+    if (!fragment) break;
+    valid = fragment->end;
+    offset = end_of_block(valid) - valid < header_bytes ? end_of_block(valid) : valid;
+  }
+  return valid;
+}
+
+Error lost_end(Errc code, const std::string& what) {
+  return {code, "the log has lost its end: " + what +
+                    "; bring the file back, or remove this member from the cluster, empty the "
+                    "directory and let the node join again"};
+}
+
+Result<void> check_reaches(const FileSystem& files, const std::string& name, std::uint64_t synced) {
+  const Result<Bytes> file = files.read(name, 0, synced);
+  if (!file) return file.error();
+  const std::size_t valid = valid_bytes(*file);
+  if (valid == synced) return {};
+  const bool is_gone = file->size() < synced || is_zero(BytesView(*file).substr(valid));
+  return lost_end(is_gone ? Errc::data_missing : Errc::corrupt,
+                  files.path_of(name) + " was synced up to offset " + std::to_string(synced) +
+                      ", but its records end at " + std::to_string(valid));
+}
+
+// Empty: there is no file CURRENT, which RocksDB reports.
+Result<std::string> current_manifest(const FileSystem& files,
+                                     const std::vector<std::string>& names) {
+  constexpr std::size_t name_bytes_max = 64;
+  if (std::ranges::count(names, "CURRENT") == 0) return std::string();
+  const Result<Bytes> line = files.read("CURRENT", 0, name_bytes_max);
+  if (!line) return line.error();
+  return line->substr(0, line->find('\n'));
+}
+
+// What was recorded may be old: an earlier release does not record, and a power cut may take the
+// last records. But RocksDB deletes a write-ahead log only when a newer one exists.
+Result<void> check_synced_ends(const FileSystem& files) {
+  const Result<SyncedEnds> ends = read_synced_ends(files);
+  if (!ends) return ends.error();
+  const Result<std::vector<std::string>> names = files.list();
+  if (!names) return names.error();
+  const Result<std::string> manifest = current_manifest(files, *names);
+  if (!manifest) return manifest.error();
+  std::uint64_t newest_wal = 0;
+  for (const std::string& name : *names) {
+    newest_wal = std::max(newest_wal, wal_number(name).value_or(0));
+    Result<void> checked;
+    if (wal_number(name) == ends->wal.file) {
+      checked = check_reaches(files, name, ends->wal.bytes);
+    } else if (name == *manifest && manifest_number(name) == ends->manifest.file) {
+      checked = check_reaches(files, name, ends->manifest.bytes);
+    }
+    if (!checked) return checked;
+  }
+  if (newest_wal >= ends->wal.file) return {};
+  constexpr std::size_t digits_min = 6;
+  std::string name = std::to_string(ends->wal.file);
+  name.insert(0, digits_min - std::min(digits_min, name.size()), '0').append(wal_ending);
+  return lost_end(Errc::data_missing, files.path_of(name) + " is missing");
+}
+
 }  // namespace
 
 Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
@@ -243,6 +310,7 @@ Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
     if (!has_hole(*wal, damage->offset)) return rotten(path, damage->offset);
     torn = TornBatch{path, damage->record, wal->find_last_not_of('\0') + 1};
   }
+  if (const Result<void> checked = check_synced_ends(**files); !checked) return checked.error();
   return torn;
 }
 
@@ -251,8 +319,13 @@ Result<void> check_manifests(const std::string& folder) {
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open_present(folder);
   const Result<std::vector<std::string>> names = files ? (*files)->list() : files.error();
   if (!names) return names.error();
+  const Result<std::string> current = current_manifest(**files, *names);
+  if (!current) return current.error();
   for (const std::string& name : *names) {
-    if (!name.starts_with("MANIFEST-") || name.ends_with(".trash")) continue;
+    if (!manifest_number(name)) continue;
+    // RocksDB would report a bad block in it as a fault of the disk, not as damage.
+    const Result<Bytes> whole = (*files)->read(name, 0, name == *current ? Bytes().max_size() : 0);
+    if (!whole) return whole.error();
     const Result<std::uint64_t> size = (*files)->size(name);
     if (!size) return size.error();
     const std::uint64_t begin = *size / block_bytes * block_bytes;

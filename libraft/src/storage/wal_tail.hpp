@@ -16,7 +16,7 @@ namespace raft::storage {
 /// How the names of RocksDB's write-ahead logs end.
 inline constexpr std::string_view wal_ending = ".log";
 
-/// Called before RocksDB opens the database, while no process uses it. RocksDB handles two cases
+/// Called before RocksDB opens the database, while no process uses it. RocksDB handles three cases
 /// wrong:
 ///
 /// After a power cut some pages of the last batch may be on disk and others not. RocksDB refuses to
@@ -24,6 +24,9 @@ inline constexpr std::string_view wal_ending = ".log";
 ///
 /// A record with a damaged length may look like the torn end of the file. RocksDB then opens
 /// without it and all later ones, silently. This function reports it.
+///
+/// If synced batches are gone, because the newest write-ahead log is missing or it or the manifest
+/// was cut short, RocksDB opens without them. This function reports it, as data_missing.
 ///
 /// Requires that every batch was synced before the next one was written, so that only the last
 /// record can be torn, and that each begins with a wal_mark(). Errors: corrupt names the file and

@@ -1,0 +1,123 @@
+// A plain folder is set aside by one rename. A mount point cannot be renamed, and to rename a link
+// would put the next map on another disk. There the files move into a folder within:
+//
+// 1. FOLDER/damaged.tmp is made and synced. From then on the map counts as empty.
+// 2. The files move into it, CURRENT first, so that no release opens a part of the map.
+// 3. It is renamed to FOLDER/damaged.
+#include "storage/map_folder.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+#include <system_error>
+#include <vector>
+
+#include <libraft/ordered_map.hpp>
+#include "storage/posix.hpp"
+#include "storage/posix_files.hpp"
+
+namespace raft::storage {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kept_within = "/damaged";
+constexpr const char* moving_within = "/damaged.tmp";
+
+// rename(2) compares the mounts before it looks for the file, which tells bind mounts apart too.
+bool is_link_or_mount_point(const std::string& folder) {
+  std::error_code ignored;
+  if (fs::is_symlink(folder, ignored)) return true;
+  const std::string absent = "/.no-such-file";
+  return std::rename((folder + absent).c_str(), (folder + "/.." + absent).c_str()) != 0 &&
+         errno == EXDEV;
+}
+
+Result<void> set_aside_result(const std::error_code& error, const std::string& folder) {
+  if (error) return posix_error(error.value(), "set aside", folder);
+  return {};
+}
+
+// A folder without tables holds no data, and does not take the place of one that does.
+Result<void> remove_if_superseded(const std::string& kept, const std::string& folder) {
+  std::error_code error;
+  if (has_tables(folder)) fs::remove_all(kept, error);
+  return set_aside_result(error, folder);
+}
+
+Result<void> keep_unless_taken(const std::string& folder, const std::string& kept) {
+  std::error_code error;
+  if (fs::exists(kept, error)) {
+    fs::remove_all(folder, error);
+  } else if (!error && fs::exists(folder, error)) {
+    fs::rename(folder, kept, error);
+  }
+  return set_aside_result(error, folder);
+}
+
+Result<void> move_files_within(PosixFiles& files, const std::string& moving) {
+  Result<std::vector<std::string>> names = files.list();
+  if (!names) return names.error();
+  std::partition(names->begin(), names->end(),
+                 [](const std::string& name) { return name == "CURRENT"; });
+  for (const std::string& name : *names) {
+    std::error_code error;
+    fs::rename(files.path_of(name), fs::path(moving) / name, error);
+    if (error) return set_aside_result(error, files.path_of(name));
+  }
+  const auto moved = PosixFiles::open_present(moving);
+  const Result<void> synced = moved ? (*moved)->sync_folder() : moved.error();
+  return synced ? files.sync_folder() : synced;
+}
+
+Result<void> quarantine_within(const std::string& folder) {
+  std::error_code error;
+  if (!fs::is_directory(folder, error)) {
+    return Error{Errc::storage_failed,
+                 "cannot set aside " + folder + ", which leads nowhere; is its disk mounted?"};
+  }
+  Result<void> done = remove_if_superseded(folder + kept_within, folder);
+  if (done) done = make_private_folder(folder + moving_within);
+  return done ? finish_quarantine(folder) : done;
+}
+
+Result<void> quarantine_beside(const std::string& folder) {
+  const std::string kept = folder + ".damaged";
+  Result<void> done = remove_if_superseded(kept, folder);
+  if (done) done = keep_unless_taken(folder, kept);
+  return done ? make_private_folder(folder) : done;  // This also syncs the renaming.
+}
+
+}  // namespace
+
+bool has_tables(const std::string& folder) {
+  std::error_code error;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    if (at->path().extension() == ".sst") return true;
+  }
+  return false;
+}
+
+bool is_quarantine_unfinished(const std::string& folder) {
+  std::error_code ignored;
+  return fs::exists(folder + moving_within, ignored);
+}
+
+Result<void> finish_quarantine(const std::string& folder) {
+  if (!is_quarantine_unfinished(folder)) return {};
+  const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
+  if (!files) return files.error();
+  Result<void> done = move_files_within(**files, folder + moving_within);
+  if (done) done = keep_unless_taken(folder + moving_within, folder + kept_within);
+  return done ? (*files)->sync_folder() : done;
+}
+
+}  // namespace raft::storage
+
+raft::Result<void> raft::quarantine_disk_map(const std::string& folder) {
+  const std::string path = (std::filesystem::path(folder) / "").parent_path();
+  return storage::is_link_or_mount_point(path) ? storage::quarantine_within(path)
+                                               : storage::quarantine_beside(path);
+}
