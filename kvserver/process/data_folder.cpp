@@ -12,7 +12,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <initializer_list>
 #include <system_error>
+#include <utility>
+#include <vector>
 
 #include "kvserver/process/exit_code.hpp"
 
@@ -21,9 +24,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// What a node keeps in its folder.
-constexpr std::array<const char*, 8> our_names{
-    "LOCK", "identity", "store", "log", "snapshots", "kv", "kv.damaged", "kv.required"};
+// What a node keeps in its folder, in the order in which it is moved away. An identity without its
+// log refuses to start, so no node runs on what an interrupted move has left.
+constexpr std::array<const char*, 8> our_names{"LOCK", "log",        "store",       "snapshots",
+                                               "kv",   "kv.damaged", "kv.required", "identity"};
 
 Failure cannot(const std::string& what, const std::string& path, int error) {
   const bool forbidden = error == EACCES || error == EPERM;
@@ -67,11 +71,82 @@ bool has_modes(const std::string& folder) {
   return !is_known || (facts.st_mode & S_IWOTH) == 0;
 }
 
-// Whether the folder is a mount point, or a link to another mount. rename(2) compares the mounts
-// before it looks for the file, which tells bind mounts apart too.
-bool is_on_another_mount(const std::string& folder, const std::string& parent) {
-  const std::string absent = "/.no-such-file";
-  return std::rename((folder + absent).c_str(), (parent + absent).c_str()) != 0 && errno == EXDEV;
+// Whether the folder is a mount point or a link, which must stay in place. rename(2) compares the
+// mounts before it looks for the file, which tells bind mounts apart too.
+bool has_own_disk(const fs::path& folder) {
+  std::error_code ignored;
+  if (!fs::is_directory(folder, ignored)) return false;
+  if (fs::is_symlink(folder, ignored)) return true;
+  const char* const absent = ".no-such-file";
+  return std::rename((folder / absent).c_str(), (folder.parent_path() / absent).c_str()) != 0 &&
+         errno == EXDEV;
+}
+
+// What the node keeps in such a folder. RocksDB opens nothing without CURRENT, which comes first.
+std::vector<fs::path> node_files_in(const fs::path& folder, std::error_code& error) {
+  std::vector<fs::path> files;
+  for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename();
+    if (name == "lost+found" || name.starts_with('.') || name.starts_with("replaced-")) continue;
+    files.insert(name == "CURRENT" ? files.begin() : files.end(), at->path());
+  }
+  return files;
+}
+
+bool is_unused_disk(const fs::path& folder) {
+  std::error_code error;
+  return has_own_disk(folder) && node_files_in(folder, error).empty() && !error;
+}
+
+Failure sync_folders(std::initializer_list<fs::path> folders) {
+  for (const fs::path& folder : folders) {
+    const int file = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int error = file < 0 || ::fsync(file) != 0 ? errno : 0;
+    if (file >= 0) ::close(file);
+    if (error != 0) return cannot("sync", folder, error);
+  }
+  return {};
+}
+
+Failure check_can_create_folder(const fs::path& parent) {
+  std::string probe = parent / ".move-XXXXXX";
+  if (::mkdtemp(probe.data()) == nullptr) return cannot("create a folder in", parent, errno);
+  ::rmdir(probe.c_str());
+  return {};
+}
+
+// The files move into a folder within, to which `to` gets a link. They are linked there before the
+// first is removed: after a crash one of the two places has the whole log, which names the members.
+Failure move_within_disk(const fs::path& folder, const fs::path& to) {
+  std::error_code error;
+  const std::vector<fs::path> files = node_files_in(folder, error);
+  if (error) return cannot("list", folder, error.value());
+  if (files.empty()) return {};
+  const fs::path kept = folder / to.filename();
+  if (::mkdir(kept.c_str(), S_IRWXU) != 0) return cannot("create", kept, errno);
+  std::vector<bool> is_linked;
+  is_linked.reserve(files.size());
+  for (const fs::path& file : files) {
+    is_linked.push_back(::link(file.c_str(), (kept / file.filename()).c_str()) == 0);
+  }
+  fs::create_directory_symlink(kept.lexically_relative(to), to / folder.filename(), error);
+  if (error) return cannot("create a link in", to, error.value());
+  if (Failure failure = sync_folders({kept, folder, to, to.parent_path()})) return failure;
+  for (std::size_t at = 0; at < files.size(); ++at) {
+    const char* const file = files[at].c_str();
+    const int result =
+        is_linked[at] ? ::unlink(file) : std::rename(file, (kept / files[at].filename()).c_str());
+    if (result != 0) return cannot("move", files[at], errno);
+  }
+  return sync_folders({kept, folder});
+}
+
+Failure move_into(const fs::path& from, const fs::path& to) {
+  if (has_own_disk(from)) return move_within_disk(from, to);
+  if (std::rename(from.c_str(), (to / from.filename()).c_str()) == 0) {
+    return sync_folders({to, from.parent_path()});
+  }
+  return errno == ENOENT ? Failure{} : cannot("move", from, errno);
 }
 
 }  // namespace
@@ -81,6 +156,7 @@ FolderContent content_of(const std::string& path) {
   auto content = FolderContent::nothing;
   for (const fs::directory_entry& entry : fs::directory_iterator(path, error)) {
     const std::string name = entry.path().filename().native();
+    if (is_ours(name) && is_unused_disk(entry.path())) continue;
     if (is_ours(name)) return FolderContent::data;
     // A new volume has "lost+found", or something hidden.
     if (name != "lost+found" && name.front() != '.') content = FolderContent::other_files;
@@ -131,16 +207,16 @@ Failure check_move(const std::string& path) {
   if (content_of(path) != FolderContent::data) return {};
   for (const char* name : our_names) {
     const std::string folder = path + "/" + name;
-    if (!is_on_another_mount(folder, path)) continue;
-    return {exit_code::cannot_create,
-            "cannot move " + folder +
-                ", which is on a mount of its own; unmount or unlink it, then repeat the "
-                "command with --join=HOST:PORT, the --http address of any member"};
+    std::error_code ignored;
+    if (fs::is_symlink(folder, ignored) && !fs::exists(folder, ignored)) {
+      return {exit_code::cannot_create,
+              "the link " + folder +
+                  " leads nowhere; mount its disk, or create its target, or remove the link"};
+    }
+    if (!has_own_disk(folder)) continue;
+    if (Failure failure = check_can_create_folder(folder)) return failure;
   }
-  std::string probe = path + "/.move-XXXXXX";
-  if (::mkdtemp(probe.data()) == nullptr) return cannot("create a folder in", path, errno);
-  ::rmdir(probe.c_str());
-  return {};
+  return check_can_create_folder(path);
 }
 
 Failure move_node_files(const std::string& path, const std::string& to) {
@@ -153,9 +229,7 @@ Failure move_node_files(const std::string& path, const std::string& to) {
   if (!failure && ::mkdir(to.c_str(), S_IRWXU) != 0) failure = cannot("create", to, errno);
   for (const char* name : our_names) {
     const std::string from = path + "/" + name;
-    if (failure || from == lock) continue;
-    const bool is_moved = std::rename(from.c_str(), (to + "/" + name).c_str()) == 0;
-    if (!is_moved && errno != ENOENT) failure = cannot("move", from, errno);
+    if (!failure && from != lock) failure = move_into(from, to);
   }
   ::close(file);
   return failure;

@@ -18,7 +18,8 @@ struct Failure {
   explicit operator bool() const { return exit_code != 0; }
 };
 
-/// What there is at a path, apart from what file systems put into a new volume.
+/// What there is at a path, apart from what file systems put into a new volume, and from mount
+/// points and links that hold nothing of a node.
 enum class FolderContent { nothing, data, other_files };
 FolderContent content_of(const std::string& path);
 
@@ -32,7 +33,10 @@ Failure refuse_foreign_folder(const std::string& path);
 /// Whether move_node_files() can move all files of the node in `path`. Changes nothing.
 Failure check_move(const std::string& path);
 
-/// Moves what a node keeps in `path` into the new folder `to` on the same file system.
+/// Moves what a node keeps in `path` into `to`, a new folder in it whose name begins with
+/// "replaced-". A mount point or a link stays: its files move into a folder of that name within it,
+/// and `to` gets a link to them. After a crash no node starts on the rest, and the call is
+/// repeated.
 Failure move_node_files(const std::string& path, const std::string& to);
 
 /// What may still be written to the file system around a folder. Absent: it cannot be told.

@@ -58,7 +58,7 @@ std::uint64_t default_data_limit(std::uint64_t memory_bytes) {
 std::uint64_t bytes_below(const std::string& folder) {
   std::uint64_t bytes = 0;
   std::error_code error;
-  for (fs::recursive_directory_iterator at(folder, error), end; at != end; at.increment(error)) {
+  for (fs::directory_iterator at(folder, error), end; at != end; at.increment(error)) {
     const std::uint64_t size = at->file_size(error);
     if (!error) bytes += size;
   }

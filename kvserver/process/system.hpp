@@ -16,7 +16,8 @@ std::uint64_t usable_memory(const std::string& root = {});
 /// beside the old, and a backup or snapshot keeps what is overwritten while it is read.
 std::uint64_t default_data_limit(std::uint64_t memory_bytes);
 
-/// The size of the files in a folder and below it; 0 if there is none.
+/// The size of the files in a folder, without those set aside in folders within; 0 if there is
+/// none.
 std::uint64_t bytes_below(const std::string& folder);
 
 /// Raises the soft limit of open files, which is 1024 nearly everywhere for programs that use

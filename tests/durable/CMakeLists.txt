@@ -4,7 +4,8 @@ if(LIBRAFT_SANITIZE MATCHES thread)
 endif()
 
 raft_test(durable_test
-  SOURCES file_snapshot_test.cpp prior_state_test.cpp ${PROJECT_SOURCE_DIR}/tests/system/ports.cpp
+  SOURCES file_snapshot_test.cpp own_disk_test.cpp prior_state_test.cpp
+    ${PROJECT_SOURCE_DIR}/tests/system/ports.cpp
   USES libraft::raft)
 target_include_directories(durable_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 

@@ -40,6 +40,48 @@ TEST_CASE("a directory that was in use for something else gets a warning", "[htt
   CHECK_FALSE(prepare_data_folder(path));
 }
 
+// A link stands for a mount point. Catches a new log that leaves its disk.
+TEST_CASE("files on a disk of their own are moved aside on that disk", "[http][data]") {
+  const auto temporary = TemporaryFolder::make();
+  REQUIRE(temporary);
+  const fs::path data = (*temporary)->path() + "/data";
+  const fs::path disk = (*temporary)->path() + "/disk";
+  const std::string linked = GENERATE("log", "snapshots", "kv");
+  fs::create_directories(disk / "lost+found");
+  fs::create_directory(data);
+  fs::create_directory_symlink(disk, data / linked);
+  for (const std::string kept : {"replaced-1", "replaced-2"}) {
+    CHECK(content_of(data) == FolderContent::nothing);
+    std::ofstream(data / "identity") << kept;
+    for (const char* name : {"log", "snapshots", "kv"}) {
+      fs::create_directories(data / name / "damaged");
+      std::ofstream(data / name / "CURRENT") << kept;
+    }
+    REQUIRE_FALSE(check_move(data));
+    REQUIRE_FALSE(move_node_files(data, data / kept));
+    CHECK(fs::is_symlink(data / linked));
+    CHECK(fs::equivalent(data / kept / linked, disk / kept));
+    for (const char* name : {"identity", "log/CURRENT", "snapshots/CURRENT", "kv/damaged"}) {
+      CHECK(fs::exists(data / kept / name));
+      CHECK_FALSE(fs::exists(data / name));
+    }
+    CHECK(fs::exists(disk / "lost+found"));
+    fs::remove(data / "LOCK");
+    fs::remove_all(data / kept);
+  }
+  CHECK(fs::exists(disk / "replaced-1/CURRENT"));
+}
+
+TEST_CASE("a link to a disk that is not mounted is not moved aside", "[http][data]") {
+  const auto temporary = TemporaryFolder::make();
+  REQUIRE(temporary);
+  const std::string data = (*temporary)->path();
+  fs::create_directory_symlink(data + "/.unmounted/log", data + "/log");
+  const Failure failure = check_move(data);
+  CHECK(failure.exit_code == exit_code::cannot_create);
+  CHECK_THAT(failure.text, Catch::Contains(data + "/log leads nowhere"));
+}
+
 TEST_CASE("a file in the way is named", "[http][data]") {
   const auto temporary = TemporaryFolder::make();
   REQUIRE(temporary);

@@ -11,6 +11,18 @@
 #include "storage/disk_space.hpp"
 
 namespace raft::node {
+namespace {
+
+// A mount point, or a link to another disk, exists before the first log does.
+Result<bool> has_files(const std::string& folder) {
+  const auto files = storage::PosixFiles::open_present(folder);
+  if (!files && files.code() == Errc::data_missing) return false;
+  const auto names = files ? (*files)->list() : files.error();
+  if (!names) return names.error();
+  return !names->empty();
+}
+
+}  // namespace
 
 std::uint64_t random_number() {
   std::random_device device;
@@ -72,8 +84,9 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
 Result<void> DataDirectory::open_identity(NodeId node) {
   const std::uint64_t high = random_number();
   const InstanceId fresh{high, random_number()};
-  auto identity =
-      storage::IdentityFile::open(*files_, node, fresh, std::filesystem::exists(log_folder()));
+  const Result<bool> has_log = has_files(log_folder());
+  if (!has_log) return has_log.error();
+  auto identity = storage::IdentityFile::open(*files_, node, fresh, *has_log);
   if (!identity) return identity.error();
   const util::MutexLock lock(mutex_);
   identity_ = *std::move(identity);
