@@ -1,16 +1,22 @@
 // A power cut in a real folder takes what a real one may take, and nothing else.
 #include <fcntl.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <catch2/catch.hpp>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
+#include <mutex>
 #include <set>
 #include <thread>
 
 #include "sandbox/date.hpp"
 #include "sandbox/folder.hpp"
+#include "sandbox/probe.hpp"
+#include "sandbox/space.hpp"
+#include "sandbox/wait.hpp"
+#include "support/skip.hpp"
 
 namespace raft::sandbox {
 namespace {
@@ -51,6 +57,94 @@ TEST_CASE("an append is cut anywhere after its last sync, by whichever thread", 
   append(file, "cd");
   CHECK(outcomes_of(folder) ==
         (loses ? Outcomes{"f=ab;", "f=abc;", "f=abcd;"} : Outcomes{"f=abcd;"}));
+}
+
+TEST_CASE("an append may have holes between its first and its last sector", "[sandbox]") {
+  Folder folder({{{"f", {Kind::file, "s"}}}}, true, 1);
+  append(folder.path() + "/f", Bytes(4 * 512 - 1, 'a'));
+  Outcomes sectors;
+  for (int cut = 0; cut < 1000; ++cut) {
+    const Bytes left = folder.after_power_cut().items.at("f").content;
+    REQUIRE(left.front() == 's');
+    if (left.size() > 1536) sectors.insert({left[511], left[512], left[1535], left[1536]});
+  }
+  CHECK(sectors == Outcomes{"aaaa", {'a', 0, 'a', 'a'}, {'a', 'a', 0, 'a'}, {'a', 0, 0, 'a'}});
+}
+
+TEST_CASE("a file may be synced before it has a name, and with all others", "[sandbox]") {
+  Folder folder({}, true, 1);
+  const int file = ::open(folder.path().c_str(), O_TMPFILE | O_WRONLY, 0600);
+  if (file < 0) return test_support::report_skip("temporary files cannot be without a name");
+  REQUIRE(::write(file, "ab", 2) == 2);
+  append(folder.path() + "/other", "x");
+  Outcomes expected{"f=ab;other=x;"};
+  SECTION("fsync") {
+    REQUIRE(::fsync(file) == 0);
+    expected.insert("f=ab;other=;");
+  }
+  SECTION("syncfs") { REQUIRE(::syncfs(file) == 0); }
+  SECTION("sync") { ::sync(); }
+  const std::string self = "/proc/self/fd/" + std::to_string(file);
+  const std::string name = folder.path() + "/f";
+  REQUIRE(::linkat(AT_FDCWD, self.c_str(), AT_FDCWD, name.c_str(), AT_SYMLINK_FOLLOW) == 0);
+  ::close(file);
+  sync_file(folder.path());
+  CHECK(outcomes_of(folder) == expected);
+}
+
+TEST_CASE("what a kill leaves unsynced is lost by a later power cut", "[sandbox]") {
+  Folder killed({{{"f", {Kind::file, "a"}}}}, true, 1);
+  append(killed.path() + "/f", "b");
+  fs::rename(killed.path() + "/f", killed.path() + "/g");
+  Folder folder(killed.after_kill(), true, 1);
+  CHECK(fs::file_size(folder.path() + "/g") == 2);
+  CHECK(outcomes_of(folder).size() == 3);  // One of them has the old name.
+  sync_file(folder.path());
+  CHECK(outcomes_of(folder) == Outcomes{"g=a;", "g=ab;"});
+  sync_file(folder.path() + "/g");
+  CHECK(outcomes_of(folder) == Outcomes{"g=ab;"});
+}
+
+TEST_CASE("a power cut says what it has taken from which file", "[sandbox]") {
+  const auto file = [](const char* content) { return Item{Kind::file, content}; };
+  CHECK(losses_between({{"a", file("123")}, {"b", file("12")}, {"c", file("")}, {"e", file("1")}},
+                       {{"a", file("1")}, {"b", file("13")}, {"d", file("")}, {"e", file("1")}}) ==
+        std::vector<std::string>{
+            "a has only 1 of its 3 bytes", "b has zeros or older bytes, first at offset 1",
+            "c is gone: its folder was not synced", "d is back: its folder was not synced"});
+}
+
+TEST_CASE("files cannot grow on a full disk, but can be overwritten", "[sandbox]") {
+  Folder folder({{{"f", {Kind::file, "old"}}}}, false, 1);
+  Folder other({}, false, 1);
+  const int file = ::open((folder.path() + "/f").c_str(), O_WRONLY);
+  {
+    const Shortage shortage(folder.path(), 2);
+    CHECK(::write(file, "1234", 4) == 4);
+    Bytes text = "567";
+    const iovec piece{text.data(), text.size()};
+    CHECK(::writev(file, &piece, 1) == 1);
+    CHECK((::pwrite(file, "8", 1, 5) == -1 && errno == ENOSPC));
+    CHECK(::pwrite(file, "0", 1, 0) == 1);
+    CHECK_FALSE(std::ofstream(folder.path() + "/g") << "x" << std::flush);
+    CHECK(std::ofstream(other.path() + "/g") << "x" << std::flush);
+  }
+  CHECK(::write(file, "6", 1) == 1);
+  ::close(file);
+  CHECK(outcomes_of(folder) == Outcomes{"f=023456;g=;"});
+}
+
+TEST_CASE("a question that needs the asker's mutex gets no answer", "[sandbox]") {
+  std::mutex mutex;
+  Probe probe([&] {
+    const std::lock_guard lock(mutex);
+    return std::uint64_t{7};
+  });
+  {
+    const std::lock_guard lock(mutex);
+    CHECK_FALSE(probe.ask());
+  }
+  CHECK(wait_until([&] { return probe.ask() == std::uint64_t{7}; }, std::chrono::seconds(60)));
 }
 
 TEST_CASE("each overwritten page survives or vanishes on its own", "[sandbox]") {

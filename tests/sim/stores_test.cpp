@@ -4,17 +4,20 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <mutex>
 #include <sstream>
 
 #include <libraft/bytes.hpp>
 #include <libraft/sim.hpp>
 #include "sandbox/folder.hpp"
+#include "util/crc32c.hpp"
 
 namespace raft::sim {
 namespace {
@@ -34,6 +37,13 @@ enum class Bug : std::uint8_t {
   does_not_reopen,
   salted_snapshots,
   cannot_remember,
+  durable_before_sync,
+  index_first,
+  no_sync_on_open,
+  no_checksum,
+  ignores_full_disk,
+  forgets_staged,
+  leaves_half_a_batch,
 };
 
 Bytes year() {
@@ -43,18 +53,18 @@ Bytes year() {
   return std::to_string(date.tm_year + 1900);
 }
 
-/// Keys and values in a file of batches. A start ignores a last batch that is cut short.
-class Journal final : public DurableStateMachine {
+/// Keys and values in a file of batches. A start ignores the batches from the first torn one on.
+class Journal : public DurableStateMachine {
  public:
   Journal(std::string folder, Bug bug) : folder_(std::move(folder)), bug_(bug) {
-    std::ostringstream file;
-    file << std::ifstream(path()).rdbuf();
-    const Bytes all = file.str();
-    if (bug_ == Bug::does_not_reopen && !all.empty()) throw std::runtime_error("it is locked");
-    util::Reader batches(all);
-    for (BytesView batch = batches.bytes(); batches.ok(); batch = batches.bytes()) take(batch);
-    replace_file(true);
+    if (bug_ == Bug::does_not_reopen && std::filesystem::exists(path())) {
+      throw std::runtime_error("it is locked");
+    }
+    if (!load() || bug_ != Bug::no_sync_on_open) replace_file(true);
     if (rows_.contains("applied")) durable_ = applied_ = Index{std::stoull(rows_["applied"])};
+    if (std::uint64_t noted = 0; std::ifstream(folder_ + "/index") >> noted) {
+      durable_ = std::max(durable_.load(), Index{noted});
+    }
   }
 
   /// "+key" adds one to a counter, and "-key" erases it.
@@ -67,8 +77,13 @@ class Journal final : public DurableStateMachine {
   }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
     if (bug_ == Bug::two_writes) write(path(), O_APPEND, std::exchange(staged_, {}));
+    if (bug_ == Bug::index_first) {
+      std::ofstream(folder_ + "/index") << applied.value;
+      sync(folder_ + "/index");
+    }
     set_meta(applied, meta, staged_);
-    write(path(), O_APPEND, std::exchange(staged_, {}));
+    if (Result<void> appended = append_staged(); !appended) return appended;
+    if (bug_ == Bug::index_first) request_durable(applied);
     if (bug_ == Bug::durable_too_early) durable_ = applied;
     return {};
   }
@@ -85,6 +100,7 @@ class Journal final : public DurableStateMachine {
   }
   Index durable_index() const override { return durable_; }
   void request_durable(Index) override {
+    if (bug_ == Bug::durable_before_sync) durable_ = applied_;
     sync(path());
     durable_ = applied_;
   }
@@ -143,7 +159,7 @@ class Journal final : public DurableStateMachine {
   }
   void take(BytesView batch) {
     Bytes unused;
-    for (util::Reader in(batch); in.remaining() > 0;) {
+    for (util::Reader in(batch); in.ok() && in.remaining() > 0;) {
       const Bytes key(in.bytes());
       set(key, Bytes(in.bytes()), unused);
     }
@@ -156,13 +172,46 @@ class Journal final : public DurableStateMachine {
     return batch;
   }
 
+  /// False: the file is missing or has a torn end.
+  bool load() {
+    std::ostringstream file;
+    file << std::ifstream(path()).rdbuf();
+    const Bytes all = file.str();
+    rows_.clear();
+    for (util::Reader batches(all); batches.remaining() > 0;) {
+      const BytesView batch = batches.bytes();
+      if (!is_whole(batch, batches)) return false;
+      take(batch);
+    }
+    return !all.empty();
+  }
+  /// Zeros are no valid checksum of an empty batch.
+  static std::uint32_t checksum_of(BytesView batch) { return ~util::crc32c(batch); }
+  bool is_whole(BytesView batch, util::Reader& rest) const {
+    const bool is_valid = rest.u32() == checksum_of(batch);
+    return rest.ok() && (is_valid || bug_ == Bug::no_checksum);
+  }
+  Result<void> append_staged() {
+    const std::uintmax_t size = std::filesystem::file_size(path());
+    if (try_to_write(path(), O_APPEND, staged_) || bug_ == Bug::ignores_full_disk) {
+      staged_.clear();
+      return {};
+    }
+    if (bug_ != Bug::leaves_half_a_batch) std::filesystem::resize_file(path(), size);
+    if (bug_ == Bug::forgets_staged) load();
+    return Errc::storage_full;
+  }
   static void write(const std::string& file, int mode, const Bytes& batch) {
+    if (!try_to_write(file, mode, batch)) throw std::runtime_error("cannot write " + file);
+  }
+  static bool try_to_write(const std::string& file, int mode, const Bytes& batch) {
     Bytes framed;
     util::Writer(framed).bytes(batch);
+    util::Writer(framed).u32(checksum_of(batch));
     const int descriptor = ::open(file.c_str(), O_WRONLY | O_CREAT | mode, 0600);
     const ssize_t written = ::write(descriptor, framed.data(), framed.size());
     ::close(descriptor);
-    if (written != std::ssize(framed)) throw std::runtime_error("cannot write " + file);
+    return written == std::ssize(framed);
   }
   static void sync(const std::string& file) {
     const int descriptor = ::open(file.c_str(), O_RDONLY);
@@ -181,7 +230,76 @@ class Journal final : public DurableStateMachine {
   std::map<Bytes, Bytes> rows_;
   Bytes staged_;
   Index applied_;
-  Index durable_;
+  std::atomic<Index> durable_;
+};
+
+/// Correct: no thread can read the index between its rise and the sync.
+class LockedJournal final : public Journal {
+ public:
+  explicit LockedJournal(std::string folder)
+      : Journal(std::move(folder), Bug::durable_before_sync) {}
+
+  Index durable_index() const override {
+    const std::lock_guard lock(mutex_);
+    return Journal::durable_index();
+  }
+  void request_durable(Index upto) override {
+    const std::lock_guard lock(mutex_);
+    Journal::request_durable(upto);
+  }
+
+ private:
+  mutable std::mutex mutex_;
+};
+
+/// Correct: one start takes back what is not synced, and the next one finds it again, unless a
+/// later commit has been synced meanwhile.
+class Relapsing final : public Journal {
+ public:
+  Relapsing(const std::string& folder, int& returns)
+      : Journal(prepared(folder, returns), Bug::none), folder_(folder) {
+    note_durable();
+  }
+
+  void request_durable(Index upto) override {
+    forget();
+    Journal::request_durable(upto);
+    note_durable();
+  }
+  Result<void> restore(SnapshotReader& snapshot, Index applied,
+                       std::span<const MetaRecord> meta) override {
+    forget();
+    return Journal::restore(snapshot, applied, meta);
+  }
+
+ private:
+  static const std::string& prepared(const std::string& folder, int& returns) {
+    namespace fs = std::filesystem;
+    ::sync();
+    if (fs::exists(folder + "/taken")) {
+      fs::rename(folder + "/taken", folder + "/journal");
+      fs::remove(folder + "/durable");
+      ++returns;
+    } else if (fs::exists(folder + "/durable")) {
+      fs::rename(folder + "/journal", folder + "/taken");
+      fs::copy_file(folder + "/durable", folder + "/journal");
+    }
+    return folder;
+  }
+  void forget() {
+    std::filesystem::remove(folder_ + "/taken");
+    std::filesystem::remove(folder_ + "/durable");
+    ::sync();
+  }
+  void note_durable() {
+    std::filesystem::copy_file(folder_ + "/journal", folder_ + "/next",
+                               std::filesystem::copy_options::overwrite_existing);
+    ::sync();
+    std::filesystem::rename(folder_ + "/next", folder_ + "/durable");
+    ::sync();
+  }
+
+  const std::string folder_;
 };
 
 Bytes some_command(const Draw& draw, std::uint64_t) {
@@ -282,6 +400,42 @@ TEST_CASE("a durable_index that is too early is found", "[sim][stores]") {
   CHECK_THAT(report_of(journal(Bug::durable_too_early)),
              Contains("violates S2") && Contains("durable_index() has returned ") &&
                  Contains("raise durable_index() only after the files are synced"));
+}
+
+TEST_CASE("an index that runs ahead only within a call is found", "[sim][stores]") {
+  CHECK_THAT(report_of(journal(Bug::durable_before_sync)),
+             Contains("violates S2") && Contains("in the middle of request_durable()") &&
+                 Contains("the file journal has "));
+  CHECK_THAT(report_of(journal(Bug::index_first)),
+             Contains("violates S3") && Contains("is ahead of its data"));
+}
+
+TEST_CASE("durable_index may wait for the call that syncs", "[sim][stores]") {
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [](const std::string& in) {
+    return std::make_unique<LockedJournal>(in);
+  };
+  CHECK(passed(subject, 4).operations_done > 0);
+}
+
+TEST_CASE("a store that does not sync when it opens is found", "[sim][stores]") {
+  CHECK_THAT(report_of(journal(Bug::no_sync_on_open)),
+             Contains("violates S2") && Contains("sync what the store finds when it opens"));
+}
+
+TEST_CASE("a log without checksums is found", "[sim][stores]") {
+  CHECK_THAT(report_of(journal(Bug::no_checksum)), Contains("the file journal has zeros"));
+}
+
+// Would catch a false alarm for a store that overwrites its log in place.
+TEST_CASE("a store may find a commit again that a power cut had taken", "[sim][stores]") {
+  int returns = 0;
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [&](const std::string& folder) {
+    return std::make_unique<Relapsing>(folder, returns);
+  };
+  passed(subject, 6);
+  CHECK(returns > 0);
 }
 
 TEST_CASE("a restore that keeps old keys is found", "[sim][stores]") {

@@ -41,29 +41,15 @@ Registry& registry() {
   throw std::system_error(errno, std::generic_category(), "the simulator cannot " + what);
 }
 
-fs::path path_of(int descriptor) {
-  std::error_code ignored;
-  if (descriptor == AT_FDCWD) return fs::current_path(ignored);
-  return fs::read_symlink("/proc/self/fd/" + std::to_string(descriptor), ignored);
+std::string name_of_descriptor(int descriptor) {
+  return "/proc/self/fd/" + std::to_string(descriptor);
 }
 
-/// An append is cut at any byte, also one after a truncation. Of other changes each page survives
-/// or vanishes on its own.
-Bytes settle(const Bytes& synced, Bytes written, bool was_emptied, core::Random& random) {
-  if (synced == written) return written;
-  const std::uint64_t outcome = random.between(0, 4);
-  if (outcome == 0) return written;
-  if (outcome == 1) return synced;
-  if (was_emptied) return written.substr(0, random.between(0, written.size() + 1));
-  if (written.starts_with(synced)) {
-    return written.substr(0, random.between(synced.size(), written.size()));
-  }
-  const std::size_t both = std::min(synced.size(), written.size());
-  for (std::size_t at = 0; at < both; at += page_bytes) {
-    const std::size_t size = std::min(page_bytes, both - at);
-    if (random.between(0, 2) == 0) written.replace(at, size, synced, at, size);
-  }
-  return written;
+bool is_on_device_of(const std::string& path, int descriptor) {
+  struct stat of_path {};
+  struct stat of_descriptor {};
+  return ::stat(path.c_str(), &of_path) == 0 && ::fstat(descriptor, &of_descriptor) == 0 &&
+         of_path.st_dev == of_descriptor.st_dev;
 }
 
 void write_image(const Image& image, const fs::path& root) {
@@ -104,13 +90,13 @@ class Folder::File {
     }
   }
   void sync() {
-    synced_ = written();
+    synced_ = {written(), false};
     mark();
   }
-  /// What a power cut leaves of `now`, the present content.
-  Bytes left_of(const Bytes& now, core::Random& random) const {
-    const bool was_emptied = mark_ != nullptr && !now.empty() && !is_marked();
-    return settle(synced_, now, was_emptied, random);
+  /// After sync(), for a file that an earlier process has left unsynced.
+  void set_synced(Synced synced) { synced_ = std::move(synced); }
+  Synced synced() const {
+    return {synced_.content, synced_.was_emptied || (mark_ != nullptr && !is_marked())};
   }
 
  private:
@@ -118,7 +104,7 @@ class Folder::File {
   /// to nothing, which tells a file that was written anew from one that was overwritten.
   void mark() {
     unmark();
-    if (synced_.empty()) return;
+    if (synced_.content.empty()) return;
     void* const page =
         ::mmap(nullptr, page_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE, descriptor_, 0);
     if (page == MAP_FAILED) fail("map a file of a store");
@@ -142,7 +128,7 @@ class Folder::File {
 
   const int descriptor_;
   char* mark_ = nullptr;
-  Bytes synced_;
+  Synced synced_;
 };
 
 Folder::Folder(const Image& image, bool loses, std::uint64_t seed)
@@ -154,7 +140,9 @@ Folder::Folder(const Image& image, bool loses, std::uint64_t seed)
   write_image(image, path_);
   synced_names_ = list();
   for (const auto& [path, name] : synced_names_) {
-    if (name.file) name.file->sync();
+    if (!name.file) continue;
+    name.file->sync();
+    if (const auto& synced = image.items.at(path).synced) name.file->set_synced(*synced);
   }
   {
     const std::lock_guard lock(registry().mutex);
@@ -164,7 +152,9 @@ Folder::Folder(const Image& image, bool loses, std::uint64_t seed)
   const int own = ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   ::fsync(own);
   ::close(own);
+  const std::lock_guard lock(registry().mutex);
   if (syncs_ == 0) loses_ = false;
+  inherited_ = image.with_synced_names;
 }
 
 Folder::~Folder() {
@@ -181,12 +171,35 @@ Image Folder::after_power_cut() {
   return cut();
 }
 
-std::optional<Image> Folder::after_power_cut_in(const std::function<void()>& call) {
+Image Folder::after_kill() {
+  const std::lock_guard lock(registry().mutex);
+  const Names names = list();
+  Image image{written_items(names)};
+  if (!loses_) return image;
+  std::map<const File*, int> links;
+  for (const auto& [path, name] : names) ++links[name.file.get()];
+  // An image has a copy for each hard link, and a later sync would reach only one of them.
+  for (const auto& [path, name] : names) {
+    if (name.file && links[name.file.get()] == 1) image.items[path].synced = name.file->synced();
+  }
+  image.with_synced_names = with_synced_names();
+  return image;
+}
+
+std::optional<Image> Folder::after_power_cut_in(const std::function<void()>& call,
+                                                const std::function<void()>& at_cut) {
   std::unique_lock lock(registry().mutex);
   steps_ = 0;
+  at_cut_ = at_cut;
   drawn_.reset();
   lock.unlock();
-  call();
+  try {
+    call();
+  } catch (...) {
+    lock.lock();
+    steps_.reset();
+    throw;
+  }
   lock.lock();
   const std::uint64_t steps = std::exchange(steps_, std::nullopt).value_or(0);
   if (random_.between(0, steps + 1) == 0) return std::nullopt;
@@ -195,29 +208,72 @@ std::optional<Image> Folder::after_power_cut_in(const std::function<void()>& cal
 
 /// Reservoir sampling: each step is equally likely, however many follow.
 void Folder::step() {
-  if (steps_ && random_.between(0, ++*steps_) == 0) drawn_ = cut();
+  if (!steps_ || random_.between(0, ++*steps_) != 0) return;
+  if (at_cut_) at_cut_();
+  drawn_ = cut();
 }
 
 bool Folder::sync(int descriptor) {
   const std::lock_guard lock(registry().mutex);
   if (registry().folders.empty()) return false;
   Folder* const folder = holding(path_of(descriptor));
-  struct stat status {};
-  if (folder == nullptr || ::fstat(descriptor, &status) != 0) return false;
-  folder->step();
-  ++folder->syncs_;
-  folder->synced_names_ = folder->list();
-  const auto known = folder->files_.find(status.st_ino);
-  if (known == folder->files_.end()) return true;
-  if (const auto file = known->second.lock()) file->sync();
+  if (folder == nullptr) return false;
+  folder->sync_names();
+  if (const auto file = folder->file_behind(descriptor)) file->sync();
   return true;
+}
+
+bool Folder::sync_all(std::optional<int> descriptor) {
+  const std::lock_guard lock(registry().mutex);
+  const Folder* const own = descriptor ? holding(path_of(*descriptor)) : nullptr;
+  bool is_concerned = false;
+  for (Folder* const folder : registry().folders) {
+    if (own != nullptr && folder != own) continue;
+    if (descriptor && !is_on_device_of(folder->path_, *descriptor)) continue;
+    folder->sync_everything();
+    is_concerned = true;
+  }
+  return is_concerned;
+}
+
+void Folder::sync_names() {
+  step();
+  ++syncs_;
+  synced_names_ = list();
+  inherited_.reset();
+}
+
+/// Files without a name are found among the descriptors of the process.
+void Folder::sync_everything() {
+  sync_names();
+  std::error_code gone;
+  for (const auto& entry : fs::directory_iterator("/proc/self/fd", gone)) {
+    const int descriptor = std::stoi(entry.path().filename());
+    if (path_of(descriptor).starts_with(path_)) file_behind(descriptor);
+  }
+  for (const auto& [inode, known] : files_) {
+    if (const auto file = known.lock()) file->sync();
+  }
+}
+
+/// Null: it is no regular file.
+std::shared_ptr<Folder::File> Folder::file_behind(int descriptor) {
+  constexpr std::size_t unnamed_max = 16;
+  struct stat status {};
+  if (::fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) return nullptr;
+  if (auto known = files_[status.st_ino].lock()) return known;
+  const int own = ::open(name_of_descriptor(descriptor).c_str(), O_RDONLY | O_CLOEXEC);
+  if (own < 0) return nullptr;
+  if (unnamed_.size() == unnamed_max) unnamed_.pop_front();
+  files_[status.st_ino] = unnamed_.emplace_back(std::make_shared<File>(own));
+  return unnamed_.back();
 }
 
 int Folder::rename(int base, const char* to, const std::function<int()>& real) {
   // Held during the rename, so that no listing misses both names.
   const std::lock_guard lock(registry().mutex);
   if (registry().folders.empty()) return real();
-  if (Folder* const folder = holding(path_of(base) / to)) folder->step();
+  if (Folder* const folder = holding(fs::path(path_of(base)) / to)) folder->step();
   return real();
 }
 
@@ -261,18 +317,35 @@ Folder::Names Folder::list() {
   return names;
 }
 
-Image Folder::cut() {
-  const bool loses_names = loses_ && random_.between(0, 3) == 0;
-  const Names names = loses_names ? synced_names_ : list();
-  Image image;
+Items Folder::written_items(const Names& names) {
+  Items items;
+  for (const auto& [path, name] : names) {
+    items[path] = {name.kind, name.file ? name.file->written() : name.target};
+  }
+  return items;
+}
+
+Items Folder::settled_items(const Names& names) {
+  Items items = written_items(names);
   for (const auto& [path, name] : names) {
     // Each file has its own draws, so that a store's own log file does not change the others.
     core::Random random(random_.next());
-    const Bytes written = name.file ? name.file->written() : name.target;
-    Bytes left = name.file && loses_ ? name.file->left_of(written, random) : written;
-    image.has_lost |= left != written;
-    image.items[path] = {name.kind, std::move(left)};
+    Bytes& content = items[path].content;
+    if (name.file) content = settle(name.file->synced(), std::move(content), random);
   }
+  return items;
+}
+
+Items Folder::with_synced_names() {
+  return inherited_ ? *inherited_ : settled_items(synced_names_);
+}
+
+Image Folder::cut() {
+  const Names names = list();
+  Items written = written_items(names);
+  if (!loses_) return {std::move(written)};
+  Image image{random_.between(0, 3) == 0 ? with_synced_names() : settled_items(names)};
+  image.losses = losses_between(written, image.items);
   return image;
 }
 

@@ -1,21 +1,31 @@
 #include "sandbox/system_calls.hpp"
 
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
 #include <cstdio>
 #include <ctime>
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <system_error>
 
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "sandbox/date.hpp"
 #include "sandbox/folder.hpp"
+#include "sandbox/space.hpp"
 
 namespace {
 
 using raft::sandbox::Date;
 using raft::sandbox::Folder;
+using raft::sandbox::Shortage;
 
 /// The definition that ours hides; null in a statically linked program.
 template <class Function>
@@ -28,6 +38,16 @@ int sync_file(int descriptor, int (*real)(int), long number) {
   return real != nullptr ? real(descriptor) : static_cast<int>(::syscall(number, descriptor));
 }
 
+/// Passes to `write` the number of bytes for which there is room.
+template <class Write>
+ssize_t write_if_room(int descriptor, std::optional<std::uint64_t> offset, size_t bytes,
+                      Write write) {
+  const auto allowed = static_cast<size_t>(Shortage::allow(descriptor, offset, bytes));
+  if (allowed > 0 || bytes == 0) return write(allowed);
+  errno = ENOSPC;
+  return -1;
+}
+
 timespec wall_clock() {
   timespec now{};
   ::clock_gettime(CLOCK_REALTIME, &now);
@@ -37,6 +57,12 @@ timespec wall_clock() {
 }  // namespace
 
 void raft::sandbox::link_system_calls() {}
+
+std::string raft::sandbox::path_of(int descriptor) {
+  std::error_code ignored;
+  if (descriptor == AT_FDCWD) return std::filesystem::current_path(ignored);
+  return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(descriptor), ignored);
+}
 
 extern "C" {
 
@@ -48,6 +74,58 @@ extern "C" {
 [[gnu::weak, gnu::visibility("default")]] int fdatasync(int descriptor) {
   static const auto real = hidden<int(int)>("fdatasync");
   return sync_file(descriptor, real, SYS_fdatasync);
+}
+
+[[gnu::weak, gnu::visibility("default")]] int syncfs(int descriptor) noexcept {
+  return Folder::sync_all(descriptor) ? 0 : static_cast<int>(::syscall(SYS_syncfs, descriptor));
+}
+
+[[gnu::weak, gnu::visibility("default")]] void sync() noexcept {
+  if (!Folder::sync_all(std::nullopt)) ::syscall(SYS_sync);
+}
+
+[[gnu::weak, gnu::visibility("default")]] ssize_t write(int descriptor, const void* data,
+                                                        size_t bytes) {
+  static const auto real = hidden<ssize_t(int, const void*, size_t)>("write");
+  return write_if_room(descriptor, std::nullopt, bytes, [&](size_t allowed) {
+    return real != nullptr ? real(descriptor, data, allowed)
+                           : ::syscall(SYS_write, descriptor, data, allowed);
+  });
+}
+
+[[gnu::weak, gnu::visibility("default")]] ssize_t pwrite64(int descriptor, const void* data,
+                                                           size_t bytes, off64_t offset) {
+  static const auto real = hidden<ssize_t(int, const void*, size_t, off64_t)>("pwrite64");
+  return write_if_room(descriptor, static_cast<std::uint64_t>(offset), bytes, [&](size_t allowed) {
+    const iovec piece{const_cast<void*>(data), allowed};
+    return real != nullptr ? real(descriptor, data, allowed, offset)
+                           : ::pwritev64(descriptor, &piece, 1, offset);
+  });
+}
+
+#ifndef __USE_FILE_OFFSET64  // Else it is another name of the function above.
+[[gnu::weak, gnu::visibility("default")]] ssize_t pwrite(int descriptor, const void* data,
+                                                         size_t bytes, off_t offset) {
+  return ::pwrite64(descriptor, data, bytes, offset);
+}
+#endif
+
+[[gnu::weak, gnu::visibility("default")]] ssize_t writev(int descriptor, const iovec* pieces,
+                                                         int count) {
+  static const auto real = hidden<ssize_t(int, const iovec*, int)>("writev");
+  const auto pass_on = [&](const iovec* first, int number) -> ssize_t {
+    return real != nullptr ? real(descriptor, first, number)
+                           : ::syscall(SYS_writev, descriptor, first, number);
+  };
+  const std::span all(pieces, static_cast<size_t>(std::max(count, 0)));
+  size_t bytes = 0;
+  for (const iovec& piece : all) bytes += piece.iov_len;
+  return write_if_room(descriptor, std::nullopt, bytes, [&](size_t allowed) {
+    if (allowed == bytes) return pass_on(pieces, count);
+    iovec piece = *std::ranges::find_if(all, [](const iovec& one) { return one.iov_len > 0; });
+    piece.iov_len = std::min(piece.iov_len, allowed);
+    return pass_on(&piece, 1);
+  });
 }
 
 [[gnu::weak, gnu::visibility("default")]] int rename(const char* from, const char* to) noexcept {

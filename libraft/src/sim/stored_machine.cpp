@@ -5,6 +5,8 @@
 
 #include <libraft/bytes.hpp>
 #include "replica/guarded.hpp"
+#include "sandbox/probe.hpp"
+#include "sandbox/space.hpp"
 #include "sandbox/wait.hpp"
 #include "util/printable.hpp"
 
@@ -35,15 +37,50 @@ Bytes differing_key(const Store::Meta& one, const Store::Meta& other) {
   return in_other == other.end() ? in_one->first : std::min(in_one->first, in_other->first);
 }
 
+std::string lines_of_losses(const std::vector<std::string>& losses) {
+  constexpr std::size_t shown_max = 10;
+  std::string lines;
+  for (std::size_t at = 0; at < std::min(losses.size(), shown_max); ++at) {
+    lines += "  the file " + util::printable(losses[at], 200) + '\n';
+  }
+  return losses.size() > shown_max ? lines + "  and more files have changed\n" : lines;
+}
+
+/// For a store that has read something wrong.
+std::string lines_of_damage(const std::vector<std::string>& losses) {
+  std::string lines = lines_of_losses(losses);
+  if (lines.find("has zeros") == std::string::npos) return lines;
+  return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
+}
+
+std::string advice_on_loss(const std::string& when) {
+  const auto names = [&](const char* event) { return when.find(event) != std::string::npos; };
+  if (names("full disk")) return "check every write, and leave no part of a failed one in the way";
+  if (names("the middle of restore()")) {
+    return "restore() must keep the old state until the new one is synced, and replace it in one "
+           "step";
+  }
+  if (names("a kill")) return "sync what the store finds when it opens: a kill leaves it unsynced";
+  return "raise durable_index() only after the files are synced, and the folder whose names have "
+         "changed";
+}
+
 }  // namespace
 
-Store::Store(bool loses_unsynced, std::uint64_t seed) : loses(loses_unsynced), random(seed) {
+Store::Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk)
+    : loses(loses_unsynced), fills(fills_disk), random(seed) {
   power_on();
+}
+
+void Store::power_off() {
+  left = random.between(0, 3) == 0 ? folder->after_kill() : folder->after_power_cut();
 }
 
 bool Store::power_on() {
   folder = std::make_unique<sandbox::Folder>(left, loses, random.next());
-  return std::exchange(left, {}).has_lost;
+  was_killed = left.with_synced_names.has_value();
+  losses = std::exchange(left, {}).losses;
+  return !losses.empty();
 }
 
 class StoredMachine::Capture final : public SnapshotReader {
@@ -78,15 +115,24 @@ std::unique_ptr<SnapshotReader> StoredMachine::capture() {
 
 // --- the calls ---
 
+Bytes StoredMachine::apply(const AppliedEntry& entry) {
+  if (store_.fills) staged_.emplace_back(entry, entry.command);
+  return observed_.apply(entry);
+}
+
 Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
   if (store_.commits.empty()) store_.commits[Index{}].state = observed_.state();
-  const Result<Index> applied = check_opened(machine_, store_.promised, "a restart");
+  const Result<Index> applied =
+      check_opened(machine_, {"a restart", store_.promised, store_.losses});
   if (!applied) return applied.error();
   committed_ = *applied;
-  store_.commits.erase(store_.commits.upper_bound(committed_), store_.commits.end());
   const Store::Commit& commit = store_.commits[committed_];
   observed_.reopened(commit.command);
   follow_durable_index();
+  if (std::exchange(store_.was_killed, false)) {
+    check_image(store_.folder->after_power_cut(), store_.promised,
+                "a kill, a restart and a power cut");
+  }
   std::vector<MetaRecord> records;
   for (const auto& [key, value] : commit.meta) {
     if (key != commit_key) records.push_back({key, value});
@@ -96,21 +142,47 @@ Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
 
 Result<void> StoredMachine::commit(Index applied, std::span<const MetaRecord> meta) {
   const std::vector<MetaRecord> records = with_index(meta, applied);
-  return with_power_cut("commit()", 64, [&] {
+  const Index before = committed_;
+  std::optional<sandbox::Image> image = draw_trial(16);
+  Result<void> result = with_power_cut("commit()", 64, [&] {
     Result<void> committed = machine_.commit(applied, records);
     if (!committed) return committed;
     observed_.committed();
     record(applied, store_.commits[committed_].meta, records);
     return committed;
   });
+  if (!result) return result;
+  const auto staged = std::exchange(staged_, {});
+  const auto apply_staged = [&](DurableStateMachine& second) {
+    for (auto [entry, command] : staged) {
+      entry.command = command;
+      second.apply(entry);
+    }
+  };
+  if (image) {
+    try_on_full_disk(
+        {"commit()", *std::move(image), before, apply_staged,
+         [&](DurableStateMachine& second) { return second.commit(applied, records); }});
+  }
+  return result;
 }
 
 Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
                                     std::span<const MetaRecord> meta) {
   const std::vector<MetaRecord> records = with_index(meta, applied);
-  return with_power_cut("restore()", 1, [&] {
-    Result<void> restored = observed_.restore_by(
-        snapshot, [&](SnapshotReader& own) { return machine_.restore(own, applied, records); });
+  std::optional<sandbox::Image> image = draw_trial(1);
+  Bytes bytes;
+  const auto restore_bytes = [&](DurableStateMachine& machine) {
+    return machine.restore(*snapshot_of(bytes), applied, records);
+  };
+  Result<void> result = with_power_cut("restore()", 1, [&] {
+    Result<void> restored =
+        observed_.restore_by(snapshot, [&](SnapshotReader& own) -> Result<void> {
+          Result<Bytes> all = read_all(own);
+          if (!all) return all.error();
+          bytes = *std::move(all);
+          return restore_bytes(machine_);
+        });
     if (!restored) return restored;
     record(applied, {}, records);
     if (const Index durable = machine_.durable_index(); durable != applied) {
@@ -119,6 +191,10 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
     }
     return restored;
   });
+  if (!result) return result;
+  staged_.clear();
+  if (image) try_on_full_disk({"restore()", *std::move(image), std::nullopt, {}, restore_bytes});
+  return result;
 }
 
 /// Waits for the flush in real time: simulated time would run out long before a thread wakes up.
@@ -163,18 +239,21 @@ void StoredMachine::follow_durable_index() {
 Result<void> StoredMachine::with_power_cut(const std::string& name, std::uint64_t one_in,
                                            const Call& call) {
   const bool cuts = store_.random.between(0, one_in) == 0;
-  const Index promised_before = store_.promised;
+  Index promised_within = store_.promised;
   Result<void> result;
   std::optional<sandbox::Image> within;
   if (cuts) {
-    within = store_.folder->after_power_cut_in([&] { result = call(); });
+    sandbox::Probe durable([this] { return machine_.durable_index().value; });
+    within = store_.folder->after_power_cut_in(
+        [&] { result = call(); },
+        [&] { promised_within = std::max(promised_within, Index{durable.ask().value_or(0)}); });
   } else {
     result = call();
   }
   if (!result) return result;
   follow_durable_index();
   if (within) {
-    check_image(*within, promised_before, "a power cut in the middle of " + name);
+    check_image(*within, promised_within, "a power cut in the middle of " + name);
   } else if (cuts) {
     check_image(store_.folder->after_power_cut(), store_.promised, "a power cut after " + name);
   }
@@ -187,39 +266,50 @@ void StoredMachine::check_image(const sandbox::Image& image, Index promised,
   const auto opened = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<Index> {
     const auto machine = open_(folder.path());
     if (!machine) return machine.error();
-    return check_opened(dynamic_cast<DurableStateMachine&>(**machine), promised, when);
+    return check_opened(dynamic_cast<DurableStateMachine&>(**machine),
+                        {when, promised, image.losses});
   });
   if (opened) return;
-  observed_.violated("recovery", "does not open after " + when + ": " + opened.error().detail);
+  observed_.violated("recovery", "does not open after " + when + ": " + opened.error().detail,
+                     lines_of_damage(image.losses));
 }
 
 /// Returns `applied` of the commit that the machine has found in its files.
-Result<Index> StoredMachine::check_opened(DurableStateMachine& machine, Index promised,
-                                          const std::string& when) {
+Result<Index> StoredMachine::check_opened(DurableStateMachine& machine, const Crash& crash) {
   const Result<std::vector<MetaRecord>> records = machine.load_meta();
   if (!records) return records.error();
   Store::Meta meta;
   for (const MetaRecord& record : *records) meta[record.key] = record.value.value_or(Bytes{});
   const auto own = meta.find(commit_key);
   const Index applied{own == meta.end() ? 0 : util::Reader(own->second).u64()};
-  if (applied < promised) {
+  if (applied < crash.promised) {
     observed_.violated("S2", "has lost what it called durable",
-                       "  durable_index() has returned " + to_string(promised) + "\n  after " +
-                           when + ", load_meta() returns the records of " + commit_at(applied) +
-                           "\n  libraft may have erased its log up to " + to_string(promised) +
-                           "\n  so raise durable_index() only after the files are synced\n");
+                       "  durable_index() has returned " + to_string(crash.promised) + '\n' +
+                           lines_of_losses(crash.losses) + "  after " + crash.when +
+                           ", load_meta() returns the records of " + commit_at(applied) +
+                           "\n  libraft may have erased its log up to " +
+                           to_string(crash.promised) + "\n  so " + advice_on_loss(crash.when) +
+                           '\n');
   }
-  check_commit(applied, observed_.state_of(machine), meta, when);
+  check_commit(applied, observed_.state_of(machine), meta, crash);
+  if (const Index durable = machine.durable_index(); durable > applied) {
+    observed_.violated("S3", "opens with a durable_index() that is ahead of its data",
+                       "  after " + crash.when + ", durable_index() returns " + to_string(durable) +
+                           "\n  but load_meta() returns the records of " + commit_at(applied) +
+                           "\n  so write the index in the same atomic write as the records\n");
+  }
   return applied;
 }
 
 void StoredMachine::check_commit(Index applied, const Bytes& state, const Store::Meta& meta,
-                                 const std::string& when) {
+                                 const Crash& crash) {
   const auto commit = store_.commits.find(applied);
-  const std::string loaded = "  after " + when + ", load_meta() returns ";
+  const std::string loaded =
+      lines_of_damage(crash.losses) + "  after " + crash.when + ", load_meta() returns ";
   if (commit == store_.commits.end()) {
-    return observed_.violated("S1", "has meta records that it was never given",
-                              loaded + "a damaged record\n");
+    return observed_.violated(
+        "S1", "has meta records that it was never given",
+        loaded + "a damaged record: there was no commit at " + to_string(applied) + '\n');
   }
   if (commit->second.meta != meta) {
     return observed_.violated(
@@ -239,6 +329,64 @@ void StoredMachine::check_commit(Index applied, const Bytes& state, const Store:
           difference_of("committed", commit->second.state, "found", state) +
           "  libraft would apply commands twice, or leave some out"
           "\n  so commit() and restore() must each write data and records in one atomic write\n");
+}
+
+// --- a full disk ---
+
+/// The files as they are before a call that is to be tried on a full disk.
+std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
+  if (!store_.fills || store_.random.between(0, one_in) != 0) return std::nullopt;
+  return store_.folder->after_kill();
+}
+
+/// The store may stop, but its files must stay whole. Other checks report what fails with space.
+void StoredMachine::try_on_full_disk(const Trial& trial) {
+  core::Random random(store_.random.next());
+  const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));
+  sandbox::Folder folder(trial.before, store_.loses, random.next());
+  const auto second = open_(folder.path());
+  if (!second) return;
+  auto& machine = dynamic_cast<DurableStateMachine&>(**second);
+  Index promised;
+  const auto tried = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<void> {
+    const Result<Index> found = check_opened(machine, {"a kill", {}, {}});
+    if (!found || *found != trial.needs.value_or(*found)) return Errc::conflict;
+    promised = machine.durable_index();
+    if (trial.prepare) trial.prepare(machine);
+    return call_on_full_disk(trial, machine, folder.path(), room);
+  });
+  if (!tried && tried.code() == Errc::conflict) return;
+  if (tried) promised = machine.durable_index();
+  check_image(folder.after_power_cut(), promised, trial.name + " on a full disk and a power cut");
+}
+
+Result<void> StoredMachine::call_on_full_disk(const Trial& trial, DurableStateMachine& machine,
+                                              const std::string& folder, std::uint64_t room) {
+  Result<void> result;
+  {
+    const sandbox::Shortage shortage(folder, room);
+    result = trial.call(machine);
+    if (result) machine.request_durable(committed_);
+  }
+  const auto waits = [&] { return !result && result.code() == Errc::storage_full; };
+  if (!waits()) return result;
+  const auto has_ended = [&] {
+    result = trial.call(machine);
+    return !waits();
+  };
+  if (!sandbox::wait_until(has_ended, flush_patience)) {
+    observed_.violated("S4", "still returns storage_full from " + trial.name + " with space");
+  }
+  if (!result) return result;
+  const Bytes& expected = store_.commits[committed_].state;
+  if (const Bytes found = observed_.state_of(machine); found != expected) {
+    observed_.violated("S4", "has another state after " + trial.name + " was repeated",
+                       difference_of("with space", expected, "after a full disk", found) +
+                           "  so return storage_full only if all staged changes are kept\n");
+  }
+  machine.request_durable(committed_);
+  sandbox::wait_until([&] { return machine.durable_index() >= committed_; }, flush_patience);
+  return result;
 }
 
 }  // namespace raft::sim

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <libraft/sim.hpp>
@@ -25,32 +26,39 @@ struct Store {
     Meta meta;
   };
 
-  Store(bool loses_unsynced, std::uint64_t seed);
-  /// Draws what survives. Comes before the machine's destructor, which may write more.
-  void power_off() { left = folder->after_power_cut(); }
+  Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false);
+  /// Draws what survives. Comes before the machine's destructor, which may write more. Some crashes
+  /// only kill the process, and leave the unsynced data for the next power cut.
+  void power_off();
   /// Moves what has survived to a new folder. True if something was lost.
   bool power_on();
 
   const bool loses;
+  const bool fills;  ///< Some calls are also tried on a full disk.
   core::Random random;
   std::unique_ptr<sandbox::Folder> folder;
   sandbox::Image left;
-  std::map<Index, Commit> commits;  ///< By `applied`; 0 is the new store.
-  Index promised;                   ///< The highest durable_index() so far.
+  std::vector<std::string> losses;  ///< What the last crash has taken.
+  bool was_killed = false;  ///< That crash has left unsynced data, and no start has followed.
+  /// By `applied`; 0 is the new store. Those that a power cut has taken stay: a store that
+  /// overwrites its log in place may find one of them again after the next cut.
+  std::map<Index, Commit> commits;
+  Index promised;  ///< The highest durable_index() so far.
 };
 
 /// Makes the user's machine on the files in a folder. Errors: what that has thrown.
 using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
 
 /// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
-/// second machine on what such a cut would have left, and checks that one in the same way.
+/// second machine on what such a cut would have left, and checks that one in the same way. A
+/// full disk is tried on a second machine too, since a store may stop on it.
 class StoredMachine final : public DurableStateMachine {
  public:
   /// `observed` wraps a DurableStateMachine in the store's folder.
   StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open);
 
   void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
-  Bytes apply(const AppliedEntry& entry) override { return observed_.apply(entry); }
+  Bytes apply(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
   std::unique_ptr<SnapshotReader> capture_for_digest() override {
     return observed_.capture_for_digest();
@@ -73,12 +81,29 @@ class StoredMachine final : public DurableStateMachine {
  private:
   class Capture;
   using Call = std::function<Result<void>()>;
+  /// What has happened to a store before it is opened.
+  struct Crash {
+    std::string when;  ///< Continues "after".
+    Index promised;
+    std::vector<std::string> losses;
+  };
+  /// A call that the machine has completed, to be made again on a full disk.
+  struct Trial {
+    std::string name;
+    sandbox::Image before;
+    std::optional<Index> needs;  ///< The commit that the call builds on.
+    std::function<void(DurableStateMachine&)> prepare;
+    std::function<Result<void>(DurableStateMachine&)> call;
+  };
 
   Result<void> with_power_cut(const std::string& name, std::uint64_t one_in, const Call& call);
   void check_image(const sandbox::Image& image, Index promised, const std::string& when);
-  Result<Index> check_opened(DurableStateMachine& machine, Index promised, const std::string& when);
-  void check_commit(Index applied, const Bytes& state, const Store::Meta& meta,
-                    const std::string& when);
+  Result<Index> check_opened(DurableStateMachine& machine, const Crash& crash);
+  void check_commit(Index applied, const Bytes& state, const Store::Meta& meta, const Crash& crash);
+  std::optional<sandbox::Image> draw_trial(std::uint64_t one_in);
+  void try_on_full_disk(const Trial& trial);
+  Result<void> call_on_full_disk(const Trial& trial, DurableStateMachine& machine,
+                                 const std::string& folder, std::uint64_t room);
   void record(Index applied, Store::Meta meta, std::span<const MetaRecord> changes);
   void follow_durable_index();
 
@@ -88,6 +113,8 @@ class StoredMachine final : public DurableStateMachine {
   const StoreOpener open_;
   Index committed_;  ///< `applied` of the last commit() or restore().
   Index reported_;   ///< By durable_index() in this process.
+  /// Since the last commit, with their commands, if the store's disk fills.
+  std::vector<std::pair<AppliedEntry, Bytes>> staged_;
   /// Owns the open captures: they end with the process, although events still refer to them.
   std::vector<std::shared_ptr<std::unique_ptr<SnapshotReader>>> captures_;
 };

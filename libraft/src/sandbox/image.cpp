@@ -1,0 +1,70 @@
+#include "sandbox/image.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+namespace raft::sandbox {
+namespace {
+
+constexpr std::size_t settled_page_bytes = 4096;
+
+/// Sectors are written in any order, and one that the disk lacks reads as zeros. The first sector
+/// keeps its bytes and the last one has set the size, so only those between can be holes.
+void make_holes(Bytes& file, std::size_t from, core::Random& random) {
+  constexpr std::size_t sector_bytes = 512;
+  for (std::size_t at = (from / sector_bytes + 1) * sector_bytes; at + sector_bytes < file.size();
+       at += sector_bytes) {
+    if (random.between(0, 2) == 0) file.replace(at, sector_bytes, sector_bytes, '\0');
+  }
+}
+
+std::string loss_of_content(const Bytes& before, const Bytes& after) {
+  const auto same = std::ranges::mismatch(before, after).in1 - before.begin();
+  if (before.starts_with(after)) {
+    return "has only " + std::to_string(same) + " of its " + std::to_string(before.size()) +
+           " bytes";
+  }
+  return "has zeros or older bytes, first at offset " + std::to_string(same);
+}
+
+}  // namespace
+
+// An append is cut at any byte and may have holes, also one after a truncation. Of other changes
+// each page survives or vanishes on its own.
+Bytes settle(const Synced& synced, Bytes written, core::Random& random) {
+  if (synced.content == written) return written;
+  const std::uint64_t outcome = random.between(0, 4);
+  if (outcome == 0) return written;
+  if (outcome == 1) return synced.content;
+  if (synced.was_emptied || written.starts_with(synced.content)) {
+    const std::size_t from = synced.was_emptied ? 0 : synced.content.size();
+    written.resize(random.between(from, written.size() + 1));
+    if (outcome == 2) make_holes(written, from, random);
+    return written;
+  }
+  const std::size_t both = std::min(synced.content.size(), written.size());
+  for (std::size_t at = 0; at < both; at += settled_page_bytes) {
+    const std::size_t size = std::min(settled_page_bytes, both - at);
+    if (random.between(0, 2) == 0) written.replace(at, size, synced.content, at, size);
+  }
+  return written;
+}
+
+std::vector<std::string> losses_between(const Items& before, const Items& after) {
+  std::vector<std::string> losses;
+  for (const auto& [path, item] : before) {
+    const auto left = after.find(path);
+    if (left == after.end()) {
+      losses.push_back(path + " is gone: its folder was not synced");
+    } else if (left->second.content != item.content) {
+      losses.push_back(path + " " + loss_of_content(item.content, left->second.content));
+    }
+  }
+  for (const auto& [path, item] : after) {
+    if (!before.contains(path)) losses.push_back(path + " is back: its folder was not synced");
+  }
+  return losses;
+}
+
+}  // namespace raft::sandbox
