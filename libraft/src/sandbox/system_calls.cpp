@@ -76,10 +76,13 @@ extern "C" {
   return sync_file(descriptor, real, SYS_fdatasync);
 }
 
+// The C library declares these two noexcept, so a failure of the real disk ends the program here.
+// NOLINTNEXTLINE(bugprone-exception-escape)
 [[gnu::weak, gnu::visibility("default")]] int syncfs(int descriptor) noexcept {
   return Folder::sync_all(descriptor) ? 0 : static_cast<int>(::syscall(SYS_syncfs, descriptor));
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape)
 [[gnu::weak, gnu::visibility("default")]] void sync() noexcept {
   if (!Folder::sync_all(std::nullopt)) ::syscall(SYS_sync);
 }

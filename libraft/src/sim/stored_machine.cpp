@@ -375,12 +375,12 @@ Result<void> StoredMachine::call_on_full_disk(const Trial& trial, DurableStateMa
     return !waits();
   };
   if (!sandbox::wait_until(has_ended, flush_patience)) {
-    observed_.violated("S4", "still returns storage_full from " + trial.name + " with space");
+    observed_.violated("S3", "still returns storage_full from " + trial.name + " with space");
   }
   if (!result) return result;
   const Bytes& expected = store_.commits[committed_].state;
   if (const Bytes found = observed_.state_of(machine); found != expected) {
-    observed_.violated("S4", "has another state after " + trial.name + " was repeated",
+    observed_.violated("S1", "has another state after " + trial.name + " was repeated",
                        difference_of("with space", expected, "after a full disk", found) +
                            "  so return storage_full only if all staged changes are kept\n");
   }
