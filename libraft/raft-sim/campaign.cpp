@@ -89,8 +89,9 @@ class Campaign {
       outcome_.found.insert(outcome_.found.end(), summary.violations.begin(),
                             summary.violations.end());
       ++done_;
-      if (summary.reached.contains(plan_.reaching)) {
-        std::cout << "seed " << ended->first << " reaches " << plan_.reaching << '\n';
+      for (const auto& [situation, runs] : summary.reached) {
+        if (plan_.reaching.empty() || !situation.starts_with(plan_.reaching)) continue;
+        std::cout << "seed " << ended->first << " reaches " << situation << '\n';
       }
       if (plan_.prints_hashes) std::cout << ended->first << ' ' << summary.trace_hash << '\n';
     }

@@ -32,7 +32,8 @@ options::options_description description() {
   add("faults", "lists the faults");
   add("trace", "prints every event of one seed: time in us, node, role, term, commit/applied");
   add("timeline", options::value<std::string>(), "draws one seed, or script, into this SVG file");
-  add("reaching", options::value<std::string>(), "names the seeds that reach this situation");
+  add("reaching", options::value<std::string>(),
+      "names the seeds that reach a situation that begins so");
   add("hashes", "prints the hash of each seed's trace and nothing else");
   add("shrink", "reduces a failing seed, or script, to a small script");
   add("shrink-runs", options::value<std::uint64_t>()->default_value(1000),

@@ -16,7 +16,7 @@ struct Plan {
   std::string resume_file;     ///< Empty: none. Else what was done is kept there, and gone on with.
   std::string label;           ///< What runs, for the file and the report: a commit.
   bool prints_hashes = false;  ///< One line per seed and nothing else: seed, trace hash.
-  std::string reaching;        ///< Not empty: the seeds that reach this situation are printed.
+  std::string reaching;  ///< Not empty: seeds that reach a situation that begins so are printed.
 };
 
 /// "5 nodes, 500 operations, all faults".

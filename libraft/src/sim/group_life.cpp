@@ -212,11 +212,14 @@ void GroupLife::opened() {
   committed_at_start_ = recovered->hard_state.commit;
   node_.damage[id_].flaw = observed_.flaw();
   tell_restorable();
+  // A snapshot that has rotted was sound when the log was shortened for it.
+  if (node_.has_rotten_file) checkers_.restorable(node_.id, base.last.index);
 }
 
 void GroupLife::tick() {
   if (!replica()) return;
   follow_verdict();
+  follow_failure();
   if (++ticks_ % looked_at_every != 0) return;
   const Status status = replica()->status();
   checkers_.waiting(view(), status.pending_proposals,
@@ -270,6 +273,17 @@ void GroupLife::follow_phases() {
 bool GroupLife::is_undisturbed() const {
   return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
          !faulty_.is_blocked() && node_.machine_faults.is_calm(world_.now());
+}
+
+/// A10: the failure of a machine stops its replica, whichever call has met it.
+void GroupLife::follow_failure() {
+  constexpr Duration noticed_within = std::chrono::seconds(2);
+  const MachineFaults& faults = node_.machine_faults;
+  if (!faulty_.has_failed() || replica()->failure() || is_stopping_) return;
+  if (world_.now() < std::max(faults.hung_until, faults.slow_until + faults.lag)) return;
+  failure_age_ += hosted_.options().timing.tick;
+  if (failure_age_ < noticed_within) return;
+  world_.violated(id_, "A10", node_name(node_.id) + " runs on although its machine has failed");
 }
 
 // --- damage ---

@@ -95,6 +95,7 @@ class GroupLife final : private replica::Worker {
   Result<SnapshotMeta> take_backup(const std::vector<Member>& founders);
   void follow_phases();
   void follow_verdict();
+  void follow_failure();
   void check_raise();
   void check_damage();
   void tell_restorable();
@@ -128,6 +129,7 @@ class GroupLife final : private replica::Worker {
   Index committed_at_start_;
   Duration chunk_at_{0};     ///< When the last chunk of a snapshot came.
   Duration verdict_age_{0};  ///< For how long it has been out of service on a working disk.
+  Duration failure_age_{0};  ///< For how long it has run on with a failed machine.
   Counters counters_;        ///< As of the last status.
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.

@@ -19,6 +19,7 @@ inline constexpr KnownGap known_gaps[] = {
     {"H7", true},    // Healing needs a sound voter.
     {"A2", false},   // The memberships of a former life are reported.
     {"A9", false},   // A deposed leader confirms a change that its old membership satisfies.
+    {"A10", true},   // A capture that throws for a backup or a digest stops no replica.
     {"D12", false},  // One caller's commands are reordered.
     {"R8", false},   // Stale reads are served during the replay.
     {"V14", true},   // A leader whose machine hangs or lags leads on.

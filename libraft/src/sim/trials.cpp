@@ -28,7 +28,7 @@ Trials::Trials(World& world, Operator& its_operator, Inquiries& inquiries)
       timeout_(world.profile().group.timing.election_timeout) {}
 
 void Trials::run_one() {
-  struct Trial {
+  struct Candidate {
     void (Trials::*run)();
     bool is_allowed;
   };
@@ -42,7 +42,7 @@ void Trials::run_one() {
   const bool can_heal = differs && integrity.heal;
   const bool breaks = can_heal && profile.is_durable;
   const bool sleeps = may(Fault::group_stop) && profile.groups > 1 && profile.group.check_quorum;
-  std::vector<Trial> trials = {
+  std::vector<Candidate> trials = {
       {&Trials::stalls_leader, hangs},
       {&Trials::damages_leader, breaks && may(Fault::low_space)},
       {&Trials::stalls_followers, hangs},
@@ -55,7 +55,7 @@ void Trials::run_one() {
       {&Trials::waits_for_election, may(Fault::partition) && profile.group.check_quorum},
       {&Trials::counts_messages, random_.between(0, 3) == 0},
       {&Trials::idles_for_hours, profile.has(Fault::idle_hours)}};
-  std::erase_if(trials, [](const Trial& trial) { return !trial.is_allowed; });
+  std::erase_if(trials, [](const Candidate& trial) { return !trial.is_allowed; });
   if (trials.empty()) return;
   (this->*trials[random_.between(0, trials.size())].run)();
 }

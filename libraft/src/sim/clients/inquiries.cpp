@@ -252,7 +252,7 @@ Command Inquiries::fresh_command(std::size_t bytes) {
   return {{}, 0, own_command(++last_number_, bytes)};
 }
 
-void Inquiries::propose(NodeId node, replica::Proposal proposal, const Answer& answer) {
+void Inquiries::propose(NodeId node, const replica::Proposal& proposal, const Answer& answer) {
   const std::uint64_t request = ++last_number_;
   checkers_.proposed(request, proposal.command);
   const auto call = [this, node, proposal](GroupLife& life, const Answer& done) {

@@ -34,7 +34,7 @@ class Inquiries {
   void propose_sized(NodeId node, std::size_t bytes, const Answer& answer = {});
   /// A command that no other one equals.
   Command fresh_command(std::size_t bytes = 0);
-  void propose(NodeId node, replica::Proposal proposal, const Answer& answer);
+  void propose(NodeId node, const replica::Proposal& proposal, const Answer& answer);
 
  private:
   struct Pipeline;

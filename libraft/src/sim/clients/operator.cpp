@@ -167,9 +167,12 @@ bool Operator::can_spare(const Membership& members, NodeId id) const {
 bool Operator::has_data(const Membership& members, NodeId member, GroupId group) const {
   const Node& node = world_.node(member);
   if (node.ledger.view(group).hard_state().erased) return false;
-  const Damage damage = node.damage_of(group);
-  if (!damage.is_sound() || (damage.has_struck && !world_.profile().group.integrity.heal))
-    return false;
+  if (!node.damage_of(group).is_sound()) return false;
+  const auto damaged = damaged_.find(member);
+  const bool is_to_be_replaced = damaged != damaged_.end() &&
+                                 damaged->second.first == node.instance &&
+                                 damaged->second.second > 0;
+  if (is_to_be_replaced) return false;
   return !node.is_lost && members.names(member, node.instance);
 }
 
@@ -445,7 +448,11 @@ void Operator::remove_from_all(NodeId id, const Memberships& committed) {
     is_out = false;
     if (!is_settled(members) || changing_.contains(group)) continue;
     // In a group where its data are intact, they may still be needed.
-    if (has_data(*members, id) && members->is_voter(id) && !can_spare(*members, id)) continue;
+    const std::vector<NodeId> voters = members->voters();
+    const Membership& current = *members;
+    const auto stays = [&](NodeId voter) { return voter != id && has_data(current, voter); };
+    const auto left = static_cast<std::size_t>(std::ranges::count_if(voters, stays));
+    if (has_data(current, id) && current.is_voter(id) && left * 2 < voters.size()) continue;
     MembershipChange removal;
     removal.remove.push_back(id);
     change(std::move(removal));

@@ -28,6 +28,7 @@ class FaultyMachine {
   std::uint64_t calls() const { return calls_; }
   /// Its last commit, restore or quarantine found no space.
   bool is_blocked() const { return is_blocked_; }
+  bool has_failed() const { return state_ == State::failed; }
 
  private:
   template <class Base>
