@@ -131,7 +131,8 @@ TEST_CASE("three nodes do each job once while one after the other is killed", "[
   }
 
   std::set<std::vector<std::string>> lists;
-  for (auto& [id, typist] : typists) {
+  for (auto& item : typists) {
+    const auto& typist = item.second;
     const std::size_t before = typist->lines().size();
     typist->type("list");
     wait_for(

@@ -7,6 +7,7 @@
 #include "legacy/folder_switch.hpp"
 #include "legacy/old_log.hpp"
 #include "node/data_directory.hpp"
+#include "node/index_skip.hpp"
 #include "replica/founding.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/log_store.hpp"
@@ -254,8 +255,10 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   storage::stage_cluster(cluster, batch);
   for (const auto& [group, files] : groups) {
     storage::LogStore store(**engine, group);
-    const Result<RecoveredLog> log = store.recover();
+    Result<RecoveredLog> log = store.recover();
     if (!log) return log.error();
+    Term& term = log->hard_state.term;
+    term = node::term_after_skip(term, std::chrono::system_clock::now());
     if (log->last > Index{}) store.stage(replica::founding_work(*log, node, {self}), batch);
   }
   if (const auto written = (*engine)->write(batch, true); !written) return written.error();

@@ -93,6 +93,7 @@ void add_entry(RecoveredLog& log, const Entry& entry) {
   }
   log.last = entry.index;
   log.last_time = entry.time;
+  log.bytes += size_of(entry);
 }
 
 // How many entries the next record holds. A membership of a later version begins a record: if its

@@ -414,8 +414,11 @@ Result<Bytes> SnapshotFiles::Contents::read(std::size_t max) {
 
 // A file may wait long for its restore, and rot meanwhile.
 Result<void> SnapshotFiles::Contents::add_to_sum(BytesView bytes) {
-  if (offset_ == head_.machine_begin)
-    crc_ = util::crc32c(encode_snapshot_head(meta(), head_.records));
+  if (offset_ == head_.machine_begin) {
+    const Result<Bytes> head = files_->read(name_, 0, static_cast<std::size_t>(offset_));
+    if (!head) return head.error();
+    crc_ = util::crc32c(*head);
+  }
   crc_ = util::crc32c(bytes, crc_);
   if (bytes.size() < remaining()) return {};
   const Bytes expected = encode_snapshot_trailer(crc_);
