@@ -271,11 +271,13 @@ void Core::peer_lost(NodeId id, Instant now) {
 void Core::stood_still(Duration duration) {
   election_deadline_ += duration;
   last_leader_contact_ += duration;
+  if (leader_heard_.clock != Duration{0}) leader_heard_.clock += duration;
   for (Staged& batch : staged_) batch.taken += duration;
   for (Unapplied& entry : unapplied_) entry.since += duration;
   if (Leader* leader = leading()) {
     for (auto& [id, peer] : leader->peers) {
       peer.last_heard += duration;
+      if (peer.heard_clock != Duration{0}) peer.heard_clock += duration;
       peer.heartbeat_sent.reset();
     }
   }

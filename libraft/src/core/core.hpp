@@ -152,6 +152,8 @@ class Core {
   /// Bytes of the peer arrived at `at`, and all that it sent before its clock showed `clock` has
   /// been received. What it sent later is held up by the link, which is no silence of the peer.
   void peer_is_sending(NodeId peer, Duration clock, Instant at, Instant now);
+  /// On a follower: answers heartbeats that the link may be holding up.
+  void reassure_leader(Instant now);
   /// This process stood still for so long, suspended or stopped. What others sent meanwhile is
   /// still to be read, so that none of this time counts as their silence.
   void stood_still(Duration duration);

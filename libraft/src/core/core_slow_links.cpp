@@ -13,7 +13,7 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   now_ = std::max(now_, now);
   // When the last message would have come, had it been held up as long as the bytes of now.
   const auto delayed = [&](Duration heard) {
-    return heard == Duration{0} || clock < heard ? Instant::min() : at - (clock - heard);
+    return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
   if (Leader* leader = leading()) {
     const auto found = leader->peers.find(id);
@@ -27,11 +27,16 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   if (contact <= last_leader_contact_) return;
   election_deadline_ += contact - last_leader_contact_;
   last_leader_contact_ = contact;
-  // The leader waits for answers to heartbeats that have not arrived.
+  reassure_leader(now_);
+}
+
+void Core::reassure_leader(Instant now) {
+  now_ = std::max(now_, now);
+  if (is_leader() || !leader_at_hand()) return;
   if (now_ - leader_heard_.answered < 2 * options_.timing.heartbeat) return;
   leader_heard_.answered = now_;
   dirty_ = true;
-  claim(id, HeartbeatReply{echo({leader_heard_.session, ReadRound{}, Index{}})});
+  claim(leader_, HeartbeatReply{echo({leader_heard_.session, ReadRound{}, Index{}})});
 }
 
 /// A peer can tell that bytes arrive only once it knows the leader and the session.

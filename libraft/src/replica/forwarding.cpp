@@ -30,9 +30,14 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
                                std::holds_alternative<Chunk>(message.body) ||
                                std::holds_alternative<VersionRequest>(message.body) ||
                                std::holds_alternative<VersionReply>(message.body);
-  if (!may_be_stranger && !core_.knows(from) && from != core_.leader()) {
-    // Replicas that are compared may be far apart in the log, and so know different members.
-    if (std::holds_alternative<DigestRequest>(message.body)) return;
+  const bool is_stranger = !core_.knows(from) && from != core_.leader();
+  // Replicas that are compared may be far apart in the log, and so know different members.
+  if (const auto* asked = std::get_if<DigestRequest>(&message.body);
+      asked != nullptr && (is_stranger || failure_)) {
+    ports_.transport.send(group(), ServiceMessage{self_.id, from, DigestReply{asked->index, {}}});
+    return wake();
+  }
+  if (!may_be_stranger && is_stranger) {
     if (std::holds_alternative<DigestReply>(message.body)) return;
     return disconnect_stranger(
         from, std::string("it is not a member, but sent a ") + name_of(message.body));

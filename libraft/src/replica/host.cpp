@@ -32,6 +32,14 @@ std::optional<ServiceMessage> not_begun(const ServiceMessage& question, GroupId 
   return ServiceMessage{own, question.from, std::move(answer)};
 }
 
+/// Neither a leader that falls asleep nor a comparison must count on a replica that has stopped.
+std::optional<ServiceBody> notice_of_absence(const ServiceBody& request) {
+  if (std::holds_alternative<SleepRequest>(request)) return WakeRequest{};
+  const auto* digest = std::get_if<DigestRequest>(&request);
+  if (digest != nullptr) return DigestReply{digest->index, {}};
+  return std::nullopt;
+}
+
 /// An erased replica is no member yet, whatever old entries say, and its tombstone stands for the
 /// entries that it has acknowledged.
 Standing standing_of(const Replica& replica) {
@@ -297,11 +305,14 @@ void Host::tell_inflows() {
   if (!heartbeats_.is_inflow_due(now())) return;
   for (auto& item : inflows_) {
     const NodeId peer = item.first;
-    const Inflow inflow = std::exchange(item.second, {item.second.clock});
+    const Inflow inflow = std::exchange(item.second, {item.second.clock, item.second.offset});
     if (inflow.control) heartbeats_.bytes_arrived(peer, *inflow.control);
     if (!inflow.control && !inflow.bulk) continue;
     for_each_replica([&](Replica& replica) {
-      if (inflow.control) replica.peer_is_sending(peer, inflow.clock, *inflow.control);
+      if (const std::optional<Instant> at = inflow.control) {
+        replica.peer_is_sending(peer, inflow.clock, *at,
+                                at->time_since_epoch() - inflow.clock - inflow.offset);
+      }
       if (inflow.bulk) replica.chunks_are_arriving(peer, *inflow.bulk);
     });
   }
@@ -492,9 +503,16 @@ void Host::receiving(NodeId peer, Purpose purpose) {
 void Host::clock_arrived(NodeId peer, Duration clock) {
   const auto found = inflows_.find(peer);
   if (found == inflows_.end()) return;
-  found->second.clock = std::max(found->second.clock, clock);
+  Inflow& inflow = found->second;
+  const Duration before = std::exchange(inflow.clock, std::max(inflow.clock, clock));
   // With one group, each whole message counts by itself.
-  if (shares_heartbeats()) found->second.control = now();
+  if (!shares_heartbeats()) return;
+  const Instant now = this->now();
+  inflow.control = now;
+  // The offset may creep up, since clocks drift.
+  const Duration offset = now.time_since_epoch() - inflow.clock;
+  const bool is_first = before == Duration{0} || inflow.offset == Duration{0};
+  inflow.offset = is_first ? offset : std::min(offset, inflow.offset + (inflow.clock - before) / 8);
 }
 
 void Host::received(GroupId group, Message message) {
@@ -514,9 +532,8 @@ void Host::received(GroupId group, ServiceMessage message, Reply reply) {
   const auto found = groups_.find(group);
   if (found == groups_.end()) {
     const NodeId own = identity_.identity()->node;
-    // A leader must not fall asleep on the strength of a replica that has stopped.
-    if (std::holds_alternative<SleepRequest>(message.body)) {
-      driver_.transport().send(group, ServiceMessage{own, message.from, WakeRequest{}});
+    if (const std::optional<ServiceBody> notice = notice_of_absence(message.body)) {
+      driver_.transport().send(group, ServiceMessage{own, message.from, *notice});
       return driver_.wake();
     }
     auto answer = not_begun(message, group, own, driver_);

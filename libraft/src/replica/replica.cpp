@@ -184,9 +184,14 @@ void Replica::peer_lost(NodeId peer) {
   wake();
 }
 
-void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
-  if (failure_ || asleep_since_) return;
-  core_.peer_is_sending(peer, clock, at, now());
+/// The request that wakes a sleeping follower may be held up, too.
+void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up) {
+  if (failure_) return;
+  if (!asleep_since_) {
+    core_.peer_is_sending(peer, clock, at, now());
+  } else if (peer == core_.leader() && held_up >= 2 * options_.timing.heartbeat) {
+    core_.reassure_leader(now());
+  }
   if (core_.has_ready()) wake();
 }
 

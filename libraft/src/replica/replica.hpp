@@ -94,8 +94,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void receive(ServiceMessage message, Reply reply);
   void peer_connected(NodeId peer);
   void peer_lost(NodeId peer);
-  /// See Core::peer_is_sending().
-  void peer_is_sending(NodeId peer, Duration clock, Instant at);
+  /// See Core::peer_is_sending(). `held_up`: by how much the link's delay has grown lately.
+  void peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up = {});
   /// Bytes have come on the peer's connection for snapshots.
   void chunks_are_arriving(NodeId peer, Instant at) { receiver_.bytes_arrived(peer, at); }
   /// A peer has refused this node's hello.
@@ -126,7 +126,10 @@ class Replica final : lifecycle::MachineRunner::Listener {
   NodeId told_leader() const { return leader_; }
   const std::optional<Error>& failure() const { return failure_; }
   bool is_asleep() const { return asleep_since_.has_value(); }
-  bool is_healing() const { return machine_.state().healing() != nullptr; }
+  bool is_healing() const {
+    const lifecycle::Healing* const healing = machine_.state().healing();
+    return healing != nullptr && !healing->is_final;
+  }
   const LoggedMembership& applied_membership() const { return applied_membership_; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;

@@ -132,6 +132,7 @@ Result<void> MachineRunner::carry_out(const Job& job) {
 }
 
 Result<Capture> MachineRunner::capture_for_backup() {
+  if (piece_.capture) return piece_.capture->error();  // Of an earlier read in this job.
   Result<Capture> capture = machine_->capture();
   if (!capture && capture.code() != Errc::storage_full) piece_.capture = capture.error();
   return capture;
