@@ -212,8 +212,9 @@ void GroupLife::opened() {
   committed_at_start_ = recovered->hard_state.commit;
   node_.damage[id_].flaw = observed_.flaw();
   tell_restorable();
-  // A snapshot that has rotted was sound when the log was shortened for it.
-  if (node_.has_rotten_file) checkers_.restorable(node_.id, base.last.index);
+  // A snapshot that has rotted or is lost was sound when the log was shortened for it.
+  if (node_.has_rotten_file || node_.damage[id_].has_struck)
+    checkers_.restorable(node_.id, base.last.index);
 }
 
 void GroupLife::tick() {

@@ -193,16 +193,16 @@ void Trials::leaves_one_learner() {
   require(heals(), "H7", "the voters do not heal from a sound learner");
 }
 
-// A follower is away while another state goes wrong. It returns behind the log's beginning, or with
-// a state that it cannot read, so that it may get the wrong one.
+// A follower is away while another state goes wrong. It returns behind the log's beginning, or
+// without its state, so that it may get the wrong one.
 void Trials::copies_wrong_state() {
   if (!may_damage()) return;
   begin("a wrong state may be copied");
   const std::vector<NodeId> ids = followers();
   const NodeId absent = ids.front();
-  const bool must_heal = world_.profile().is_durable && random_.between(0, 2) == 0;
-  if (must_heal) damage_state(world_, absent, tried_group, true);
+  const bool must_heal = random_.between(0, 2) == 0;
   world_.stop(absent);
+  if (must_heal) lose_state(world_, absent, tried_group);
   if (must_heal) compares();
   damage_state(world_, must_heal && random_.between(0, 2) == 0 ? ids.back() : leader_, tried_group,
                false);

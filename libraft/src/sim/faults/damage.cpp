@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sim/world.hpp"
+#include "storage/snapshot_format.hpp"
 
 namespace raft::sim {
 
@@ -40,6 +41,18 @@ void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable) {
     node.process->group(group)->observed().spoil(damage.flaw);
   }
   world.happened(id, is_unreadable ? "state becomes unreadable" : "state becomes wrong");
+}
+
+void lose_state(World& world, NodeId id, GroupId group) {
+  Node& node = world.node(id);
+  node.damage[group].has_struck = true;
+  node.points.erase(group);
+  SimulatedFiles::Backup files = node.disk->files().backup();
+  std::erase_if(files, [&](const auto& file) {
+    return storage::parse_snapshot_name(file.first, group).has_value();
+  });
+  node.disk->files().restore(files);
+  world.happened(id, "state is lost");
 }
 
 bool is_beyond_repair(const World& world) {

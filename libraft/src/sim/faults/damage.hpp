@@ -37,6 +37,8 @@ NodeId sound_member(const World& world, GroupId group);
 /// Whether the replica runs in a group that has the version and the voters to compare states.
 bool can_be_damaged(const World& world, NodeId id, GroupId group);
 void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
+/// Removes the store and the snapshots of a node that is down; its log stays.
+void lose_state(World& world, NodeId id, GroupId group);
 /// A wrong state was copied before any replica could know that it is wrong, and the replicas that
 /// are left cannot repair that.
 bool is_beyond_repair(const World& world);
