@@ -198,14 +198,14 @@ void Trials::leaves_one_learner() {
 void Trials::copies_wrong_state() {
   if (!may_damage()) return;
   begin("a wrong state may be copied");
-  const std::vector<NodeId> ids = followers();
-  const NodeId absent = ids.front();
+  const NodeId absent = followers().front();
   const bool must_heal = random_.between(0, 2) == 0;
   world_.stop(absent);
   if (must_heal) lose_state(world_, absent, tried_group);
   if (must_heal) compares();
-  damage_state(world_, must_heal && random_.between(0, 2) == 0 ? ids.back() : leader_, tried_group,
-               false);
+  // The most obvious source of healing is the member with the lowest id.
+  const NodeId lowest = voters().at(voters().front() == absent ? 1 : 0);
+  damage_state(world_, must_heal ? lowest : leader_, tried_group, false);
   if (!must_heal) {
     if (random_.between(0, 2) == 0) compares();
     for (std::uint64_t written = 0; written <= world_.profile().group.retention.trailing_entries;
