@@ -62,7 +62,7 @@ TEST_CASE("the manual lists every metric", "[tidy][tables]") {
 }
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
-  expect_rows("docs/simulator.md", R"(\n\| ([A-Z]\d+) \|)",
+  expect_rows("docs/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
               matches_in(sources_below("libraft/src"), R"re("([A-Z]\d+)[":])re"));
 }
 
