@@ -2,7 +2,7 @@ raft_test(node_test QUICK
   SOURCES cancellation_test.cpp durable_test.cpp durable_words.cpp first_snapshot_test.cpp group_life_test.cpp group_nodes.cpp liars_test.cpp log_writer_test.cpp
     node_test.cpp nodes.cpp offline_test.cpp server_test.cpp session_pool_test.cpp
     shutdown_test.cpp stall_test.cpp three_nodes_test.cpp two_groups_test.cpp upgrade_test.cpp words.cpp
-    leaders_test.cpp
+    leaders_test.cpp recovery_test.cpp
   USES libraft::raft)
 # The liars speak the protocol of the nodes by hand, whose archive has all that they need.
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
@@ -14,3 +14,12 @@ add_dependencies(raft_tests shards)
 find_program(python python3 REQUIRED)
 raft_register(shards_example
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards_example.py $<TARGET_FILE:shards>)
+
+add_executable(change_feed EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/change_feed.cpp)
+target_link_libraries(change_feed PRIVATE libraft::raft libraft_flags)
+target_compile_options(change_feed PRIVATE ${test_options})
+add_dependencies(raft_tests change_feed)
+raft_register(change_feed_example
+  COMMAND ${CMAKE_COMMAND} -DPROGRAM=$<TARGET_FILE:change_feed>
+    -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}/feed-data
+    -P ${CMAKE_CURRENT_SOURCE_DIR}/change_feed_example.cmake)

@@ -506,4 +506,18 @@ TEST_CASE("an apply may read the clock if it keeps nothing of it", "[sim][stores
   CHECK(passed(stamp([] { return year().substr(0, 0); }), 3).operations_done > 0);
 }
 
+TEST_CASE("a store survives a full disk, or its mistake is found", "[sim][stores]") {
+  const auto filling = [](Bug bug) {
+    Subject subject = journal(bug);
+    subject.fills_disk = true;
+    return subject;
+  };
+  CHECK(passed(filling(Bug::none), 6).snapshots_installed > 0);
+  for (const Bug bug : {Bug::ignores_full_disk, Bug::leaves_half_a_batch}) {
+    CHECK_THAT(report_of(filling(bug)), Contains("violates S2") && Contains("on a full disk"));
+  }
+  CHECK_THAT(report_of(filling(Bug::forgets_staged)),
+             Contains("violates S1") && Contains("only if all staged changes are kept"));
+}
+
 }  // namespace raft::sim

@@ -143,6 +143,9 @@ struct Subject {
   /// compared in place of StateMachine::capture_for_digest(), and snapshots then may differ.
   /// Reports quote them, so a readable listing helps more than a hash.
   std::function<Bytes(const StateMachine&)> digest{};
+  /// With `durable_machine`: some commits and restores are repeated by a second machine whose disk
+  /// is full. It may return an error or throw, but must not end the process.
+  bool fills_disk = false;
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.

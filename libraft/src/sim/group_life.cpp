@@ -120,7 +120,7 @@ Store* GroupLife::user_store() {
   if (!world_.subject().durable_machine) return nullptr;
   const bool loses = world_.profile().has(Fault::unsynced_loss);
   const std::uint64_t seed = world_.seed_for(node_.id, node_.lives, id_);
-  return &node_.stores.try_emplace(id_, loses, seed).first->second;
+  return &node_.stores.try_emplace(id_, loses, seed, world_.subject().fills_disk).first->second;
 }
 
 /// The user's machine, in the release that the node runs.

@@ -60,6 +60,10 @@ class Process::WatchedHost final : public replica::Host {
     world_.trace().event(process_.node_.id, "gets",
                          {message.from.value, message.term.value, message.body.index()},
                          [&] { return text_of(id, describe(message)); });
+    const bool is_dropped = group->replica()->is_asleep() &&
+                            message.term == group->replica()->core().term() &&
+                            std::holds_alternative<HeartbeatReply>(message.body);
+    if (is_dropped) return Host::received(id, message);
     group->gets(message);
     Host::received(id, message);
     group->has_got(message);
@@ -104,8 +108,10 @@ class Process::WatchedTransport final : public SimulatedTransport {
     SimulatedTransport::send(group, message);
   }
   void send(GroupId group, const ServiceMessage& message) override {
-    if (!std::holds_alternative<NodeHeartbeat>(message.body))
-      process_.groups_.at(group)->sends(message);
+    // The host answers some requests for a group that does not run.
+    GroupLife* const life = process_.group(group);
+    if (life != nullptr && !std::holds_alternative<NodeHeartbeat>(message.body))
+      life->sends(message);
     SimulatedTransport::send(group, message);
   }
   void send_bulk(GroupId group, const ServiceMessage& message) override {

@@ -54,7 +54,7 @@ Summary run(const Script& script, const Options& options, const Subject& subject
 /// Repeats a run in which machines differed, and compares every byte this time.
 std::string explain(const Script& script, const std::string& invariant, const Subject& subject) {
   if (invariant != "D8" && invariant != "P3") return {};
-  Comparison comparison;
+  Comparison comparison(bool{subject.digest});
   const Summary again = run(script, {}, subject, &comparison);
   const std::string& difference = comparison.difference();
   if (!difference.empty()) return "  in a second run of the seed:\n" + difference;
@@ -66,7 +66,7 @@ std::string explain(const Script& script, const std::string& invariant, const Su
 
 Summary run_and_explain(const Script& script, const Options& options, const Subject& subject) {
   // A run on real files may not repeat, so it is compared at once.
-  Comparison comparison;
+  Comparison comparison(bool{subject.digest});
   const bool is_compared = static_cast<bool>(subject.durable_machine);
   Summary summary = run(script, options, subject, is_compared ? &comparison : nullptr);
   for (Summary::Violation& violation : summary.violations) {

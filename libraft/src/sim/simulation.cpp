@@ -5,7 +5,6 @@
 #include <ostream>
 
 #include "sim/clients/linearizability.hpp"
-#include "sim/known_gaps.hpp"
 
 namespace raft::sim {
 namespace {
@@ -199,10 +198,7 @@ Summary Simulation::summary() const {
     if (effects_.of(fault) > 0) summary.hits[fault] = effects_.of(fault);
   }
   for (const std::string& situation : effects_.reached()) summary.reached[situation] = 1;
-  const auto& violation = checkers_.violation();
-  if (violation && known_gap(violation->invariant) != nullptr) {
-    summary.reached["known gap " + violation->invariant] = 1;
-  } else if (violation) {
+  if (const auto& violation = checkers_.violation()) {
     summary.violations.push_back({profile_.seed, violation->invariant, violation->what});
   }
   summary.trace_hash = trace_.hash();

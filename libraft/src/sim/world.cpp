@@ -6,7 +6,6 @@
 
 #include "sim/digest.hpp"
 #include "sim/faults/releases.hpp"
-#include "sim/known_gaps.hpp"
 #include "storage/keys.hpp"
 #include "storage/snapshot_format.hpp"
 #include "util/assert.hpp"
@@ -270,7 +269,9 @@ void World::judge_start(Node& node, const Result<void>& started) {
   // A replica that is known to be damaged and cannot heal stays out of service.
   const auto has_struck = [](const auto& item) { return item.second.has_struck; };
   if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
-      !profile_.group.integrity.heal && std::ranges::any_of(node.damage, has_struck)) {
+      (!profile_.group.integrity.heal ||
+       started.error().detail.find(".differs") != std::string::npos) &&
+      std::ranges::any_of(node.damage, has_struck)) {
     node.is_lost = true;
   }
   const std::optional<Fault> disk_error = node.process->disk_error();
@@ -544,11 +545,7 @@ void World::rot_running(NodeId id) {
   std::vector<std::string> files = node.disk->files().names();
   std::erase_if(files, [&](const std::string& name) {
     const auto parsed = storage::parse_snapshot_name(name);
-    if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) return true;
-    const replica::Replica* const owner = replica(id, parsed->group);
-    const bool awaits_restore = owner == nullptr || owner->is_healing() ||
-                                parsed->last.index > owner->core().applied_index();
-    return awaits_restore && known_gap("rot before a restore") != nullptr;
+    return !parsed || parsed->kind != storage::SnapshotName::Kind::complete;
   });
   if (!files.empty() && disk_random_.between(0, 2) == 0) {
     node.disk->files().rot(files[disk_random_.between(0, files.size())], bit % (1 << 24));
@@ -667,9 +664,6 @@ void World::saw_flaw(GroupId group, bool is_copy) {
 // --- reports ---
 
 void World::violated(GroupId group, const char* invariant, const std::string& what) {
-  if (const KnownGap* const gap = known_gap(invariant); gap != nullptr && !gap->ends_run) {
-    return effects_.reach(std::string("known gap ") + invariant);
-  }
   checkers(group).violated(invariant, what);
 }
 

@@ -186,7 +186,14 @@ void Inquiries::await_membership(NodeId node) {
       require(told.index > after && committed.index == told.index &&
                   *committed.membership == *told.membership,
               "A6", node, "reports a membership that is not new or not committed");
-      require(told.index >= world_.node(node).erased_under[group_], "A2", node,
+      // A member that is erased without a removal goes on with the same membership.
+      bool is_former = false;
+      for (Index at = world_.node(node).erased_under[group_]; at > told.index && !is_former;) {
+        const LoggedMembership later = checkers_.log().membership_at(at);
+        is_former = later.membership->find(node) == nullptr;
+        at = later.index.prev();
+      }
+      require(!is_former, "A2", node,
               "reports the membership of " + to_string(told.index) + ", of its former life");
     };
     return life.replica()->await_membership(after, without_reply(done));

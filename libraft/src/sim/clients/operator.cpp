@@ -30,14 +30,6 @@ bool is_carried_out(const MembershipChange& change, const Membership& members) {
          std::ranges::all_of(change.update, is_updated);
 }
 
-/// The operator's call that ends a split, in a library that has it.
-template <class AnyReplica>
-void trust_state(AnyReplica& replica, NodeId right) {
-  if constexpr (requires { replica.trust_state(right, replica::Done{}); }) {
-    replica.trust_state(right, [](const Result<void>&) {});
-  }
-}
-
 }  // namespace
 
 // --- founding ---
@@ -352,7 +344,8 @@ void Operator::resolve_split(GroupId group) {
   has_seen_split_ = true;
   world_.happened(right, "is trusted");
   world_.on_node(right, Duration{0}, [this, right, group] {
-    if (world_.works(right, group)) trust_state(*world_.replica(right, group), right);
+    if (world_.works(right, group))
+      world_.replica(right, group)->trust_state(right, [](const Result<void>&) {});
   });
 }
 

@@ -93,7 +93,11 @@ struct StatusJudge {
                             now.proposals[0] < before.proposals[0];
     if (has_fallen || now.elections_won > now.elections_started) return "counters";
     if (now.propose_to_applied_us.count() != now.proposals[0]) return "counters";
-    return status.comparison && now.comparisons == 0 ? "counters" : nullptr;
+    // Only a split is known from before the start, and without its index.
+    const bool has_ended =
+        status.comparison && (status.comparison->index != Index{} ||
+                              status.comparison->verdict != StateComparison::Verdict::split);
+    return has_ended && now.comparisons == 0 ? "counters" : nullptr;
   }
 };
 

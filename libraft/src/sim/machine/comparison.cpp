@@ -70,7 +70,7 @@ void Comparison::committed(NodeId node, Index index, const Bytes& state) {
   const std::string lines = state_difference(node, index, state);
   if (lines.empty()) return;
   found(commands + lines + indented(the_node(node) + " " + origins_[node]) + cause() +
-        digest_advice);
+        (has_digest_ ? "" : digest_advice));
 }
 
 /// Empty if the node is the first at this index, or has the state of the first.

@@ -18,6 +18,9 @@ std::string difference_of(const std::string& one, const Bytes& state_of_one,
 /// Compares every node with the first one that reached the same index. Keeps the first difference.
 class Comparison {
  public:
+  /// `has_digest`: states are compared by Subject::digest, and not by their snapshots.
+  explicit Comparison(bool has_digest = false) : has_digest_(has_digest) {}
+
   /// A node's machine was created, empty.
   void started(NodeId node);
   /// A node's durable machine was opened, with the state behind `index`.
@@ -47,6 +50,7 @@ class Comparison {
   std::string state_difference(NodeId node, Index index, const Bytes& state);
   std::string cause() const;
 
+  bool has_digest_;
   std::map<Index, Seen> replies_;
   std::map<Index, Seen> states_;
   std::map<Index, Seen> reads_;

@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "sim/known_gaps.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -126,10 +125,7 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
     if (result) result = inner_.commit(applied, meta);
     if (result) {
       owner_.state_ = State::whole;
-      committed_ = applied;
     } else if (result.code() == Errc::storage_full) {
-      if (applied == committed_ && known_gap("capture after an empty commit") != nullptr)
-        return result;
       owner_.state_ = State::staged;
       for (const MetaRecord& record : meta) owner_.unwritten_.insert(record.key);
     }
@@ -163,7 +159,6 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
   bool has_prior_state() const override { return inner_.has_prior_state(); }
 
  private:
-  Index committed_;
 };
 
 FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, GroupId group)

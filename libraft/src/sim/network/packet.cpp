@@ -33,6 +33,14 @@ std::size_t draw_bit(core::Random& dice, std::size_t bytes) {
   return byte * 8 + bit;
 }
 
+/// The order of proposals rests on TCP, which loses none without all that follow it.
+bool is_forwarded_command(BytesView frame) {
+  if (type_of(frame) != wire::FrameType::service) return false;
+  const auto message = raft::decode<ServiceMessage>(
+      frame.substr(wire::frame_header_bytes), static_cast<std::uint8_t>(frame[version_offset]));
+  return message && std::holds_alternative<ProposeRequest>(message->body);
+}
+
 }  // namespace
 
 std::size_t first_frame_bytes(BytesView frames) {
@@ -84,6 +92,10 @@ Fate draw_fate(const NetworkWeather& weather, BytesView frame, core::Random& dic
   const wire::FrameType type = type_of(frame);
   if (type != wire::FrameType::message && type != wire::FrameType::service) return fate;
   fate.is_dropped = happens(dice, weather.drop);
+  if (fate.is_dropped && is_forwarded_command(frame)) {
+    fate.is_dropped = false;
+    fate.breaks_at = 0;
+  }
   if (type != wire::FrameType::message) return fate;
   fate.is_doubled = happens(dice, weather.duplicate);
   fate.brings_old = happens(dice, weather.late_replay);
