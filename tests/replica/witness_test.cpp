@@ -78,6 +78,8 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
   t.group.run_for(5s);
   CHECK(t.text[t.follower].quarantined == std::vector{right});
   CHECK(t.compare(t.leader).verdict == Verdict::split);  // Although all states are equal now.
+  CHECK(trust(t, t.leader, t.follower).code() == Errc::conflict);
+  CHECK(trust(t, t.leader, t.leader));
 }
 
 TEST_CASE("a copy that was confirmed is a witness", "[healing]") {

@@ -23,6 +23,8 @@ bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
   if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;
+  // A leader that has offered a snapshot at once has not shown yet where its log ends.
+  if (hard_.erased.awaited == EntryId{} && hard_.commit == log_.base().last.index) return;
   const LoggedMembership& current = log_.membership_at(hard_.commit);
   if (!current.membership->names(options_.id, options_.instance)) return;
   hard_.erased = {};

@@ -72,6 +72,7 @@ void Core::on(const Message& message, const AppendRequest& request) {
     log_.append(*entry);
     if ((*entry)->membership() != nullptr) membership_in_force_changed();
   }
+  if (hard_.erased && hard_.erased.awaited == EntryId{}) hard_.erased.awaited = log_.last();
   raise_commit(std::min(request.mark.commit, match));
   claim(message.from, AppendAccepted{echo(request.mark), match});
 }

@@ -30,7 +30,7 @@ Comparisons::Comparisons(const GroupOptions& options, core::Core& core, const Po
       files_queue_(files_queue),
       last_at_start_(core.log().last()),
       marks_(std::move(marks)),
-      is_original_(!marks_.contains(StateMark::copy)) {
+      origin_(marks_.contains(StateMark::copy) ? Origin::copied : Origin::own) {
   if (is_split() && integrity_.compare) {
     last_.emplace().verdict = Verdict::split;
     last_ended_at_ = core.now();
@@ -67,7 +67,8 @@ void Comparisons::state_may_be_copied() {
 }
 
 void Comparisons::state_was_copied() {
-  is_original_ = is_trusted_ = false;
+  origin_ = is_split() ? Origin::copied_in_dispute : Origin::copied;
+  is_trusted_ = false;
   seek_confirmation();
 }
 
@@ -189,7 +190,11 @@ std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& co
 }
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
-  const Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
+  Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
+  // The person may have looked at the state that was there before.
+  if (own && round.testimony.trusted == core_.id() && origin_ == Origin::copied_in_dispute) {
+    own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
+  }
   round.progress_at = now;
   round.testimony.digests[core_.id()] = own ? std::optional(*own) : std::nullopt;
   if (own) {
@@ -268,7 +273,7 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const bool is_kept = !is_receiving && !core_.is_restoring();
   if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
     set_mark(StateMark::copy, false);
-    is_original_ = true;
+    origin_ = Origin::own;
   }
   if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
   if (testimony.trusted || settled || is_split()) is_trusted_ = testimony.trusted == core_.id();

@@ -67,7 +67,7 @@ class Comparisons {
   const Ruling& last_ruling() const { return ruling_; }
   bool is_split() const { return marks_.contains(storage::StateMark::split); }
   /// The state may be the only right one.
-  bool is_disputed() const { return is_split() && is_original_; }
+  bool is_disputed() const { return is_split() && origin_ == Origin::own; }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
@@ -88,6 +88,8 @@ class Comparisons {
     Instant ask_at{};
     Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
+  /// As StateMark::copy, but only once the snapshot has been restored.
+  enum class Origin : std::uint8_t { own, copied, copied_in_dispute };
   struct OwnDigest {
     std::uint64_t value;
     bool is_copy;
@@ -111,7 +113,7 @@ class Comparisons {
   SerialQueue& files_queue_;
   const EntryId last_at_start_;
   std::set<storage::StateMark> marks_;
-  bool is_original_;         ///< As StateMark::copy, but only once the snapshot has been restored.
+  Origin origin_;
   bool is_trusted_ = false;  ///< By a person, in a dispute that no later comparison has closed.
   std::optional<Index> confirm_after_;  ///< A comparison above it is to confirm the copy.
   std::optional<Round> round_;

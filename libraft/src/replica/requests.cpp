@@ -430,7 +430,9 @@ void Replica::tell_address() {
   RAFT_LOG(ports_.log, info, "telling the cluster that this node is now at " + self_.address);
   MembershipChange change;
   change.update.push_back({self_.id, self_.address, options_.attributes});
-  change_membership(std::move(change), [](const Result<void>&) {});
+  change_membership(std::move(change), [this](const Result<void>& result) {
+    is_address_told_ = is_address_told_ || result.has_value();
+  });
 }
 
 // --- completion ---

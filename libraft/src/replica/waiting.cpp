@@ -90,7 +90,11 @@ void Replica::tell_rulings() {
     if (std::get<Wait>(callers_.at(*ticket).request).trusted != ruling.trusted) {
       answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
     } else if (!ruling.has_digest) {
-      answer(*ticket, Error{Errc::conflict, node + " gave no digest"});
+      answer(
+          *ticket,
+          Error{
+              Errc::conflict,
+              node + " gave no digest: it is away, or its state was replaced during the dispute"});
     } else {
       answer(*ticket, Applied{});
     }

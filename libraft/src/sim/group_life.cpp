@@ -273,7 +273,8 @@ void GroupLife::follow_phases() {
 
 bool GroupLife::is_undisturbed() const {
   return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
-         !faulty_.is_blocked() && node_.machine_faults.is_calm(world_.now());
+         !replica()->core().lacks_machine() && !faulty_.is_blocked() &&
+         node_.machine_faults.is_calm(world_.now());
 }
 
 /// A10: the failure of a machine stops its replica, whichever call has met it.
@@ -305,6 +306,8 @@ void GroupLife::check_damage() {
     damage.known_flaw = 0;
   }
   if (!is_healing || damage.has_struck || node_.is_lost) return;
+  // A state in dispute is set aside before the leader's snapshot takes its place.
+  if (world_.has_had_flaw(id_) && !replica()->core().lacks_machine()) return;
   world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
                   node_name(node_.id) + " gives up a right state");
 }
