@@ -342,6 +342,7 @@ void Operator::resolve_split(GroupId group) {
   };
   if (!right || std::ranges::none_of(world_.up(), is_split)) return;
   has_seen_split_ = true;
+  world_.node(right).damage[group].is_trusted = true;
   world_.happened(right, "is trusted");
   world_.on_node(right, Duration{0}, [this, right, group] {
     if (world_.works(right, group))

@@ -25,7 +25,7 @@ NodeId sound_member(const World& world, GroupId group) {
 }
 
 bool can_be_damaged(const World& world, NodeId id, GroupId group) {
-  if (!world.works(id, group)) return false;
+  if (!world.works(id, group) || world.node(id).damage_of(group).is_trusted) return false;
   const core::Core& core = world.replica(id, group)->core();
   const Membership& committed = *core.log().membership_at(core.commit()).membership;
   return committed.version.library >= 2 && committed.voters().size() >= 3;

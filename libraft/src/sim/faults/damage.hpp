@@ -22,6 +22,7 @@ struct Damage {
   std::uint64_t known_flaw = 0;
   bool is_healing = false;
   bool has_struck = false;  ///< At any time in this data directory.
+  bool is_trusted = false;  ///< By the operator, whose word no later damage may turn into a lie.
 
   bool is_sound() const { return !is_unreadable && flaw == 0 && !is_healing; }
   std::optional<Error> error() const {
