@@ -5,6 +5,7 @@
 
 #include "node/group_nodes.hpp"
 #include "node/group_ports.hpp"
+#include "replica/lifecycle/group_phase.hpp"
 #include "storage/scripted_engine.hpp"
 
 using boost::system::error_code;
@@ -152,31 +153,38 @@ TEST_CASE("the stop of a group waits for a backup that is being captured", "[nod
 
 // Catches a stop that waits for space which only another group needs.
 TEST_CASE("on a full disk a group that stops waits only for its own writes", "[node][group-life]") {
+  using raft::replica::lifecycle::GroupPhase;
   boost::asio::io_context context;
   const test::TemporaryFolder folder;
   raft::ScriptedEngine engine;
   engine.answer(Errc::storage_full);
+  const auto alive = std::make_shared<int>();
+  raft::node::Confirmations confirmations(boost::asio::make_strand(context), alive);
   raft::storage::StorageThread thread(
       engine, folder.path(),
       {.low_bytes = 0, .reserve_bytes = 0, .retry_after = std::chrono::hours(1)});
-  const auto alive = std::make_shared<int>();
-  raft::storage::LogStore stores[] = {{engine, {1}}, {engine, {2}}};
-  raft::node::LogStorage writing(boost::asio::make_strand(context), alive, stores[0], thread);
-  raft::node::LogStorage idle(boost::asio::make_strand(context), alive, stores[1], thread);
+  raft::storage::LogStore store(engine, {1});
+  raft::node::LogStorage log(confirmations, store, thread);
+  raft::node::Workers pool(1);
+  raft::node::PoolWorker worker(boost::asio::make_strand(context), alive, pool);
+  GroupPhase writing;
+  GroupPhase idle;
+  raft::replica::lifecycle::PhasedPorts ports(writing, log, worker);
   raft::PersistWork vote;
   vote.hard_state = raft::HardState{};
-  writing.write(vote, [](const auto&) {});
+  bool is_confirmed = false;
+  ports.write(vote, [&](const auto&) { is_confirmed = true; });
   engine.wait_for_writes(1);
 
-  Strings ended;
-  writing.after_writes([&] { ended.emplace_back("writing"); });
-  idle.after_writes([&] { ended.emplace_back("idle"); });
+  for (GroupPhase* phase : {&writing, &idle}) phase->enter(GroupPhase::Phase::draining);
   const auto work = boost::asio::make_work_guard(context);
   context.poll();
-  CHECK(ended == Strings{"idle"});
+  CHECK(idle.get() == GroupPhase::Phase::closed);
+  CHECK(writing.get() == GroupPhase::Phase::draining);
   thread.wait_no_more();
-  while (ended.size() < 2) REQUIRE(context.run_one_for(raft::patience) == 1);
-  CHECK(ended == Strings{"idle", "writing"});
+  while (writing.get() != GroupPhase::Phase::closed)
+    REQUIRE(context.run_one_for(raft::patience) == 1);
+  CHECK_FALSE(is_confirmed);
 }
 
 TEST_CASE("slow machines do not hold up that of another group", "[node][group-life]") {

@@ -86,7 +86,7 @@ void Group::Impl::cancel(std::uint64_t ticket) {
 
 std::uint64_t Group::Impl::ask_for_introduction(Member member, std::string* why, node::Call<> call,
                                                 Ticket ticket) {
-  if (is_winding_down_) {
+  if (is_winding_down()) {
     call.complete_later(Errc::stopped);
     return 0;
   }

@@ -18,10 +18,7 @@ Group::Impl::Impl(Node::Impl& node, GroupId id) : node_(node), id_(id), handle_(
 
 Group::Impl::~Impl() = default;
 
-void Group::Impl::begin_run(std::unique_ptr<node::GroupRun> run) {
-  run_ = std::move(run);
-  is_winding_down_ = false;
-}
+void Group::Impl::begin_run(std::unique_ptr<node::GroupRun> run) { run_ = std::move(run); }
 
 std::unique_ptr<node::GroupRun> Group::Impl::end_run() {
   std::unique_ptr<node::GroupRun> run = std::move(run_);
@@ -43,7 +40,7 @@ std::optional<Errc> Group::Impl::reason_to_refuse() {
   if (!run_) return Errc::stopped;
   if (replica()) return std::nullopt;
   if (const auto& failure = hosted().failure()) return failure->code;
-  if (is_winding_down_) return Errc::stopped;
+  if (is_winding_down()) return Errc::stopped;
   if (early_.size() >= hosted().options().limits.pending_proposals_max) return Errc::busy;
   return std::nullopt;
 }
@@ -93,11 +90,6 @@ Status Group::Impl::status() const {
   if (node_.strand().running_in_this_thread() && run_) return run_->hosted().status();
   const util::MutexLock lock(status_mutex_);
   return published_;
-}
-
-void Group::Impl::wind_down() {
-  is_winding_down_ = true;
-  end_early(Errc::stopped);
 }
 
 // `life_` goes first: a handler that makes a new request must find the group stopped.

@@ -28,8 +28,6 @@ class Group::Impl final {
   void opened();
   /// Completes requests that wait for a replica and whose deadline is not after `due`.
   void end_early(Errc error, Instant due = replica::never);
-  /// Refuses also the requests that need no replica.
-  void wind_down();
   /// Completes all pending calls. Functions posted to this group earlier do nothing any more.
   void close();
   void tick(Instant now);
@@ -48,7 +46,8 @@ class Group::Impl final {
   std::uint64_t ask_for_introduction(Member member, std::string* why, node::Call<> call,
                                      Ticket ticket);
   replica::Done done_changing(node::Call<> call, std::string* why);
-  bool is_winding_down() const { return is_winding_down_; }
+  /// Only during a run.
+  bool is_winding_down() { return hosted().phase() >= replica::HostedGroup::Phase::winding_down; }
   replica::Replica* replica() { return run_ ? run_->hosted().replica() : nullptr; }
   /// For the function of a read, which may still run on a worker after the run has ended.
   replica::Replica& replica_of_reads() { return *opened_; }
@@ -93,7 +92,6 @@ class Group::Impl final {
   std::map<std::uint64_t, Asking> introductions_;
   std::map<std::uint64_t, Early> early_;
   std::uint64_t last_ticket_ = 0;  ///< Counts down, since the replica's tickets count up.
-  bool is_winding_down_ = false;
 
   Instant publish_again_{};
   Instant publish_asleep_again_{};

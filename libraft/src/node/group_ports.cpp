@@ -6,6 +6,26 @@
 
 namespace raft::node {
 
+void Confirmations::add(replica::Storage::Done done, replica::Storage::Written written) {
+  {
+    const util::MutexLock lock(mutex_);
+    waiting_.emplace_back(std::move(done), std::move(written));
+    if (waiting_.size() > 1) return;
+  }
+  boost::asio::post(strand_, [this, alive = alive_] {
+    if (!alive.expired()) deliver();
+  });
+}
+
+void Confirmations::deliver() {
+  decltype(waiting_) due;
+  {
+    const util::MutexLock lock(mutex_);
+    due.swap(waiting_);
+  }
+  for (auto& [done, written] : due) done(written);
+}
+
 void LogStorage::write(const PersistWork& work, Done done) {
   storage::KvBatch batch;
   store_.stage(work, batch);
@@ -19,30 +39,11 @@ void LogStorage::compact(const SnapshotMeta& base, Done done) {
 }
 
 void LogStorage::submit(storage::KvBatch batch, bool sync, Done done) {
-  ++unconfirmed_;
-  thread_.submit(std::move(batch), sync,
-                 [this, strand = strand_, alive = alive_,
-                  done = std::move(done)](const storage::Written& written) mutable {
-                   boost::asio::post(strand, [this, alive, done = std::move(done),
-                                              written = replica::Storage::Written{
-                                                  written.result, written.took}]() mutable {
-                     if (alive.expired()) return;
-                     --unconfirmed_;
-                     if (!is_closed_) done(written);
-                   });
-                 });
-}
-
-// Without writes of its own it does not queue: on a full disk those of other groups wait for space.
-void LogStorage::after_writes(util::UniqueFunction<void()> then) {
-  auto post = [strand = strand_, alive = alive_,
-               then = std::move(then)](const storage::Written&) mutable {
-    boost::asio::post(strand, [alive, then = std::move(then)]() mutable {
-      if (!alive.expired()) then();
-    });
-  };
-  if (unconfirmed_ == 0) return post({});
-  thread_.submit({}, false, std::move(post));
+  thread_.submit(
+      std::move(batch), sync,
+      [&to = confirmations_, done = std::move(done)](const storage::Written& written) mutable {
+        to.add(std::move(done), {written.result, written.took});
+      });
 }
 
 Result<std::vector<EntryPtr>> LogStorage::read(Index first, Index last,
@@ -67,15 +68,9 @@ void PoolWorker::run(util::UniqueFunction<void()> job, util::UniqueFunction<void
       if (alive.expired()) return;
       std::list<Task> ended;
       ended.splice(ended.end(), tasks_, task);
-      if (!idle_) return task->done();
-      if (tasks_.empty()) idle_();
+      task->done();
     });
   });
-}
-
-void PoolWorker::close(util::UniqueFunction<void()> idle) {
-  idle_ = std::move(idle);
-  if (tasks_.empty()) idle_();
 }
 
 }  // namespace raft::node

@@ -5,6 +5,8 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "node/call.hpp"
 #include "node/workers.hpp"
@@ -12,38 +14,50 @@
 #include "storage/kv_engine.hpp"
 #include "storage/log_store.hpp"
 #include "storage/storage_thread.hpp"
+#include "util/mutex.hpp"
 
 namespace raft::node {
 
 /// Expired once its target has stopped. Results of other threads check it, on the strand.
 using Alive = std::weak_ptr<const void>;
 
+/// Brings the results of writes from the storage thread to the strand, those of all groups at once.
+class Confirmations {
+ public:
+  Confirmations(Strand strand, Alive alive)
+      : strand_(std::move(strand)), alive_(std::move(alive)) {}
+
+  /// Any thread.
+  void add(replica::Storage::Done done, replica::Storage::Written written);
+
+ private:
+  void deliver();
+
+  Strand strand_;
+  const Alive alive_;
+  util::Mutex mutex_;
+  std::vector<std::pair<replica::Storage::Done, replica::Storage::Written>> waiting_
+      RAFT_GUARDED_BY(mutex_);
+};
+
 /// Stages batches on the strand and writes them on the storage thread: a slow disk must delay
 /// neither heartbeats nor other groups.
 class LogStorage final : public replica::Storage {
  public:
-  LogStorage(Strand strand, Alive alive, storage::LogStore& store, storage::StorageThread& thread)
-      : strand_(std::move(strand)), alive_(std::move(alive)), store_(store), thread_(thread) {}
+  LogStorage(Confirmations& confirmations, storage::LogStore& store, storage::StorageThread& thread)
+      : confirmations_(confirmations), store_(store), thread_(thread) {}
 
   void write(const PersistWork& work, Done done) override;
   void compact(const SnapshotMeta& base, Done done) override;
   Result<std::vector<EntryPtr>> read(Index first, Index last, std::size_t bytes_max) const override;
   std::optional<Error> shortage() const override { return thread_.shortage(); }
 
-  /// Confirms no more writes.
-  void close() { is_closed_ = true; }
-  /// Posts `then` to the strand once all writes of this group have ended.
-  void after_writes(util::UniqueFunction<void()> then);
-
  private:
   void submit(storage::KvBatch batch, bool sync, Done done);
 
-  Strand strand_;
-  const Alive alive_;
+  Confirmations& confirmations_;
   storage::LogStore& store_;
   storage::StorageThread& thread_;
-  bool is_closed_ = false;
-  std::size_t unconfirmed_ = 0;
 };
 
 /// The engine for writes that block their caller, beside those of other groups: both go through the
@@ -73,8 +87,6 @@ class PoolWorker final : public replica::Worker {
       : strand_(std::move(strand)), alive_(std::move(alive)), pool_(pool) {}
 
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
-  /// Calls no `done` any more, but `idle` once no job is left, perhaps before the call returns.
-  void close(util::UniqueFunction<void()> idle);
 
  private:
   struct Task {
@@ -86,7 +98,6 @@ class PoolWorker final : public replica::Worker {
   const Alive alive_;
   Workers& pool_;  ///< Joined before this ends.
   std::list<Task> tasks_;
-  util::UniqueFunction<void()> idle_;  ///< Set by close().
 };
 
 }  // namespace raft::node

@@ -24,7 +24,7 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
       machine_(std::move(machine)),
       store_(node.directory().engine(), options.group),
       files_(node.directory().snapshots(), options.group),
-      storage_(node.strand(), node.alive(), store_, node.storage_thread()),
+      storage_(node.confirmations(), store_, node.storage_thread()),
       worker_(node.strand(), node.alive(), node.workers()),
       engine_(node.directory().engine(), node.storage_thread()),
       hosted_(node.host(), options,
@@ -47,14 +47,6 @@ Result<void> GroupRun::open() {
                                      "or found a group with another id"};
   }
   return hosted_.open();
-}
-
-// Jobs come first, since a founder's job writes to the log.
-void GroupRun::drain(util::UniqueFunction<void()> drained) {
-  storage_.close();
-  worker_.close([this, drained = std::move(drained)]() mutable {
-    storage_.after_writes(std::move(drained));
-  });
 }
 
 }  // namespace raft::node

@@ -25,9 +25,6 @@ class GroupRun {
 
   /// Recovers the log, or founds or joins as the options say. Blocks.
   Result<void> open();
-  /// Confirms no more jobs and writes. Posts `drained` to the strand once all have ended, unless
-  /// the node stops first. Then this object may be destroyed while the node runs.
-  void drain(util::UniqueFunction<void()> drained);
   /// The machine must outlive this object.
   MachinePtr take_machine() { return std::move(machine_); }
 

@@ -97,17 +97,19 @@ void Node::Impl::stop_group(GroupId id, Duration grace, node::Call<> call) {
   endings_[id].calls.push_back(std::move(call));
   if (found == groups_.end()) return;
   found->second->hosted().stop(replica::after(now(), grace));
-  found->second->wind_down();
+  found->second->end_early(Errc::stopped);
 }
 
 void Node::Impl::close_stopping_groups() {
   for (auto& [id, ending] : endings_) {
     const auto found = groups_.find(id);
-    if (found == groups_.end() || !found->second->hosted().may_close()) continue;
-    ending.draining = found->second->end_run();
-    host_.let_go(id);
-    groups_.erase(found);
-    ending.draining->drain([this, group = id] { drained(group); });
+    if (found != groups_.end() && found->second->hosted().may_close()) {
+      ending.draining = found->second->end_run();
+      host_.let_go(id);
+      groups_.erase(found);
+    }
+    const node::GroupRun* const run = ending.draining.get();
+    if (run != nullptr && run->hosted().phase() == replica::HostedGroup::Phase::closed) drained(id);
   }
 }
 

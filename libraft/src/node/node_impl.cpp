@@ -155,8 +155,8 @@ void Node::Impl::stop(Duration grace, node::Call<> call) {
   refuse_groups();
   take_in_groups();
   stopping_ = std::move(call);
-  for (auto& [id, group] : groups_) group->wind_down();
   host_.stop(replica::after(now(), grace));
+  for (auto& [id, group] : groups_) group->end_early(Errc::stopped);
   // A tick finishes the stop, also if no group has ever run.
   if (!std::exchange(is_ticking_, true)) schedule_tick();
 }

@@ -43,6 +43,7 @@ class Node::Impl final : private replica::HostDriver {
   const node::Alive& alive() const { return alive_; }
   node::DataDirectory& directory() { return *directory_; }
   storage::StorageThread& storage_thread() { return storage_thread_; }
+  node::Confirmations& confirmations() { return confirmations_; }
   node::Workers& workers() { return workers_; }
   replica::Host& host() { return host_; }
   Transport& transport() override { return transport_; }
@@ -108,6 +109,7 @@ class Node::Impl final : private replica::HostDriver {
   std::unique_ptr<node::DataDirectory> directory_;
   node::Workers workers_;
   node::StallWatch stall_watch_;
+  node::Confirmations confirmations_{strand_, alive_};
   storage::StorageThread storage_thread_;
   replica::Host host_;
   net::TcpTransport transport_;

@@ -67,7 +67,7 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
       options_(options),
       parts_(parts),
       beginning_(options, host.driver().home(),
-                 {host.identity(), host.driver().transport(), host, parts.worker, parts.store,
+                 {host.identity(), host.driver().transport(), host, ports_, parts.store,
                   parts.engine, host.log(options.group), parts.take_backup, &host.founder_choice(),
                   &parts.machine, &parts.files}) {}
 
@@ -81,17 +81,18 @@ Result<void> HostedGroup::open() {
   return {};
 }
 
-Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovered) const {
+Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovered) {
   const auto identity = host_.identity().identity();
   const Self self{identity->node, identity->instance, identity->boot, parts_.seed,
                   host_.driver().home().address};
-  return Replica::open(self, options_, std::move(recovered), parts_.machine,
-                       {host_.driver().transport(), parts_.storage, parts_.worker, host_,
-                        parts_.files, host_.log(id())});
+  return Replica::open(
+      self, options_, std::move(recovered), parts_.machine,
+      {host_.driver().transport(), ports_, ports_, host_, parts_.files, host_.log(id())});
 }
 
 void HostedGroup::install(std::unique_ptr<Replica> replica) {
   replica_ = std::move(replica);
+  phase_.enter(Phase::running);
   beginning_.opened();
 }
 
@@ -100,15 +101,15 @@ void HostedGroup::begin_founded(RecoveredLog log) {
   using Opened = Result<std::unique_ptr<Replica>>;
   const auto founded = std::make_shared<RecoveredLog>(std::move(log));
   const auto opened = std::make_shared<Opened>(Errc::stopped);
-  is_opening_ = true;
-  parts_.worker.run([this, founded, opened] { *opened = open_replica(std::move(*founded)); },
-                    [this, opened] {
-                      if (!*opened) return host_.failed(id(), opened->error());
-                      is_opening_ = false;
-                      install(*std::move(*opened));
-                      if (is_winding_down_) wind_down();
-                      host_.opened(*this);
-                    });
+  restores_founding_ = true;
+  ports_.run([this, founded, opened] { *opened = open_replica(std::move(*founded)); },
+             [this, opened] {
+               if (!*opened) return host_.failed(id(), opened->error());
+               restores_founding_ = false;
+               install(*std::move(*opened));
+               if (phase() == Phase::winding_down) wind_down();
+               host_.opened(*this);
+             });
 }
 
 Status HostedGroup::status() const {
@@ -120,8 +121,8 @@ Status HostedGroup::status() const {
     status.group = id();
     status.failure = failure();
   }
-  status.waiting_for = is_opening_ && !failure() ? "the state with which the cluster begins"
-                                                 : beginning_.waiting_for();
+  status.waiting_for = restores_founding_ && !failure() ? "the state with which the cluster begins"
+                                                        : beginning_.waiting_for();
   return status;
 }
 
@@ -136,7 +137,7 @@ void HostedGroup::receive(ServiceMessage message, Replica::Reply reply) {
 }
 
 void HostedGroup::wind_down() {
-  is_winding_down_ = true;
+  phase_.enter(Phase::winding_down);
   if (!replica_) return;
   replica_->wind_down();
   if (replica_->core().is_leader()) replica_->transfer_leadership(NodeId{}, [](Result<void>) {});
@@ -144,19 +145,21 @@ void HostedGroup::wind_down() {
 
 void HostedGroup::stop(Instant deadline) {
   if (replica_) replica_->wake_up();  // A sleeping leader would not miss this replica.
-  if (!stop_by_) wind_down();
-  stop_by_ = std::min(stop_by_.value_or(deadline), deadline);
+  if (phase() < Phase::winding_down) wind_down();
+  phase_.stop_by(deadline);
 }
 
 // A replica that confirms its removal lets the leader forget it, and so comes back after an erasure
 // without an election: see Core::ends_term_of_erasure().
 bool HostedGroup::may_close() const {
-  if (!stop_by_) return false;
-  if (host_.now() >= *stop_by_) return true;
+  const std::optional<Instant>& deadline = phase_.deadline();
+  if (!deadline) return false;
+  if (host_.now() >= *deadline) return true;
   return is_idle() && (!replica_ || failure() || !is_departing(replica_->core()));
 }
 
 void HostedGroup::close() {
+  phase_.enter(Phase::draining);
   beginning_.close();
   if (!replica_) return;
   replica_->stop();
@@ -263,6 +266,12 @@ void Host::wake(GroupId group) {
   driver_.wake();
 }
 
+// The groups of a turn share their sends.
+bool Host::flushes_early() {
+  constexpr std::size_t batches_per_send = 128;
+  return turning_.size() <= 1 || ++batches_ % batches_per_send == 0;
+}
+
 // Groups to which nothing has happened cost nothing: there may be thousands.
 void Host::turn() {
   turning_.merge(std::exchange(woken_, {}));
@@ -295,9 +304,20 @@ void Host::tick() {
   if (shares_heartbeats() && heartbeats_.is_due(now)) send_heartbeats(now);
   const bool ticks_sleepers = now >= tick_sleepers_at_;
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
+  // A visit touches much cold memory. So of many groups each is visited only at every few ticks,
+  // which delays their timers by less than a heartbeat.
+  constexpr std::size_t visits_per_tick = 128;
+  const std::size_t stride =
+      std::clamp<std::size_t>(awake_ / visits_per_tick, 1, heartbeats_.ticks_per_period());
+  std::size_t place = ticks_++;
+  std::size_t visited = 0;
   for (const auto& [id, group] : groups_) {
-    if (ticks_sleepers || !group->is_asleep()) group->tick();
+    const bool is_due = ++place % stride == 0;
+    const bool is_awake = is_due && !group->is_asleep();
+    if (is_awake) ++visited;
+    if (is_awake || (ticks_sleepers && group->is_asleep())) group->tick();
   }
+  awake_ = visited * stride;
 }
 
 // It looks at every group, so it is done a few times in an election timeout, and not at each tick.

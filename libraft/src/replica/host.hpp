@@ -15,6 +15,7 @@
 #include "protocol/transport.hpp"
 #include "replica/beginning.hpp"
 #include "replica/gatekeeper.hpp"
+#include "replica/lifecycle/group_phase.hpp"
 #include "replica/node_heartbeats.hpp"
 #include "replica/ports.hpp"
 #include "replica/replica.hpp"
@@ -40,6 +41,8 @@ class HostedGroup final {
     Beginning::TakeBackup take_backup{};
   };
 
+  using Phase = lifecycle::GroupPhase::Phase;
+
   HostedGroup(Host& host, const GroupOptions& options, const Parts& parts);
 
   /// Recovers the log, or founds or joins as the options say. Blocks.
@@ -51,6 +54,8 @@ class HostedGroup final {
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
   Status status() const;
+  /// It may be destroyed while the host runs once it is closed.
+  Phase phase() const { return phase_.get(); }
   bool is_asleep() const { return replica_ && replica_->is_asleep(); }
   const std::optional<Error>& failure() const {
     return replica_ ? replica_->failure() : beginning_.failure();
@@ -74,18 +79,18 @@ class HostedGroup final {
   bool is_idle() const;
 
  private:
-  Result<std::unique_ptr<Replica>> open_replica(RecoveredLog recovered) const;
+  Result<std::unique_ptr<Replica>> open_replica(RecoveredLog recovered);
   void install(std::unique_ptr<Replica> replica);
   void begin_founded(RecoveredLog log);
 
   Host& host_;
   const GroupOptions options_;
   const Parts parts_;
+  lifecycle::GroupPhase phase_;
+  lifecycle::PhasedPorts ports_{phase_, parts_.storage, parts_.worker};
   Beginning beginning_;
   std::unique_ptr<Replica> replica_;
-  bool is_opening_ = false;  ///< A founder's replica, on a worker.
-  bool is_winding_down_ = false;
-  std::optional<Instant> stop_by_;
+  bool restores_founding_ = false;  ///< A founder's replica is opened on a worker.
 };
 
 /// One per running node. Used by one thread, except for what groups ask for while they are opened.
@@ -96,8 +101,8 @@ class Host : public TransportHandler, public Driver {
 
   /// Runs an opened group from now on. It must stay until let_go() or close().
   void take_in(HostedGroup& group);
-  /// Completes the group's pending requests as close() does, and forgets it. Not within a turn. Its
-  /// worker and its storage must confirm nothing from now on.
+  /// Completes the group's pending requests as close() does, and forgets it. Not within a turn.
+  /// The group then drains.
   void let_go(GroupId group);
 
   // --- the turn ---
@@ -131,6 +136,7 @@ class Host : public TransportHandler, public Driver {
   // --- Driver, for its groups ---
   Instant now() override { return driver_.now(); }
   void wake(GroupId group) override;
+  bool flushes_early() override;
   bool shares_heartbeats() const override { return groups_.size() > 1; }
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
     return heartbeats_.last(peer, now());
@@ -183,6 +189,9 @@ class Host : public TransportHandler, public Driver {
   Gatekeeper gatekeeper_;
   NodeHeartbeats heartbeats_;
   Instant tick_sleepers_at_{};
+  std::size_t ticks_ = 0;
+  std::size_t awake_ = 0;    ///< Groups, at the last tick.
+  std::size_t batches_ = 0;  ///< That leaders have written.
   Directories connected_;
   std::map<NodeId, Inflow> inflows_;
   std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.

@@ -8,6 +8,11 @@ namespace raft::replica {
 void NodeHeartbeats::serve(const Timing& timing) {
   period_ = std::min(period_, timing.heartbeat);
   timeout_ = std::min(timeout_, timing.election_timeout);
+  tick_ = std::min(tick_, timing.tick);
+}
+
+std::size_t NodeHeartbeats::ticks_per_period() const {
+  return static_cast<std::size_t>(std::max<Duration::rep>(period_ / tick_ - 1, 1));
 }
 
 void NodeHeartbeats::received(NodeId from, Duration clock, Instant now) {

@@ -14,6 +14,9 @@ class NodeHeartbeats {
   /// Keeps the shortest heartbeat and election timeout of all groups.
   void serve(const Timing& timing);
 
+  /// The ticks that fit between two heartbeats with one to spare; at least 1.
+  std::size_t ticks_per_period() const;
+
   void received(NodeId from, Duration clock, Instant now);
   /// The peer's next heartbeat may be waiting behind them.
   void bytes_arrived(NodeId from, Instant at);
@@ -33,6 +36,7 @@ class NodeHeartbeats {
   void discount_standstill(Instant now);
 
   Duration period_ = Duration::max();
+  Duration tick_ = Duration::max();
   Duration timeout_ = Duration::max();
   Instant due_{};
   Instant inflow_due_{};

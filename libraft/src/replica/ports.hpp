@@ -84,6 +84,8 @@ class Driver {
   virtual Instant now() = 0;
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
+  /// Whether a leader is to flush its messages before it writes, and not at the end of the turn.
+  virtual bool flushes_early() { return true; }
   /// Whether this node sends heartbeats of its own, so that its groups may sleep.
   virtual bool shares_heartbeats() const { return false; }
   virtual std::optional<LastHeartbeat> last_heartbeat(NodeId) { return std::nullopt; }

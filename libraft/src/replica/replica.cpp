@@ -393,7 +393,7 @@ void Replica::send(const Message& message) {
 void Replica::persist(const PersistWork& work) {
   if (!work.entries.empty()) counters_.batch_entries.record(work.entries.size());
   // Send first, so that followers write at the same time.
-  if (core_.is_leader()) ports_.transport.flush();
+  if (core_.is_leader() && ports_.driver.flushes_early()) ports_.transport.flush();
   ports_.storage.write(work, [this, number = work.number](const Storage::Written& written) {
     persisted(number, written);
   });

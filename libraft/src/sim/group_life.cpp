@@ -43,7 +43,7 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       faulty_(machine(), world_, node_, id_),
       store_(node_.disk->engine(), id_),
       files_(node_.disk->files(), id_),
-      storage_(id_, store_, parts.thread, pending_),
+      storage_(id_, store_, parts.thread),
       watched_log_(store_, *node_.disk),
       hosted_(parts.host, options,
               {faulty_.port(), storage_, *this, store_, node_.disk->engine(), files_,
@@ -71,7 +71,7 @@ void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void(
     bool has_called_machine = false;
   };
   const auto shared = std::make_shared<Job>(Job{std::move(job)});
-  auto counted = [shared, done = pending_.count(std::move(done))]() mutable { done(); };
+  auto counted = [shared, done = std::move(done)]() mutable { done(); };
   worker_.run(
       [this, shared] {
         const std::uint64_t calls = faulty_.calls();
@@ -109,7 +109,6 @@ void GroupLife::cancel_later(Duration delay, std::uint64_t ticket) {
 
 void GroupLife::close() {
   life_.reset();
-  pending_.close();
   closed();
   if (replica()) checkers_.life_ended(node_.id);
   if (world_.timeline != nullptr) world_.timeline->saw(world_.now(), node_.id, id_, {});

@@ -62,7 +62,7 @@ class GroupLife final : private replica::Worker {
   void cancel_later(Duration delay, std::uint64_t ticket);
   /// The group stops while its process goes on. It may be destroyed once it is drained.
   void close();
-  bool is_drained() const { return pending_.is_drained(); }
+  bool is_drained() const { return hosted_.phase() == replica::HostedGroup::Phase::closed; }
 
   // --- events ---
   void opened();
@@ -106,7 +106,6 @@ class GroupLife final : private replica::Worker {
   const GroupId id_;
   Checkers& checkers_;
   SimulatedWorker& worker_;
-  Pending pending_;
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   Result<void> machine_opened_;
   ObservedMachine observed_;

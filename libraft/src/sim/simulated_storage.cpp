@@ -161,7 +161,7 @@ void SimulatedStorage::write(const PersistWork& work, Done done) {
   item.work.hard_state = work.hard_state;
   item.work.base = work.base;
   item.work.entries = work.entries;
-  item.done = pending_.count(std::move(done));
+  item.done = std::move(done);
   thread_.submit(std::move(item));
 }
 
@@ -170,7 +170,7 @@ void SimulatedStorage::compact(const SnapshotMeta& base, Done done) {
   item.group = group_;
   store_.stage_compaction(base, item.batch);
   item.compaction = base;
-  item.done = pending_.count(std::move(done));
+  item.done = std::move(done);
   thread_.submit(std::move(item));
 }
 

@@ -129,32 +129,11 @@ class SimulatedStorageThread {
   Duration last_told_{0};  ///< Batches are confirmed in their order.
 };
 
-/// The jobs and writes of one group that have not ended.
-class Pending {
- public:
-  /// Counts until the result is called. That calls `done`, unless close() came first.
-  template <class Done>
-  auto count(Done done) {
-    ++count_;
-    return [this, done = std::move(done)](const auto&... result) mutable {
-      --count_;
-      if (!is_closed_) done(result...);
-    };
-  }
-  void close() { is_closed_ = true; }
-  bool is_drained() const { return count_ == 0; }
-
- private:
-  std::uint64_t count_ = 0;
-  bool is_closed_ = false;
-};
-
 /// The log of one group.
 class SimulatedStorage final : public replica::Storage {
  public:
-  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread,
-                   Pending& pending)
-      : group_(group), store_(store), thread_(thread), pending_(pending) {}
+  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread)
+      : group_(group), store_(store), thread_(thread) {}
 
   void write(const PersistWork& work, Done done) override;
   void compact(const SnapshotMeta& base, Done done) override;
@@ -165,7 +144,6 @@ class SimulatedStorage final : public replica::Storage {
   const GroupId group_;
   storage::LogStore& store_;
   SimulatedStorageThread& thread_;
-  Pending& pending_;
 };
 
 /// The engine for the erasure of one group, whose batch the ledger must know of.
