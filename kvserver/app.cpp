@@ -195,7 +195,7 @@ class App {
     is_store_damaged_ =
         !store && (store.code() == raft::Errc::corrupt || store.code() == raft::Errc::data_missing);
     if (is_store_damaged_ && quarantines_store_) {
-      log_.warning(store.error().detail + "; the store moves to kv.damaged, and this node heals");
+      log_.warning(store.error().detail + "; the store is set aside, and this node heals");
       const auto moved = raft::quarantine_disk_map(data_ + "/kv");
       if (!moved) return {exit_code_of(moved.code()), moved.error().detail};
       store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);

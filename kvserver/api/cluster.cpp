@@ -233,6 +233,10 @@ Answer transfer_leadership(Service& service, Call& call) {
   if (to && members.membership->find(to) == nullptr) throw no_member(to);
   const auto moved = co_await service.cache().finish(
       call.access, service.cache().backend().transfer_leadership(to));
+  // libraft does not wait for a target that is silent, so the deadline need not have passed.
+  if (!moved && moved.code() == raft::Errc::timed_out && !moved.error().detail.empty()) {
+    throw Problem{ProblemCode::timeout, moved.error().detail};
+  }
   if (!moved) throw Refusal(moved.error(), Attempt{});
   co_return done();
 }
@@ -244,6 +248,30 @@ Answer compare_replicas(Service& service, Call& call) {
   const auto compared = co_await cache.finish(call.access, cache.backend().compare());
   if (!compared) throw Refusal(compared.error(), Attempt{.is_write = false});
   co_return comparison_document(cache.backend().status().comparison.value());
+}
+
+Answer trust_replica(Service& service, Call& call) {
+  call.check_unconditional();
+  const json::value body = parse_body(call.request.body);
+  const raft::NodeId id{whole_number(object_with(body, {"id"}), "id").value_or(0)};
+  if (!id) throw bad_request(R"(id is the member whose data is right, for example {"id":2})");
+  Cache& cache = service.cache();
+  const auto members = co_await cache.members(call.reading(call.limits.membership_timeout));
+  if (members.membership->find(id) == nullptr) throw no_member(id);
+  const auto last = cache.backend().status().comparison;
+  const bool is_split = last && last->verdict == raft::StateComparison::Verdict::split;
+  const auto settled = co_await cache.finish(call.access, cache.backend().trust(id));
+  if (settled) co_return comparison_document(cache.backend().status().comparison.value());
+  if (settled.code() != raft::Errc::conflict) throw Refusal(settled.error(), Attempt{});
+  if (!is_split) {
+    throw Problem{ProblemCode::conflict,
+                  "this node knows of no split, so there is nothing to settle; POST "
+                  "/v1/cluster/compare gives the verdict"};
+  }
+  throw Problem{ProblemCode::conflict,
+                "node " + raft::to_string(id) +
+                    " gave no digest, or another request has settled the split; /v1/status has "
+                    "the last comparison"};
 }
 
 }  // namespace kv

@@ -71,6 +71,16 @@ json::array connections(const raft::TransportStatus& transport) {
   return array;
 }
 
+void add_health(json::object& object, const Facts& facts, const raft::MemberVersion& member) {
+  if (const std::string_view state = health_of(facts, member); !state.empty()) {
+    object["health"] = state;
+  }
+  if (!member.health) return;
+  object["applied"] = member.health->applied.value;
+  object["sync_us"] = microseconds(member.health->sync_time);
+  object["apply_delay_us"] = microseconds(member.health->apply_delay);
+}
+
 json::object member_object(const Facts& facts, const raft::Member& member) {
   const raft::Status& status = facts.status;
   json::object object;
@@ -80,7 +90,9 @@ json::object member_object(const Facts& facts, const raft::Member& member) {
   object["role"] = member.id == status.leader ? "leader" : to_string(member.role);
   object["instance"] = raft::to_string(member.instance);
   for (const raft::MemberVersion& known : status.member_versions) {
-    if (known.id != member.id || !known.newest || !known.accepted) continue;
+    if (known.id != member.id) continue;
+    add_health(object, facts, known);
+    if (!known.newest || !known.accepted) continue;
     object["max_version"] = known.newest->machine;
     if (known.accepted != known.newest) object["hold_version"] = known.accepted->machine;
   }
@@ -117,18 +129,20 @@ json::object comparison_object(const raft::StateComparison& comparison) {
   object["absent"] = ids(comparison.absent);
   object["bytes"] = comparison.bytes;
   object["age_ms"] = milliseconds(comparison.age);
+  if (!comparison.copies.empty()) object["copies"] = ids(comparison.copies);
   return object;
+}
+
+bool is_heard(const Facts& facts, raft::NodeId id) {
+  const auto is_cut = [id](const auto& peer) { return peer.id == id && !peer.connected; };
+  return std::ranges::count(silent_members(facts.status), id) == 0 &&
+         std::ranges::none_of(facts.transport.peers, is_cut);
 }
 
 // libraft counts open connections, which a process that hangs still has.
 std::size_t voters_reached(const Facts& facts) {
-  const std::vector<raft::NodeId> silent = silent_members(facts.status);
-  const auto is_heard = [&](raft::NodeId id) {
-    const auto is_cut = [id](const auto& peer) { return peer.id == id && !peer.connected; };
-    return std::ranges::count(silent, id) == 0 &&
-           std::ranges::none_of(facts.transport.peers, is_cut);
-  };
-  const auto heard = std::ranges::count_if(facts.status.membership.membership->voters(), is_heard);
+  const auto heard = std::ranges::count_if(facts.status.membership.membership->voters(),
+                                           [&](raft::NodeId id) { return is_heard(facts, id); });
   return std::min(facts.status.voters_reached, static_cast<std::size_t>(heard));
 }
 
@@ -156,6 +170,26 @@ std::string_view storage_state(const raft::Status& status) {
   return status.shortage ? "storage_full" : "ok";
 }
 
+// What a healing does or waits for. libraft puts the cause before that, which stays in the log, as
+// do the names of files.
+std::string healing_step(const raft::Error& damage) {
+  const std::string& detail = damage.detail;
+  const std::size_t begin = std::min(detail.find("; waiting for "), detail.find("; restoring "));
+  if (begin == detail.npos) return "see its log";
+  std::string step = detail.substr(begin + 2);
+  for (std::size_t slash = step.find('/'); slash != step.npos; slash = step.find('/')) {
+    const std::size_t first = step.rfind(' ', slash) + 1;
+    step.replace(first, step.find_first_of(" :;", slash) - first, "a file");
+  }
+  return step;
+}
+
+std::string storage_failure(const raft::Status& status) {
+  const std::string state(storage_state(status));
+  if (state == "healing") return state + ": " + healing_step(*status.damage);
+  return state == "ok" ? "" : state;
+}
+
 json::object disk_object(const Facts& facts) {
   json::object object;
   if (facts.free_bytes) object["free_bytes"] = *facts.free_bytes;
@@ -168,7 +202,6 @@ std::vector<Check> ready_checks(const Facts& facts) {
   const raft::Status& status = facts.status;
   const raft::Member* own = status.membership.membership->find(status.id);
   const bool is_waiting = own != nullptr && own->promote;
-  const std::string_view storage = storage_state(status);
   return {{"leader", status.leader ? "" : why_no_leader(status)},
           {"member", status.is_removed   ? "removed from the cluster"
                      : !status.is_member ? "not yet a member"
@@ -176,7 +209,7 @@ std::vector<Check> ready_checks(const Facts& facts) {
                                          : ""},
           {"applied", facts.is_current ? "" : "behind the leader"},
           // A full disk is temporary, but until there is space writes are better sent elsewhere.
-          {"storage", storage == "ok" ? "" : std::string(storage)},
+          {"storage", storage_failure(status)},
           {"serving", facts.draining ? "shutting down" : ""}};
 }
 
@@ -192,6 +225,15 @@ std::string_view to_string(raft::Role role) {
       return "leaving";
   }
   return "unknown";
+}
+
+std::string_view health_of(const Facts& facts, const raft::MemberVersion& member) {
+  if (!is_heard(facts, member.id)) return "silent";
+  if (!member.health) return {};
+  if (member.health->is_healing) return "healing";
+  if (member.health->is_restoring) return "restoring";
+  if (member.health->is_short) return "storage_full";
+  return member.health->is_slow ? "slow" : "ok";
 }
 
 std::string why_no_leader(const raft::Status& status) {
@@ -246,6 +288,7 @@ Response status_document(const Facts& facts) {
   }
   body["storage"] = storage_state(status);
   if (status.comparison) body["comparison"] = comparison_object(*status.comparison);
+  if (status.damage) body["healing"] = healing_step(*status.damage);
   body["disk"] = disk_object(facts);
   body["version"] = version_line();
   body["cluster_version"] = status.version.machine;

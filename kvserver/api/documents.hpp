@@ -1,6 +1,7 @@
 // What a node says about itself and its cluster, as JSON and as lines of health. Pure functions.
 #pragma once
 
+#include <array>
 #include <string>
 #include <string_view>
 
@@ -32,6 +33,12 @@ Response health_document(const Facts& facts);
 
 /// For a person: whether an election is under way or the majority is lost.
 std::string why_no_leader(const raft::Status& status);
+
+/// The values of health_of().
+inline constexpr std::array<std::string_view, 6> health_states{
+    "ok", "slow", "storage_full", "restoring", "healing", "silent"};
+/// The worst that this node knows of a member. Empty: it answers, but has not told its health.
+std::string_view health_of(const Facts& facts, const raft::MemberVersion& member);
 
 /// "voter", "learner", "leaving".
 std::string_view to_string(raft::Role role);

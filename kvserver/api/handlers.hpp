@@ -16,7 +16,8 @@ Handler batch;
 // watch.cpp
 Handler watch_changes;
 // cluster.cpp
-Handler add_member, replace_voters, remove_member, transfer_leadership, compare_replicas;
+Handler add_member, replace_voters, remove_member, transfer_leadership;
+Handler compare_replicas, trust_replica;
 // backup.cpp
 Handler back_up;
 // help.cpp

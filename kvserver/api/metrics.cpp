@@ -1,10 +1,12 @@
 #include "kvserver/api/documents.hpp"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdio>
 #include <span>
 #include <string_view>
+#include <vector>
 
 #include "kvserver/kv/command.hpp"
 
@@ -168,6 +170,38 @@ void integrity(Page& page, const raft::Status& status) {
     page.sample(std::uint64_t{last && last->verdict == verdict},
                 label("verdict", raft::to_string(verdict)));
   }
+  page.family("raft_comparison_absent", "gauge", "1 for a member that gave it no digest.");
+  for (const raft::MemberVersion& member : status.member_versions) {
+    const bool is_absent = last && std::ranges::count(last->absent, member.id) != 0;
+    page.sample(std::uint64_t{is_absent}, peer_label(member.id));
+  }
+}
+
+void member_health(Page& page, const Facts& facts) {
+  const std::vector<raft::MemberVersion>& members = facts.status.member_versions;
+  page.family("raft_member_health", "gauge", "1 for the state of a member, as this node knows it.");
+  for (const raft::MemberVersion& member : members) {
+    const std::string_view present = health_of(facts, member);
+    for (const std::string_view state : health_states) {
+      page.sample(std::uint64_t{state == present},
+                  peer_label(member.id) + "," + label("state", state));
+    }
+  }
+  page.family("raft_member_applied_index", "gauge", "The last entry that a member has applied.");
+  for (const raft::MemberVersion& member : members) {
+    if (member.health) page.sample(member.health->applied.value, peer_label(member.id));
+  }
+  const auto sample_times = [&](raft::Duration raft::MemberHealth::*time) {
+    for (const raft::MemberVersion& member : members) {
+      if (!member.health) continue;
+      const std::chrono::duration<double> seconds = (*member.health).*time;
+      page.sample(seconds.count(), peer_label(member.id));
+    }
+  };
+  page.family("raft_member_sync_seconds", "gauge", "A member's last or present write of its log.");
+  sample_times(&raft::MemberHealth::sync_time);
+  page.family("raft_member_apply_delay_seconds", "gauge", "How long entries wait for its store.");
+  sample_times(&raft::MemberHealth::apply_delay);
 }
 
 void raft_peers(Page& page, const raft::Status& status) {
@@ -262,6 +296,7 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   raft_counters(page, facts.status.counters);
   integrity(page, facts.status);
   raft_peers(page, facts.status);
+  member_health(page, facts);
   transport(page, facts.transport);
   http_state(page, http);
   return page.take();

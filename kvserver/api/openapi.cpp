@@ -47,9 +47,12 @@ constexpr char components[] = R"json({
       "change_index": {"type": "integer"}, "ttl": {"type": "integer"}}}}}},
   "Member": {"type": "object", "required": ["id", "raft", "http"], "properties": {
     "id": {"type": "integer"}, "raft": {"type": "string"}, "http": {"type": "string"},
-    "role": {"type": "string"}}},
+    "role": {"type": "string"},
+    "health": {"type": "string", "readOnly": true,
+               "enum": ["ok", "slow", "storage_full", "restoring", "healing", "silent"]}}},
   "Members": {"type": "array", "items": {"$ref": "#/components/schemas/Member"}},
   "Transfer": {"type": "object", "required": ["to"], "properties": {"to": {"type": "integer"}}},
+  "Trust": {"type": "object", "required": ["id"], "properties": {"id": {"type": "integer"}}},
   "Leader": {"type": "object", "required": ["id", "http"], "properties": {
     "id": {"type": "integer"}, "http": {"type": "string"}}},
   "Cluster": {"type": "object", "additionalProperties": true, "properties": {
@@ -59,13 +62,15 @@ constexpr char components[] = R"json({
     "index": {"type": "integer"}, "bytes": {"type": "integer"}, "age_ms": {"type": "integer"},
     "verdict": {"type": "string", "enum": ["equal", "outvoted", "split", "incomplete"]},
     "differing": {"type": "array", "items": {"type": "integer"}},
-    "absent": {"type": "array", "items": {"type": "integer"}}}},
+    "absent": {"type": "array", "items": {"type": "integer"}},
+    "copies": {"type": "array", "items": {"type": "integer"}}}},
   "Status": {"type": "object", "additionalProperties": true, "properties": {
     "id": {"type": "integer"}, "role": {"type": "string"}, "term": {"type": "integer"},
     "leader": {"type": "integer"}, "commit": {"type": "integer"}, "applied": {"type": "integer"},
     "keys": {"type": "integer"}, "bytes": {"type": "integer"}, "bytes_max": {"type": "integer"},
     "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
     "max_version": {"type": "integer"}, "storage": {"type": "string"},
+    "healing": {"type": "string"},
     "comparison": {"$ref": "#/components/schemas/Comparison"}}},
   "Problem": {"type": "object", "additionalProperties": true,
     "required": ["status", "code", "detail", "retryable", "applied"], "properties": {

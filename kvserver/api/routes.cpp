@@ -122,15 +122,14 @@ std::span<const Route> routes() {
        "this node: role, term, leader, indexes, peers, data and disk", show<status_document>,
        "Status"},
       {"GET, HEAD", "/v1/cluster", cluster, read, "",
-       "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`); on the leader also "
-       "lag "
-       "and last contact",
+       "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`) and health; on the "
+       "leader also lag and last contact",
        show<cluster_document>, "Cluster"},
       {"GET, HEAD", "/v1/cluster/leader", cluster, read, "",
        "`{\"id\":2,\"http\":\"127.0.0.1:6001\"}`; `503` while there is none", show<leader_document>,
        "Leader"},
       {"POST", "/v1/cluster/leader", cluster, admin, "timeout ",
-       "`{\"to\":2}` moves leadership; without a body to the most up-to-date voter; `204`",
+       "`{\"to\":2}` moves leadership; without a body to the fittest voter; `204`",
        transfer_leadership, "", "204", "Transfer"},
       {"POST", "/v1/cluster/members", cluster, admin, "timeout ",
        "`{\"id\":4,\"raft\":\"HOST:PORT\",\"http\":\"HOST:PORT\"}` adds a node that was started "
@@ -150,6 +149,9 @@ std::span<const Route> routes() {
       {"POST", "/v1/cluster/compare", cluster, admin, "timeout ",
        "has all members verify and compare their data now, and answers the verdict",
        compare_replicas, "Comparison"},
+      {"POST", "/v1/cluster/trust", cluster, admin, "timeout ",
+       "`{\"id\":2}` settles a `split`: the members whose data differs from that member's heal",
+       trust_replica, "Comparison", "200", "Trust"},
       {"GET", "/v1/snapshot", cluster, admin, "consistency timeout ",
        "a backup: all keys as of one moment, for `--bootstrap --restore=FILE`", back_up, "bytes"},
       {"GET, HEAD", "/livez", health, none, "", "whether the process answers", show<live_document>},

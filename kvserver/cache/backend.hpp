@@ -71,6 +71,8 @@ class Backend {
   virtual Task<> transfer_leadership(raft::NodeId to) = 0;
   /// Compares the stores of all members. The result is in status().
   virtual Task<> compare() = 0;
+  /// Compares them again after a split. Those that differ from the store of `trusted` heal.
+  virtual Task<> trust(raft::NodeId trusted) = 0;
 
   virtual raft::Status status() const = 0;
   virtual raft::TransportStatus transport_status() const = 0;

@@ -83,8 +83,9 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
   if (group_ == nullptr) throw Refusal({raft::Errc::no_leader}, a_read);
   const auto until = Clock::now() + deadline;
   error_code error;
-  if (level != raft::ReadLevel::stale) {
+  if (level != raft::ReadLevel::stale || !has_replayed_) {
     std::tie(error) = co_await group_->async_read_barrier(level, deadline, as_results);
+    if (!error) has_replayed_ = true;
   } else if (position().is_healing) {
     error = raft::Errc::healing;
   }
@@ -169,6 +170,12 @@ Backend::Task<> GroupBackend::transfer_leadership(raft::NodeId to) {
 Backend::Task<> GroupBackend::compare() {
   if (group_ == nullptr) co_return raft::Errc::no_leader;
   const auto [error, comparison] = co_await group_->async_compare(as_results);
+  co_return result_of(error);
+}
+
+Backend::Task<> GroupBackend::trust(raft::NodeId trusted) {
+  if (group_ == nullptr) co_return raft::Errc::no_leader;
+  const auto [error] = co_await group_->async_trust_state(trusted, as_results);
   co_return result_of(error);
 }
 

@@ -35,6 +35,7 @@ class GroupBackend final : public Backend {
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;
   Task<> compare() override;
+  Task<> trust(raft::NodeId trusted) override;
   raft::Status status() const override;
   raft::TransportStatus transport_status() const override;
   raft::NodeIdentity identity() const override;
@@ -49,6 +50,9 @@ class GroupBackend final : public Backend {
 
   raft::Node& node_;
   raft::Group* group_ = nullptr;  // Null until attach().
+  // A barrier has passed, so the store has all that this node knew to be committed at its start.
+  // From then on stale reads need none.
+  bool has_replayed_ = false;
   Store& store_;
   const FreeBytes free_bytes_;
   const boost::asio::any_io_executor executor_;

@@ -22,10 +22,22 @@ groups:
       - alert: KvserverHealingStalls
         expr: raft_healing == 1
         for: 30m
-        annotations: {summary: "{{ $labels.instance }} still refuses requests; its log says what it waits for"}
+        annotations: {summary: "{{ $labels.instance }} still refuses requests; its /readyz says what it waits for"}
       - alert: KvserverReplicasDiffer
         expr: max by (job) (raft_comparison_verdict{verdict="split"}) == 1
-        annotations: {summary: "The nodes have different data and no majority agrees, so none heals"}
+        annotations: {summary: "The nodes have different data and no majority agrees; name the right one with POST /v1/cluster/trust"}
+      - alert: KvserverMemberNotCompared  # Longer than two comparisons by default.
+        expr: max by (job, peer) (raft_comparison_absent) == 1
+        for: 3h
+        annotations: {summary: "Node {{ $labels.peer }} gives no digest, so its data is not compared with the others'"}
+      - alert: KvserverMemberCannotServe
+        expr: max by (job, peer) (raft_member_health{state=~"silent|healing|restoring|storage_full"}) == 1
+        for: 10m
+        annotations: {summary: "Node {{ $labels.peer }} is silent, lacks space or has no usable data; /v1/cluster says which"}
+      - alert: KvserverMemberSlow
+        expr: max by (job, peer) (avg_over_time(raft_member_health{state="slow"}[5m])) > 0.5
+        for: 5m
+        annotations: {summary: "The disk or the store of node {{ $labels.peer }} is much slower than those of a majority"}
       - alert: KvserverNotCompared
         expr: raft_comparison_verdict{verdict="incomplete"} == 1 or increase(raft_comparisons_total[12h]) == 0
         for: 12h

@@ -266,7 +266,8 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   if (content_of(options.data) == FolderContent::data) {
     const std::string kept = folder_for_old_files(options.data);
     if (Failure failure = move_node_files(options.data, kept)) return failure;
-    log.warning("its files are kept in " + kept + "; delete them when you no longer need them");
+    log.warning("its files are kept in " + kept +
+                "; delete them, and what links there lead to, when you no longer need them");
   }
   options.bootstrap = false;
   options.members.clear();

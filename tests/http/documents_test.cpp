@@ -129,6 +129,46 @@ TEST_CASE("a node that heals says so, without its files, and is not ready", "[ht
                                           Catch::Contains("{verdict=\"split\"} 0\n"));
 }
 
+TEST_CASE("a node that heals says what it waits for", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  facts.status.damage = raft::Error{
+      raft::Errc::corrupt, "/secret/7.sst is bad; waiting for space: /secret/x: the disk is full"};
+  const std::string step = "waiting for space: a file: the disk is full";
+  CHECK(json(status_document(facts)).at("healing") == step.c_str());
+  CHECK_THAT(ready_document(facts).body, Catch::Contains("[-]storage healing: " + step + "\n"));
+}
+
+TEST_CASE("each member is shown with the worst that is known of it", "[http][documents]") {
+  Facts facts = facts_of_leader();
+  facts.transport.peers.clear();
+  facts.status.member_versions = {{.id = {2}}};
+  const auto shown = [&] { return json(cluster_document(facts)).at("members").at(1); };
+  const auto check_state = [&](const std::string& state) {
+    CHECK(shown().at("health") == state.c_str());
+    CHECK_THAT(metrics_text(facts, {}),
+               Catch::Contains(R"(raft_member_health{peer="2",state=")" + state + "\"} 1\n"));
+  };
+  CHECK_FALSE(shown().as_object().contains("health"));
+  raft::MemberHealth& health = facts.status.member_versions[0].health.emplace(raft::MemberHealth{});
+  health.sync_time = std::chrono::milliseconds(200);
+  CHECK(shown().at("sync_us") == 200'000);
+  check_state("ok");
+  health.is_slow = true;
+  check_state("slow");
+  health.is_short = true;
+  check_state("storage_full");
+  health.is_restoring = true;
+  check_state("restoring");
+  health.is_healing = true;
+  check_state("healing");
+  facts.status.peers.at(0).since_contact = std::chrono::seconds(4);
+  check_state("silent");
+
+  CHECK_THAT(metrics_text(facts, {}), Catch::Contains("raft_comparison_absent{peer=\"2\"} 0\n"));
+  facts.status.comparison = {{80}, raft::StateComparison::Verdict::equal, {}, {{2}}};
+  CHECK_THAT(metrics_text(facts, {}), Catch::Contains("raft_comparison_absent{peer=\"2\"} 1\n"));
+}
+
 TEST_CASE("the cluster document names all members and their roles", "[http][documents]") {
   const auto body = json(cluster_document(facts_of_leader()));
   const auto& members = body.at("members").as_array();

@@ -44,6 +44,7 @@ class FakeBackend final : public kv::Backend {
   std::vector<raft::Member> added;
   std::vector<raft::MembershipChange> changes;
   std::vector<raft::NodeId> transfers;
+  std::vector<raft::NodeId> trusted;
 
   /// As if another client had written: the replies, from the next entry.
   kv::Replies apply(const kv::Command& command) {
@@ -85,6 +86,10 @@ class FakeBackend final : public kv::Backend {
   Task<> change_membership(raft::MembershipChange change) override;
   Task<> transfer_leadership(raft::NodeId to) override;
   Task<> compare() override { return change(); }
+  Task<> trust(raft::NodeId id) override {
+    trusted.push_back(id);
+    return change();
+  }
   raft::Status status() const override { return state; }
   raft::TransportStatus transport_status() const override { return {}; }
   raft::NodeIdentity identity() const override { return {{1}, {1, 2}, {3, 4}, {1}}; }

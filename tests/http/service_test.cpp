@@ -596,6 +596,30 @@ TEST_CASE("a comparison is answered with its verdict, or with why there is none"
   CHECK(code(f.serve(Method::post, "/v1/cluster/compare")) == "version_too_old");
 }
 
+TEST_CASE("a split is settled by naming the member to trust", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}, {2}});
+  const auto trust = [&](std::string_view body) {
+    return f.serve(Method::post, "/v1/cluster/trust", body);
+  };
+  for (const char* body : {"", "{}", "2", R"({"id":0})", R"({"id":-1})", R"({"id":2,"to":2})"}) {
+    CAPTURE(body);
+    CHECK(trust(body).status == 400);
+  }
+  CHECK(trust(R"({"id":9})").status == 404);
+  CHECK(f.backend.trusted.empty());
+
+  f.backend.refusal = raft::Error{raft::Errc::conflict};
+  CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("knows of no split"));
+  f.backend.state.comparison = {{41}, raft::StateComparison::Verdict::split, {{1}, {2}}};
+  CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("node 2 gave no digest"));
+  f.backend.refusal = raft::Error{raft::Errc::version_too_old};
+  CHECK(code(trust(R"({"id":2})")) == "version_too_old");
+  f.backend.refusal.reset();
+  CHECK_THAT(trust(R"({"id":1})").body, Catch::StartsWith(R"({"index":41,)"));
+  CHECK(f.backend.trusted.back() == raft::NodeId{1});
+}
+
 TEST_CASE("a removal that would cost the majority is a conflict", "[http][service]") {
   Fixture f;
   f.backend.set_members({{1}, {2}, {3}});

@@ -24,6 +24,7 @@ void lose_half_the_log(const Cluster& cluster, int id) {
     if (file.path().extension() == ".log") newest = std::max(newest, file.path());
   }
   std::filesystem::resize_file(newest, std::filesystem::file_size(newest) / 2);
+  std::filesystem::remove(cluster.data(id) / "log/synced");  // Else the node refuses to start.
 }
 
 }  // namespace

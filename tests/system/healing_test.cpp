@@ -148,10 +148,32 @@ TEST_CASE("a node whose store does not open waits for its peers, and heals", "[s
   Browser browser;
   browser.open("http://" + cluster.http(3) + "/ui");
   browser.wait_text("#health", "It is healing.");
+  browser.wait_text("#reason", "waiting for the snapshot of a sound member");
   for (const int id : {1, 2}) cluster.restart(id);
   require_healed(cluster, 3);
   browser.wait_text("#health", "Healthy.");
   CHECK_FALSE(files_in(cluster.data(3) / "kv.damaged", "MANIFEST").empty());
+}
+
+// With node 3 away, no comparison can confirm the only other copy.
+TEST_CASE("a healing that stalls says why, and the other nodes show it", "[system][healing]") {
+  Cluster cluster("rocksdb", small_log);
+  cluster.found();
+  fill(cluster);
+  for (const int id : {3, 2}) REQUIRE(cluster.stop(id) == Ended{0, 0});
+  fs::remove(cluster.data(2) / "kv/CURRENT");
+  cluster.restart(2);
+  for (const char* page : {"/readyz", "/v1/status"}) {
+    wait_for("the refusal of node 1 is shown", [&] {
+      return cluster.client(2).get(page).body.find("no snapshot from node 1") != std::string::npos;
+    });
+  }
+  wait_for("node 1 knows it", [&] {
+    return cluster.client(1).get("/v1/cluster").body.find(R"("health":"healing")") !=
+           std::string::npos;
+  });
+  cluster.restart(3);
+  require_healed(cluster, 2);
 }
 
 TEST_CASE("a node that has lost its store heals into a new one on disk", "[system][healing]") {

@@ -189,7 +189,7 @@ TEST_CASE("a signal stops a replacement", "[system][replace]") {
 }
 
 // Catches a member that is removed although its files cannot move, and a log that leaves its disk.
-TEST_CASE("replace keeps a member whose log is on another mount", "[system][replace]") {
+TEST_CASE("replace leaves a log on its own disk", "[system][replace]") {
   Cluster cluster("memory");
   cluster.found();
   cluster.kill(3);
@@ -204,14 +204,10 @@ TEST_CASE("replace keeps a member whose log is on another mount", "[system][repl
   fs::create_directory_symlink(disk.path(), log);
   std::ofstream(log / "CURRENT") << "damage";
   const Words join{"--join-timeout=30s", "--join=" + cluster.http(1)};
-  const Run refused = replace(cluster, 3, cluster.data(3), join);
-  REQUIRE(refused.ended == Ended{73, 0});
-  CHECK_THAT(refused.log, Catch::Contains("unmount or unlink it"));
-  CHECK(cluster.role_of(3, 1) == "voter");
-  CHECK(kept_folders(cluster, 3).empty());
-
-  fs::remove(log);
   CHECK(replace(cluster, 3, cluster.data(3), join).ended == Ended{0, 0});
+  CHECK(fs::is_symlink(log));
+  CHECK(fs::exists(disk.path() / "CURRENT"));
+  CHECK(read_all(fs::path(kept_folders(cluster, 3).at(0)) / "log/CURRENT") == "damage");
 }
 
 // As a voter it would count toward the majority, and stopping it would stop all writes.

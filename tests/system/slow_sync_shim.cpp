@@ -1,6 +1,6 @@
 // Preloaded into a server, makes its disk slow, broken or full on demand: while the file `slow`
-// lies in the folder that SYNC_SHIM_FOLDER names, fsync and fdatasync take 30 ms longer; while the
-// file `stall` lies there none of them ends; while the
+// lies in the folder that SYNC_SHIM_FOLDER names, fsync and fdatasync take 30 ms longer, and
+// with `crawl` 200 ms; while the file `stall` lies there none of them ends; while the
 // file `fail` lies there they fail; while the file `full` lies there no file finds room to grow;
 // while the file `die` lies there, with a number N in it, the process kills itself in place of its
 // N-th sync; while the file `mute` lies there the name server does not answer; while the file
@@ -51,6 +51,10 @@ int sync_through(const char* function, int file) {
   }
   if (is_switched_on("slow")) {
     const timespec pause{0, 30'000'000};
+    nanosleep(&pause, nullptr);
+  }
+  if (is_switched_on("crawl")) {
+    const timespec pause{0, 200'000'000};
     nanosleep(&pause, nullptr);
   }
   while (is_switched_on("stall")) {
