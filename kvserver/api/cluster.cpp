@@ -127,6 +127,17 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
   return change;
 }
 
+// Nobody can have looked at the data that such a member will have later.
+void refuse_without_data(const Facts& facts, raft::NodeId id) {
+  for (const raft::MemberVersion& member : facts.status.member_versions) {
+    if (member.id != id) continue;
+    const std::string state(health_of(facts, member));
+    if (state != "silent" && state != "healing" && state != "restoring") return;
+    throw Problem{ProblemCode::conflict, "node " + raft::to_string(id) + " is " + state +
+                                             "; only a member that serves can be trusted"};
+  }
+}
+
 }  // namespace
 
 Answer add_member(Service& service, Call& call) {
@@ -258,7 +269,9 @@ Answer trust_replica(Service& service, Call& call) {
   Cache& cache = service.cache();
   const auto members = co_await cache.members(call.reading(call.limits.membership_timeout));
   if (members.membership->find(id) == nullptr) throw no_member(id);
-  const auto last = cache.backend().status().comparison;
+  const Facts facts = cache.facts();
+  refuse_without_data(facts, id);
+  const auto& last = facts.status.comparison;
   const bool is_split = last && last->verdict == raft::StateComparison::Verdict::split;
   const auto settled = co_await cache.finish(call.access, cache.backend().trust(id));
   if (settled) co_return comparison_document(cache.backend().status().comparison.value());

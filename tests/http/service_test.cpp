@@ -607,6 +607,9 @@ TEST_CASE("a split is settled by naming the member to trust", "[http][service]")
     CHECK(trust(body).status == 400);
   }
   CHECK(trust(R"({"id":9})").status == 404);
+  f.backend.state.member_versions = {{.id = {2}, .is_silent = true}};
+  CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("node 2 is silent"));
+  f.backend.state.member_versions.clear();
   CHECK(f.backend.trusted.empty());
 
   f.backend.refusal = raft::Error{raft::Errc::conflict};

@@ -35,6 +35,12 @@ foreach(store memory rocksdb)
     PROPERTIES COST 1)
   raft_register(promises.damage.${store}
     COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --store=${store})
+  raft_register(promises.repairs.${store}
+    COMMAND ${run}/repairs.py $<TARGET_FILE:kvserver> --store=${store})
 endforeach()
+set(slow_nodes ${run}/slow_nodes.py $<TARGET_FILE:kvserver>
+  --shim=$<TARGET_FILE:promises_slow_sync_shim>)
+raft_register(promises.slow COMMAND ${slow_nodes})
+raft_register(promises.slow.tls COMMAND ${slow_nodes} --tls --store=rocksdb)
 raft_register(promises.damage.large
   COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --large --only=head)

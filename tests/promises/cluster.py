@@ -1,10 +1,12 @@
 """Three kvserver processes, with their disks and the network between them."""
 import contextlib
+import http.client
 import itertools
 import json
 import os
 import pathlib
 import re
+import ssl
 import threading
 
 import promises
@@ -45,6 +47,13 @@ class Member(Node):
         with self.guard:
             self.must_run = False
         return super().stop(kill)
+
+    def connect(self, timeout=60):
+        for flag in self.flags:
+            if flag.startswith("--tls-ca="):
+                trust = ssl.create_default_context(cafile=flag.partition("=")[2])
+                return http.client.HTTPSConnection(HOST, self.port, timeout=timeout, context=trust)
+        return super().connect(timeout)
 
     def metric(self, name):
         page = self.ask("GET", "/metrics").body.decode()

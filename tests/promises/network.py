@@ -1,4 +1,4 @@
-"""Proxies on loopback between the Raft ports, which hold, delay and break connections."""
+"""Proxies on loopback between the Raft ports, which hold, delay, throttle and break connections."""
 import contextlib
 import socket
 import struct
@@ -27,6 +27,8 @@ class Network:
     def __init__(self):
         self.changed = threading.Condition()
         self.held, self.delays, self.sockets = set(), {}, set()
+        self.rate, self.free_at = None, {}
+        self.carried = 0  # Bytes, on all links.
 
     def add_proxy(self, port, node):
         """Passes connections to `port` on to the Raft port of `node`."""
@@ -51,6 +53,24 @@ class Network:
             yield
         finally:
             self.delays = before
+
+    @contextlib.contextmanager
+    def throttling(self, bytes_per_second):
+        """Limits each link. TLS hides who has dialled, so there it limits each connection."""
+        self.rate = bytes_per_second
+        try:
+            yield
+        finally:
+            self.rate = None
+
+    def wait_for_turn(self, link, size):
+        with self.changed:
+            self.carried += size
+            if not (rate := self.rate):
+                return
+            now = time.monotonic()
+            done = self.free_at[link] = max(self.free_at.get(link, 0), now) + size / rate
+        time.sleep(done - now)
 
     def break_connections(self):
         """What is being held or delayed is lost."""
@@ -81,7 +101,8 @@ class Network:
 
     def pump(self, source, sink, link, data=b""):
         with contextlib.suppress(OSError):
-            while data := data or source.recv(1 << 18):
+            while data := data or source.recv(1 << 13 if self.rate else 1 << 18):
+                self.wait_for_turn(link, len(data))
                 if delay := self.delays.get(link):
                     time.sleep(delay)
                 with self.changed:

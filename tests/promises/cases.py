@@ -1,0 +1,72 @@
+"""Runs cases that each need a cluster of their own, and has the steps that they share."""
+import argparse
+import os
+import signal
+import subprocess
+import tempfile
+import time
+
+from api import new_key
+from cluster import PATIENCE, Cluster
+from compat import HOST, Wrong, expect
+
+
+def put(node, key, value):
+    """Repeats the write while the cluster has no leader or the node cannot serve."""
+    until, once = time.monotonic() + PATIENCE, {"Idempotency-Key": new_key()}
+    while (reply := node.ask("PUT", f"/v1/kv/{key}?timeout=30s", value, once)).status >= 500:
+        expect(time.monotonic() < until, f"{node} does not take {key}: {reply.body}")
+        time.sleep(0.05)
+    expect(reply.status < 300, f"{node} refuses {key}: {reply.body}")
+    return reply
+
+
+def member_of(asked, node):
+    members = asked.ask("GET", "/v1/cluster").json()["members"]
+    return next(member for member in members if member["id"] == node.number)
+
+
+def wait_compacted(cluster, node, index):
+    """Writes until the node's log no longer has that entry."""
+    cluster.wait(lambda: node.status()["first_index"] > index
+                 or not put(node, "filler", os.urandom(20_000)), f"{node} compacts its log")
+
+
+def tls_flags(folder):
+    """One certificate serves all nodes, and is its own CA."""
+    certificate, key = f"{folder}/node.pem", f"{folder}/node.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node", "-addext",
+                    f"subjectAltName=IP:{HOST}", "-keyout", key, "-out", certificate],
+                   check=True, capture_output=True)
+    return [f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}"]
+
+
+def run_once(options, case, flags):
+    """Returns whether the case has passed."""
+    with tempfile.TemporaryDirectory(prefix="case-") as folder:
+        flags = [f"--store={options.store}", *flags, *(tls_flags(folder) if options.tls else ())]
+        with Cluster(options.kvserver, folder, flags, options.shim) as cluster:
+            try:
+                case(cluster)
+            except Wrong as wrong:
+                print(f"{case.__name__}: FAILED: {wrong}\n{''.join(cluster.last_lines(15))}")
+                return False
+    print(f"{case.__name__}: passed", flush=True)
+    return True
+
+
+def run(description, cases, tries=1):
+    """`cases` has the flags of the nodes for each function. Returns the exit status."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("kvserver")
+    parser.add_argument("--store", choices=("memory", "rocksdb"), default="memory")
+    parser.add_argument("--tls", action="store_true")
+    parser.add_argument("--shim", action="append", default=[], type=os.path.abspath)
+    parser.add_argument("--only", nargs="+", choices=[case.__name__ for case in cases])
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    chosen = [case for case in cases if not options.only or case.__name__ in options.only]
+    failed = [case.__name__ for case in chosen
+              if not any(run_once(options, case, cases[case]) for _ in range(tries))]
+    return f"failed: {', '.join(failed)}" if failed else 0
