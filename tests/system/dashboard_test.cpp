@@ -163,6 +163,27 @@ TEST_CASE("the dashboard asks for a token, and for another where its rights end"
   CHECK(cluster.client(1).get("/v1/kv/name").body == "text");
 }
 
+TEST_CASE("the dashboard of a follower names another one that is slow", "[system][ui]") {
+  Cluster cluster("memory");
+  cluster.use_sync_shim();
+  cluster.found();
+  const int leader = cluster.wait_leader();
+  const int slow = cluster.some_follower();
+  Browser browser;
+  browser.open(page_of(cluster, 6 - leader - slow));
+  const auto write_until = [&](const std::string& headline) {
+    const auto is_shown = [&] {
+      cluster.client(leader).put("/v1/kv/key", "value");
+      return browser.text("#health").starts_with(headline);
+    };
+    wait_for("the page says " + headline, is_shown, 3 * patience());
+  };
+  cluster.switch_disk(slow, "crawl", true);
+  write_until("Node " + std::to_string(slow) + " is slow: its disk takes");
+  cluster.switch_disk(slow, "crawl", false);
+  write_until("Healthy.");
+}
+
 TEST_CASE("the dashboard adds and removes members", "[system][ui]") {
   Cluster cluster("memory");
   cluster.found(1);
