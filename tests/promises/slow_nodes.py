@@ -32,19 +32,17 @@ def slow_snapshot(cluster):
     leader, term = cluster.leadership()
     follower = cluster.others(leader)[0]
     follower.stop()
-    missed, size = leader.status()["last_index"], 800_000
+    size = 1_600_000
     for key in range(8):
         put(leader, f"key/{key}", os.urandom(size // 8))
-    wait_compacted(cluster, leader, missed + 8)
-    # The log after the snapshot is sent too.
-    status = leader.status()
-    allowed = 1.25 * size + 20_000 * (status["last_index"] - status["first_index"] + 2)
+    wait_compacted(cluster, leader, leader.status()["last_index"])
+    allowed = 1.5 * size  # Some of the log after the snapshot is sent too.
     before = cluster.network.carried
     with cluster.network.throttling(1.6 * MBIT):
         follower.start()
         cluster.wait(lambda: cluster.network.carried - before > allowed
                      or follower.metric("raft_snapshots_installed_total"), "it has the snapshot")
-    carried = cluster.network.carried - before
+        carried = cluster.network.carried - before
     expect(carried <= allowed, f"{carried} bytes were sent for a snapshot of {size}")
     expect(cluster.leadership() == (leader, term), "there was an election")
 
