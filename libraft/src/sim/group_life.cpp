@@ -120,7 +120,7 @@ Store* GroupLife::user_store() {
   if (!world_.subject().durable_machine) return nullptr;
   const bool loses = world_.profile().has(Fault::unsynced_loss);
   const std::uint64_t seed = world_.seed_for(node_.id, node_.lives, id_);
-  return &node_.stores.try_emplace(id_, loses, seed).first->second;
+  return &node_.stores.try_emplace(id_, loses, seed, world_.subject().fills_disk).first->second;
 }
 
 /// The user's machine, in the release that the node runs.
@@ -212,8 +212,9 @@ void GroupLife::opened() {
   committed_at_start_ = recovered->hard_state.commit;
   node_.damage[id_].flaw = observed_.flaw();
   tell_restorable();
-  // A snapshot that has rotted was sound when the log was shortened for it.
-  if (node_.has_rotten_file) checkers_.restorable(node_.id, base.last.index);
+  // A snapshot that has rotted or is lost was sound when the log was shortened for it.
+  if (node_.has_rotten_file || node_.damage[id_].has_struck)
+    checkers_.restorable(node_.id, base.last.index);
 }
 
 void GroupLife::tick() {
@@ -272,7 +273,8 @@ void GroupLife::follow_phases() {
 
 bool GroupLife::is_undisturbed() const {
   return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
-         !faulty_.is_blocked() && node_.machine_faults.is_calm(world_.now());
+         !replica()->core().lacks_machine() && !faulty_.is_blocked() &&
+         node_.machine_faults.is_calm(world_.now());
 }
 
 /// A10: the failure of a machine stops its replica, whichever call has met it.
@@ -304,6 +306,8 @@ void GroupLife::check_damage() {
     damage.known_flaw = 0;
   }
   if (!is_healing || damage.has_struck || node_.is_lost) return;
+  // A state in dispute is set aside before the leader's snapshot takes its place.
+  if (world_.has_had_flaw(id_) && !replica()->core().lacks_machine()) return;
   world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
                   node_name(node_.id) + " gives up a right state");
 }
