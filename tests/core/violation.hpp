@@ -8,7 +8,7 @@
 
 namespace raft::test {
 
-/// The text begins with the invariant's id in docs/simulator.md. Fails the test wherever it is
+/// The text begins with the invariant's id in docs/invariants.md. Fails the test wherever it is
 /// thrown.
 struct Violation : std::logic_error {
   using std::logic_error::logic_error;

@@ -1,4 +1,4 @@
-// What must hold between nodes. The ids are those of docs/simulator.md; decision 24 says why
+// What must hold between nodes. The ids are those of docs/invariants.md; decision 24 says why
 // these rules are not the simulator's.
 #pragma once
 

@@ -31,7 +31,7 @@ struct Mutant {
   std::string id;            ///< "04a": row 4 of the catalogue, its first variant.
   std::uint32_t number = 0;  ///< By which it is chosen at run time; never 0.
   std::string name;
-  std::string expected;  ///< The invariants that should notice, as in docs/simulator.md.
+  std::string expected;  ///< The invariants that should notice, as in docs/invariants.md.
   std::vector<Change> changes;
 
   // The run that it needs, where the usual one would not show it.

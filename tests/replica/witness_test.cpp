@@ -82,6 +82,24 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
   CHECK(trust(t, t.leader, t.leader));
 }
 
+TEST_CASE("a trust that was refused has no effect when its member replays it", "[healing]") {
+  GroupOptions options = checked();
+  options.retention.snapshot_log_entries = 8;
+  Texts t(false, options);
+  t.take_down(t.third);
+  t.text[t.leader].content[3] = '?';
+  t.fill();
+  t.fill();
+  REQUIRE(t.compare(t.leader).verdict == Verdict::split);
+  t.group.run_for(100ms);
+  CHECK(trust(t, t.leader, t.third).code() == Errc::conflict);
+  t.group.heal();
+  t.restart(t.third);
+  t.group.run_for(10s);
+  CHECK(t.compare(t.leader).verdict == Verdict::split);
+  CHECK(t.text[t.follower].content == t.expected);
+}
+
 TEST_CASE("a copy that was confirmed is a witness", "[healing]") {
   Texts t(true);
   t.take_down(t.third);

@@ -141,7 +141,7 @@ auto fields_of_3(Is<Compare, CompareRequest> auto& of) { return std::tie(of.trus
 auto fields_of_3(Is<PeerMark> auto& of) { return std::tie(of.health); }
 auto fields_of_3(Is<ProposeRequest> auto& of) { return std::tie(of.chain); }
 auto fields_of_3(Is<VersionReply> auto& of) { return std::tie(of.health, of.is_full); }
-auto fields_of_3(Is<DigestReply> auto& of) { return std::tie(of.is_copy, of.is_split); }
+auto fields_of_3(Is<DigestReply> auto& of) { return std::tie(of.is_copy, of.is_split, of.is_void); }
 
 /// Calls `visit` with each field that the value has in this version.
 template <class Value, class Visit>

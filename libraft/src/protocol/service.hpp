@@ -234,6 +234,8 @@ struct DigestReply {
   std::uint64_t value = 0;
   bool is_copy = false;   ///< The state is from a peer, and not confirmed yet. Since version 3.
   bool is_split = false;  ///< The sender knows of a split that is not settled. Since version 3.
+  /// The sender has ended this comparison without the trusted member's digest. Since version 3.
+  bool is_void = false;
 
   bool operator==(const DigestReply&) const = default;
 };

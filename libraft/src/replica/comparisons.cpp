@@ -222,16 +222,15 @@ bool Comparisons::ask_others(Round& round, const std::set<NodeId>& connected, In
 }
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
-  const auto answer = [&](State state, std::uint64_t value, bool is_copy = false) {
-    send(from,
-         DigestReply{request.index, core_.options().instance, state, value, is_copy, is_split()});
+  const auto answer = [&](State state, std::uint64_t value, const OwnDigest& about = {}) {
+    send(from, DigestReply{request.index, core_.options().instance, state, value, about.is_copy,
+                           is_split(), about.is_void});
   };
   const bool is_stuck = core_.health().apply_delay >= 4 * timing_.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
     // An older release would take a copy for a witness.
     const bool is_told = !own->second.is_copy || ports_.transport.version_with(from) >= 3;
-    is_told ? answer(State::known, own->second.value, own->second.is_copy)
-            : answer(State::absent, 0);
+    is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
   } else if (round_ && round_->index == request.index &&
              !round_->testimony.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
@@ -256,6 +255,7 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   if (state == State::healing) testimony.healing.insert(from);
   if (reply.is_copy) testimony.copies.insert(from);
   testimony.is_split = testimony.is_split || reply.is_split;
+  testimony.is_void = testimony.is_void || reply.is_void;
 }
 
 // --- results ---
@@ -276,10 +276,12 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
     origin_ = Origin::own;
   }
   if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
-  if (testimony.trusted || settled || is_split()) is_trusted_ = testimony.trusted == core_.id();
-  if (testimony.trusted) {
-    ruling_ = {round.index, testimony.trusted, testimony.digest_of(testimony.trusted).has_value()};
-  }
+  const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
+  if (settled || is_split()) is_trusted_ = has_ruled && testimony.trusted == core_.id();
+  if (!testimony.trusted) return;
+  ruling_ = {round.index, testimony.trusted, has_ruled};
+  const auto own = own_digests_.find(round.index);
+  if (own != own_digests_.end()) own->second.is_void = !has_ruled;
 }
 
 bool Comparisons::is_open() const { return integrity_.compare && (is_split() || has_open_copies_); }

@@ -91,8 +91,9 @@ class Comparisons {
   /// As StateMark::copy, but only once the snapshot has been restored.
   enum class Origin : std::uint8_t { own, copied, copied_in_dispute };
   struct OwnDigest {
-    std::uint64_t value;
-    bool is_copy;
+    std::uint64_t value = 0;
+    bool is_copy = false;
+    bool is_void = false;
   };
 
   std::int64_t period_at(Instant now) const;

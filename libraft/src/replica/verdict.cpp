@@ -12,7 +12,7 @@ namespace {
 /// witness.
 std::optional<std::uint64_t> ruling_digest(const Testimony& testimony,
                                            const Membership& membership) {
-  if (testimony.trusted) return testimony.digest_of(testimony.trusted);
+  if (testimony.trusted) return testimony.trusted_digest(membership);
   for (const auto& answer : testimony.digests) {
     const auto attests = [&](NodeId member) {
       return testimony.digest_of(member) == answer.second && !testimony.copies.contains(member);
@@ -36,6 +36,12 @@ std::string nodes_in_words(const std::vector<NodeId>& nodes) {
 std::optional<std::uint64_t> Testimony::digest_of(NodeId member) const {
   const auto found = digests.find(member);
   return found == digests.end() ? std::nullopt : found->second;
+}
+
+std::optional<std::uint64_t> Testimony::trusted_digest(const Membership& membership) const {
+  const auto takes_part = [&](NodeId voter) { return digest_of(voter) || healing.contains(voter); };
+  if (is_void || !core::has_quorum(membership, takes_part)) return std::nullopt;
+  return digest_of(trusted);
 }
 
 StateComparison judge(const Testimony& testimony, const Membership& membership) {

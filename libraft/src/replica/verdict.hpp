@@ -22,7 +22,12 @@ struct Testimony {
   std::set<NodeId> healing{};  ///< They have no state.
   NodeId trusted{};            ///< A person has said that it is right.
   bool is_split = false;       ///< Some member knows of an earlier split.
+  bool is_void = false;        ///< Some member has ended the comparison without the trusted one.
 
+  /// The trusted member's digest, if it counts. A member that comes to the entry late must not act
+  /// on it alone: the others may have refused the ruling, and the trusted state be another one by
+  /// now.
+  std::optional<std::uint64_t> trusted_digest(const Membership& membership) const;
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };
 

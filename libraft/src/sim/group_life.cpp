@@ -57,6 +57,12 @@ Result<SnapshotMeta> GroupLife::take_backup(const std::vector<Member>& founders)
   SnapshotMeta meta;
   meta.last = backup_last;
   meta.time.since_founding = std::chrono::hours(24);
+  // It is of another group on the same nodes, so it names their very directories.
+  Membership former;
+  for (const NodeId id : world_.ids()) {
+    former.members.emplace_back(id, world_.node(id).instance, world_.node(id).address);
+  }
+  meta.membership = {Index{1}, std::make_shared<const Membership>(std::move(former))};
   const std::unique_ptr<SnapshotReader> state = observed_.capture();
   const Bytes no_sessions(4, '\0');
   return files_.write(replica::with_founders(meta, founders), no_sessions,
