@@ -42,6 +42,9 @@ class Backend {
   /// Threads for reads that may wait for a disk, so that neither peers nor writes wait for them.
   virtual boost::asio::thread_pool& readers() = 0;
 
+  /// Whether writes that are proposed together take effect in order. An earlier release as the
+  /// leader may let one pass another that it has refused.
+  virtual bool keeps_order() { return store().state().version >= 3; }
   /// May be some milliseconds old; asked for with every reply, so it must be cheap.
   virtual Position position() const = 0;
   /// Where clients reach a member: "host:port". Empty: unknown.

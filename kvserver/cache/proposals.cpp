@@ -22,7 +22,7 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
   if (WriteOrder* const order = access.order) {
     ++order->proposed;
     ++order->unanswered;
-    if (shape.lets_next_begin) order->let_next_begin();
+    if (shape.lets_next_begin && backend_.keeps_order()) order->let_next_begin();
   }
   // What a leader has begun ends with it, and so do its clients' connections.
   const Position where = backend_.position();

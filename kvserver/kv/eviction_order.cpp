@@ -24,6 +24,8 @@ constexpr BytesView queue_prefix = "q";
 constexpr BytesView ghost_prefix = "g";
 constexpr BytesView sweep_key = "h";
 constexpr std::size_t place_bytes = 9;
+// Of a key that has entered its queue in version 2: about the least that one can have.
+constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
 // Of records of queued keys that one entry's sweep passes over.
@@ -100,7 +102,7 @@ std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
   if (value.size() < place_bytes) return std::nullopt;
   const Queue queue = value.front() == probation ? probation : proven;
   const Bytes in_queue = queue_key(value.substr(0, place_bytes), read_deadline(record).key);
-  state_.order.queued_bytes[queue] -= cost_in(value);
+  if (state_.version >= 3) state_.order.queued_bytes[queue] -= weight_in(value);
   map_.select(in_queue);
   map_.erase();
   --state_.order.queued[queue];
@@ -109,6 +111,17 @@ std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
 
 std::uint64_t EvictionOrder::cost_in(BytesView value) {
   return value.size() > place_bytes ? raft::util::Reader(value.substr(place_bytes)).u32() : 0;
+}
+
+std::uint64_t EvictionOrder::weight_in(BytesView value) {
+  return value.size() > place_bytes ? cost_in(value) : unknown_cost;
+}
+
+void EvictionOrder::begin_to_weigh() {
+  OrderState& order = state_.order;
+  order.queued_bytes = {order.queued[probation] * unknown_cost,
+                        order.queued[proven] * unknown_cost};
+  order.unused_run *= unknown_cost;
 }
 
 Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {

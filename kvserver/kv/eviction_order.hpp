@@ -79,6 +79,10 @@ class EvictionOrder {
   Bytes enter_used(const Deadline& key, std::uint64_t cost, std::optional<Queue> from);
   /// The cost that such a value records. 0: the key is in no queue, or entered it in version 2.
   static std::uint64_t cost_in(BytesView value);
+  /// What such a value counts for in version 3: its cost, or a small one if that is not known.
+  static std::uint64_t weight_in(BytesView value);
+  /// At the raise to version 3: what was counted in keys is counted in bytes from now on.
+  void begin_to_weigh();
   /// An evictable key was written while the order is not kept.
   void note_unqueued();
   void note_evicted(const Candidate& victim);

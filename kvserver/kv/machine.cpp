@@ -112,7 +112,7 @@ Bytes Machine::apply(const raft::AppliedEntry& entry) {
     throw raft::NewerFormat(command.error().detail);
   }
   const std::uint64_t bytes_before = state_.bytes;
-  state_.version = version;
+  if (std::exchange(state_.version, version) < 3 && version >= 3) order_.begin_to_weigh();
   state_.applied = entry.index;
   state_.time = nanoseconds(entry.time);
   const Replies replies = command ? execute(*command) : Replies{Reply{}};

@@ -82,6 +82,16 @@ TEST_CASE("pipelined writes are proposed together, and answered in their order",
   CHECK(f.replies(4) == "200 412 400 201");
 }
 
+TEST_CASE("beside an earlier release pipelined writes run one at a time", "[http][pipeline]") {
+  Piped f;
+  f.backend.has_older_members = true;
+  f.backend.holding = true;
+  f.connection.send(put_k("a") + put_k("b"));
+  CHECK(f.held_after(1) == 1);
+  f.release_all();
+  CHECK(f.replies(2) == "201 200");
+}
+
 // Catches a write that is proposed after a later one, because it had something to wait for.
 TEST_CASE("a pipelined write is never overtaken by a later one", "[http][pipeline]") {
   Piped f;

@@ -50,11 +50,14 @@ TEST_CASE("a key of version 2 is weighed when it is next used", "[kv][evict][ver
   REQUIRE(queued[EvictionOrder::probation] >= 2);
   cache.driver.version = 3;
   cache.apply({{Kind::erase, name(7)}});
-  CHECK(cache.state().order.queued_bytes == Pair{0, 0});
+  const std::uint64_t unknown = 256;
+  const std::uint64_t old_keys = queued[EvictionOrder::probation] - 1;
+  CHECK(cache.state().order.queued_bytes == Pair{old_keys * unknown, 0});
   for (const std::uint64_t key : {0U, 6U, 6U}) cache.read(name(key));  // The first is in no queue.
   cache.propose_marks();
   cache.put(name(8), 24h, 5);
-  CHECK(cache.state().order.queued_bytes == Pair{key_cost - value_bytes + 5, 2 * key_cost});
+  CHECK(cache.state().order.queued_bytes ==
+        Pair{(old_keys - 1) * unknown + key_cost - value_bytes + 5, 2 * key_cost});
   cache.apply({{Kind::erase_prefix}});
   CHECK(cache.state().order.queued == Pair{0, 0});
   CHECK(cache.state().order.queued_bytes == Pair{0, 0});

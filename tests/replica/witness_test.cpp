@@ -42,7 +42,7 @@ TEST_CASE("a copy of a wrong state outvotes nobody, until a person decides", "[h
   t.take_down(t.follower);
   t.fill();
   CHECK(t.compare(t.leader).verdict == Verdict::split);
-  CHECK(trust(t, t.leader, t.follower).code() == Errc::conflict);
+  CHECK(trust(t, t.leader, t.follower).code() == Errc::unknown_outcome);
   t.group.heal();
   t.restart(t.follower);
   t.group.run_for(5s);
@@ -92,7 +92,7 @@ TEST_CASE("a trust that was refused has no effect when its member replays it", "
   t.fill();
   REQUIRE(t.compare(t.leader).verdict == Verdict::split);
   t.group.run_for(100ms);
-  CHECK(trust(t, t.leader, t.third).code() == Errc::conflict);
+  CHECK(trust(t, t.leader, t.third).code() == Errc::unknown_outcome);
   t.group.heal();
   t.restart(t.third);
   t.group.run_for(10s);

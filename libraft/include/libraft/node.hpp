@@ -230,9 +230,10 @@ class Group {
 
   /// Settles a comparison with the verdict `split`: all replicas are compared again, and those that
   /// differ from `trusted` heal or fail. Completes with (error_code) once this node has that
-  /// result. Errors: as async_compare; conflict (this node knows of no split, or `trusted` is away
-  /// or has had its state replaced during the dispute and since its start), invalid_argument
-  /// (`trusted` is no member), version_too_old (below version 3 of the library).
+  /// result. Errors: as async_compare; conflict (this node knows of no split, or `trusted` has no
+  /// state or one that was replaced during the dispute), unknown_outcome (this node did not reach
+  /// `trusted`, but others may have), invalid_argument (`trusted` is no member), version_too_old
+  /// (below version 3 of the library).
   template <class Token>
   auto async_trust_state(NodeId trusted, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code)>(

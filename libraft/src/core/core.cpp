@@ -240,6 +240,7 @@ void Core::peer_connected(NodeId id, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
   tell_if_removed(id);
+  if (id == leader_) leader_heard_.clock = {};  // It may be that of another boot.
   if (Leader* leader = leading()) {
     const auto peer = leader->peers.find(id);
     if (peer == leader->peers.end()) return;

@@ -89,6 +89,10 @@ void Core::on(const Message& message, const Heartbeat& heartbeat) {
   if (!accept_leader(message, heartbeat.mark)) return;
   const Index counted_on = heartbeat.mark.commit;
   if (counted_on > log_.last_index() && ends_term_of_erasure(message, counted_on)) return;
+  // In an idle group no append follows a snapshot.
+  if (hard_.erased && hard_.erased.awaited == EntryId{} && counted_on == log_.last_index()) {
+    hard_.erased.awaited = log_.last();
+  }
   // A leader sends no commit index above what this log is known to match.
   raise_commit(std::min(heartbeat.mark.commit, log_.last_index()));
   claim(message.from, HeartbeatReply{echo(heartbeat.mark)});

@@ -29,8 +29,7 @@ Comparisons::Comparisons(const GroupOptions& options, core::Core& core, const Po
       ports_(ports),
       files_queue_(files_queue),
       last_at_start_(core.log().last()),
-      marks_(std::move(marks)),
-      origin_(marks_.contains(StateMark::copy) ? Origin::copied : Origin::own) {
+      marks_(std::move(marks)) {
   if (is_split() && integrity_.compare) {
     last_.emplace().verdict = Verdict::split;
     last_ended_at_ = core.now();
@@ -67,7 +66,7 @@ void Comparisons::state_may_be_copied() {
 }
 
 void Comparisons::state_was_copied() {
-  origin_ = is_split() ? Origin::copied_in_dispute : Origin::copied;
+  if (is_split()) set_mark(StateMark::replaced, true);
   is_trusted_ = false;
   seek_confirmation();
 }
@@ -192,7 +191,7 @@ std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& co
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
   // The person may have looked at the state that was there before.
-  if (own && round.testimony.trusted == core_.id() && origin_ == Origin::copied_in_dispute) {
+  if (own && round.testimony.trusted == core_.id() && marks_.contains(StateMark::replaced)) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
   round.progress_at = now;
@@ -265,6 +264,7 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const Testimony& testimony = round.testimony;
   const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);
   if (settled || result.verdict == Verdict::split) set_mark(StateMark::split, !settled);
+  if (settled) set_mark(StateMark::replaced, false);
   if (is_split() && result.verdict != Verdict::split) {
     result.verdict = Verdict::split;
     if (last_) result.differing = last_->differing;
@@ -273,13 +273,14 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const bool is_kept = !is_receiving && !core_.is_restoring();
   if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
     set_mark(StateMark::copy, false);
-    origin_ = Origin::own;
   }
   if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
   const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
   if (settled || is_split()) is_trusted_ = has_ruled && testimony.trusted == core_.id();
   if (!testimony.trusted) return;
-  ruling_ = {round.index, testimony.trusted, has_ruled};
+  ruling_ = {
+      round.index, testimony.trusted, has_ruled,
+      testimony.digests.contains(testimony.trusted) && !testimony.digest_of(testimony.trusted)};
   const auto own = own_digests_.find(round.index);
   if (own != own_digests_.end()) own->second.is_void = !has_ruled;
 }

@@ -30,6 +30,7 @@ class Comparisons {
     Index index;
     NodeId trusted;
     bool has_digest = false;
+    bool is_declined = false;  ///< By that member itself, and so for all.
   };
 
   /// `files_queue`: of all that changes snapshot files.
@@ -67,7 +68,7 @@ class Comparisons {
   const Ruling& last_ruling() const { return ruling_; }
   bool is_split() const { return marks_.contains(storage::StateMark::split); }
   /// The state may be the only right one.
-  bool is_disputed() const { return is_split() && origin_ == Origin::own; }
+  bool is_disputed() const { return is_split() && !marks_.contains(storage::StateMark::replaced); }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
@@ -88,8 +89,6 @@ class Comparisons {
     Instant ask_at{};
     Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
-  /// As StateMark::copy, but only once the snapshot has been restored.
-  enum class Origin : std::uint8_t { own, copied, copied_in_dispute };
   struct OwnDigest {
     std::uint64_t value = 0;
     bool is_copy = false;
@@ -114,7 +113,6 @@ class Comparisons {
   SerialQueue& files_queue_;
   const EntryId last_at_start_;
   std::set<storage::StateMark> marks_;
-  Origin origin_;
   bool is_trusted_ = false;  ///< By a person, in a dispute that no later comparison has closed.
   std::optional<Index> confirm_after_;  ///< A comparison above it is to confirm the copy.
   std::optional<Round> round_;

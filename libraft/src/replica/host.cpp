@@ -305,7 +305,7 @@ void Host::tick() {
   const bool ticks_sleepers = now >= tick_sleepers_at_;
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
   // A visit touches much cold memory. So of many groups each is visited only at every few ticks,
-  // which delays their timers by less than a heartbeat.
+  // which delays their timers by about a heartbeat.
   constexpr std::size_t visits_per_tick = 128;
   const std::size_t stride =
       std::clamp<std::size_t>(awake_ / visits_per_tick, 1, heartbeats_.ticks_per_period());

@@ -89,12 +89,12 @@ void Replica::tell_rulings() {
     const std::string node = "node " + to_string(ruling.trusted);
     if (std::get<Wait>(callers_.at(*ticket).request).trusted != ruling.trusted) {
       answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
+    } else if (ruling.is_declined) {
+      answer(*ticket, Error{Errc::conflict, node + " gave no digest: it has no state, or one that "
+                                                   "was replaced during the dispute"});
     } else if (!ruling.has_digest) {
-      answer(
-          *ticket,
-          Error{
-              Errc::conflict,
-              node + " gave no digest: it is away, or its state was replaced during the dispute"});
+      answer(*ticket, Error{Errc::unknown_outcome, "this node has no digest of " + node +
+                                                       " or of a majority, but others may have"});
     } else {
       answer(*ticket, Applied{});
     }

@@ -7,6 +7,7 @@
 #include "storage/map_folder.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
@@ -57,9 +58,21 @@ Result<void> keep_unless_taken(const std::string& folder, const std::string& kep
   return set_aside_result(error, folder);
 }
 
+// The disk may hold other files too, which are not the map's to set aside.
+bool is_of_rocksdb(const std::string& name) {
+  const auto begins = [&](const char* start) { return name.starts_with(start); };
+  const auto ends = [&](const char* ending) { return name.ends_with(ending); };
+  const bool is_numbered = name.front() >= '0' && name.front() <= '9';
+  return name == "CURRENT" || name == "IDENTITY" || name == "LOCK" || name == "LOG" ||
+         std::ranges::any_of(std::array{"LOG.old.", "MANIFEST-", "OPTIONS-"}, begins) ||
+         (is_numbered &&
+          std::ranges::any_of(std::array{".sst", ".blob", ".log", ".trash", ".dbtmp"}, ends));
+}
+
 Result<void> move_files_within(PosixFiles& files, const std::string& moving) {
   Result<std::vector<std::string>> names = files.list();
   if (!names) return names.error();
+  std::erase_if(*names, [](const std::string& name) { return !is_of_rocksdb(name); });
   std::partition(names->begin(), names->end(),
                  [](const std::string& name) { return name == "CURRENT"; });
   for (const std::string& name : *names) {
@@ -109,7 +122,12 @@ Result<void> finish_quarantine(const std::string& folder) {
   if (!is_quarantine_unfinished(folder)) return {};
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
   if (!files) return files.error();
-  Result<void> done = move_files_within(**files, folder + moving_within);
+  // CURRENT moves first, so a second one is that of a map which an older release has made since.
+  std::error_code ignored;
+  const bool is_newer = fs::exists(folder + moving_within + "/CURRENT", ignored) &&
+                        fs::exists(folder + "/CURRENT", ignored);
+  Result<void> done =
+      is_newer ? Result<void>() : move_files_within(**files, folder + moving_within);
   if (done) done = keep_unless_taken(folder + moving_within, folder + kept_within);
   return done ? (*files)->sync_folder() : done;
 }

@@ -12,7 +12,7 @@
 // ending   := ".snap"                                            complete
 //           | ".snap.tmp"                                        being written from the machine
 //           | "." BYTES "-" CRC ".tmp"                           being received (20 and 10 digits)
-// mark     := "state-" GROUP (".copy" | ".split" | ".differs" | ".retired")
+// mark     := "state-" GROUP (".copy" | ".split" | ".differs" | ".retired" | ".replaced")
 #include "storage/snapshot_format.hpp"
 
 #include <algorithm>
@@ -209,7 +209,7 @@ std::string snapshot_name(GroupId group, EntryId last) {
 }
 
 std::string mark_name(GroupId group, StateMark mark) {
-  constexpr const char* endings[] = {".copy", ".split", ".differs", ".retired"};
+  constexpr const char* endings[] = {".copy", ".split", ".differs", ".retired", ".replaced"};
   const std::string number = std::to_string(group.value);
   return "state-" + std::string(number_digits - number.size(), '0') + number +
          endings[static_cast<std::size_t>(mark)];

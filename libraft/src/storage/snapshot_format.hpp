@@ -37,13 +37,14 @@ std::string received_name(GroupId group, const SnapshotInfo& info);
 
 /// What is known about a replica's state. Each is an empty file beside the snapshots.
 enum class StateMark : std::uint8_t {
-  copy,     ///< It came from a peer, and no comparison has confirmed it.
-  split,    ///< Replicas differ, and it is open which is right.
-  differs,  ///< It is wrong.
-  retired,  ///< Another group was founded on it.
+  copy,      ///< It came from a peer, and no comparison has confirmed it.
+  split,     ///< Replicas differ, and it is open which is right.
+  differs,   ///< It is wrong.
+  retired,   ///< Another group was founded on it.
+  replaced,  ///< A snapshot took its place during the present split.
 };
 inline constexpr StateMark state_marks[] = {StateMark::copy, StateMark::split, StateMark::differs,
-                                            StateMark::retired};
+                                            StateMark::retired, StateMark::replaced};
 std::string mark_name(GroupId group, StateMark mark);
 /// Absent: not the name of a mark.
 std::optional<GroupId> group_of_mark(const std::string& name);

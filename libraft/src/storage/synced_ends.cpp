@@ -7,6 +7,7 @@
 #include <system_error>
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <libraft/bytes.hpp>
@@ -65,6 +66,9 @@ Result<void> SyncedEndsWriter::begin(const std::string& folder) {
   wal_ = manifest_ = {};
   if (file_) return {};
   const std::string path = folder + "/" + std::string(synced_ends_name);
+  // A copy of the directory by hard links must not follow what is written here.
+  struct stat known {};
+  if (::lstat(path.c_str(), &known) == 0 && known.st_nlink > 1) ::unlink(path.c_str());
   file_ = FileDescriptor(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file_) return posix_error(errno, "open", path);
   return {};
