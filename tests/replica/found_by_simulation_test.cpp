@@ -10,6 +10,7 @@
 #include "replica/beginning.hpp"
 #include "replica/hand_group.hpp"
 #include "replica/host.hpp"
+#include "replica/member_search.hpp"
 
 namespace raft::replica::found_by_simulation_cases {
 namespace {
@@ -187,6 +188,22 @@ TEST_CASE("found 13: a node that is no member yet asks whom it is told to ask",
   CHECK((*log)->hard_state.term == Term{4});  // What it promised stays.
   CHECK((*log)->last == Index{has_log ? 1u : 0u});
   CHECK(node.identity.kept.joining.at(GroupId{0}) == std::vector<std::string>{"n1"});
+}
+
+// All others may have moved while the missing member was away, so that it knows none of them.
+TEST_CASE("a member that has a leader still looks for one that is missing", "[replica]") {
+  HandGroup group(3);
+  const NodeId follower = group.follower();
+  group.run_for(std::chrono::seconds(1));
+  Founding founding;
+  founding.join = {"seed:7000"};
+  replica::MemberSearch search(founding, "own:7000");
+  const core::Core& core = group.replica(follower).core();
+  const Instant now = group.node(follower).driver.time;
+  replica::Directories connected{{group.leader(), {}}};
+  CHECK(search.next(core, connected, now) == "seed:7000");
+  for (const NodeId id : group.ids()) connected[id];
+  CHECK_FALSE(search.next(core, connected, now + std::chrono::seconds(2)));
 }
 
 }  // namespace raft::replica::found_by_simulation_cases

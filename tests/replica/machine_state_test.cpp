@@ -187,7 +187,8 @@ struct World {
   bool needs_mark = false, is_marked = false, is_kept = false;
 };
 
-TEST_CASE("no sequence of ten events breaks a promise to the state machine", "[machine-state]") {
+TEST_CASE("no sequence of ten events breaks a promise to the state machine",
+          "[found-14][machine-state]") {
   const bool is_durable = GENERATE(false, true);
   const bool heals = GENERATE(false, true);
   std::vector<World> worlds{World(is_durable, heals)};

@@ -72,13 +72,13 @@ void Comparisons::state_was_copied() {
 }
 
 void Comparisons::seek_confirmation() {
-  const bool may_compare =
-      integrity_.compare && core_.membership().membership->version.library >= 2;
-  if (may_compare && marks_.contains(StateMark::copy)) confirm_after_ = core_.log().last_index();
+  if (!integrity_.compare || !marks_.contains(StateMark::copy)) return;
+  confirm_after_ = core_.log().last_index();
 }
 
 void Comparisons::maintain() {
   if (!confirm_after_ || core_.is_restoring()) return;
+  if (core_.membership().membership->version.library < 2) return;
   confirm_after_ = std::min(*confirm_after_, core_.log().last_index());
   want(*confirm_after_);
 }

@@ -53,14 +53,15 @@ std::string lines_of_damage(const std::vector<std::string>& losses) {
   return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
 }
 
-std::string advice_on_loss(const std::string& when) {
+/// `is_inherited`: the store has found what it lost when it opened after a kill.
+std::string advice_on_loss(const std::string& when, bool is_inherited) {
   const auto names = [&](const char* event) { return when.find(event) != std::string::npos; };
   if (names("full disk")) return "check every write, and leave no part of a failed one in the way";
   if (names("the middle of restore()")) {
     return "restore() must keep the old state until the new one is synced, and replace it in one "
            "step";
   }
-  if (names("a kill")) return "sync what the store finds when it opens: a kill leaves it unsynced";
+  if (is_inherited) return "sync what the store finds when it opens: a kill leaves it unsynced";
   return "raise durable_index() only after the files are synced, and the folder whose names have "
          "changed";
 }
@@ -130,6 +131,7 @@ Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
   observed_.reopened(commit.command);
   follow_durable_index();
   if (std::exchange(store_.was_killed, false)) {
+    inherited_ = committed_;
     check_image(store_.folder->after_power_cut(), store_.promised,
                 "a kill, a restart and a power cut");
   }
@@ -288,8 +290,8 @@ Result<Index> StoredMachine::check_opened(DurableStateMachine& machine, const Cr
                            lines_of_losses(crash.losses) + "  after " + crash.when +
                            ", load_meta() returns the records of " + commit_at(applied) +
                            "\n  libraft may have erased its log up to " +
-                           to_string(crash.promised) + "\n  so " + advice_on_loss(crash.when) +
-                           '\n');
+                           to_string(crash.promised) + "\n  so " +
+                           advice_on_loss(crash.when, applied < inherited_) + '\n');
   }
   check_commit(applied, observed_.state_of(machine), meta, crash);
   if (const Index durable = machine.durable_index(); durable > applied) {

@@ -112,6 +112,7 @@ class StoredMachine final : public DurableStateMachine {
   Store& store_;
   const StoreOpener open_;
   Index committed_;  ///< `applied` of the last commit() or restore().
+  Index inherited_;  ///< What this process has found in the store after a kill.
   Index reported_;   ///< By durable_index() in this process.
   /// Since the last commit, with their commands, if the store's disk fills.
   std::vector<std::pair<AppliedEntry, Bytes>> staged_;

@@ -383,11 +383,15 @@ bool Operator::was_member(NodeId id) const {
   });
 }
 
-/// Whether at least one group has had it as a member.
-bool Operator::was_member_somewhere(NodeId id) const {
-  const std::vector<GroupId> groups = world_.groups();
-  return std::any_of(groups.begin(), groups.end(), [&](GroupId group) {
-    return world_.checkers(group).was_member(id, world_.node(id).instance);
+/// All members of the group whose addresses the node got have moved, and as it is no member
+/// itself, they do not look for it. Others that join cannot help.
+bool Operator::is_misled(NodeId id, GroupId group) const {
+  const auto has_joined = [&](NodeId node) {
+    return world_.checkers(group).was_member(node, world_.node(node).instance);
+  };
+  const auto& told = world_.node(id).told_of;
+  return !has_joined(id) && !told.empty() && std::ranges::none_of(world_.ids(), [&](NodeId other) {
+    return has_joined(other) && std::ranges::count(told, world_.node(other).address) > 0;
   });
 }
 
@@ -438,7 +442,16 @@ void Operator::remove_from_all(NodeId id, const Memberships& committed) {
   bool is_out = true;
   for (const auto& [group, members] : committed) {
     turn_to(group);
-    if (is_settled(members) && members->find(id) == nullptr) continue;
+    if (is_settled(members) && members->find(id) == nullptr) {
+      // A change that is under way may make it a voter, whose data a majority then needs.
+      const NodeId leader = world_.leader(group);
+      const Node& node = world_.node(id);
+      const bool may_be_needed =
+          !leader ||
+          world_.replica(leader, group)->core().membership().membership->names(id, node.instance);
+      if (may_be_needed && !node.is_lost) is_out = false;
+      continue;
+    }
     is_out = false;
     if (!is_settled(members) || changing_.contains(group)) continue;
     // In a group where its data are intact, they may still be needed.
@@ -493,18 +506,8 @@ void Operator::tend() {
     if (was_member(id)) waiting_.erase(id);
     if (has_failed && world_.is_up(id)) world_.crash(id);
     if (erases()) bring_back(id, committed);
-    // All members whose addresses it got have moved, and as it is no member itself, they do not
-    // look for it. Others that join cannot help.
-    const auto leads_to_member = [&](const std::string& address) {
-      const std::vector<NodeId> ids = world_.ids();
-      return std::any_of(ids.begin(), ids.end(), [&](NodeId other) {
-        return world_.node(other).address == address && was_member_somewhere(other);
-      });
-    };
-    const bool asks_in_vain =
-        !was_member(id) && !node.told_of.empty() &&
-        std::none_of(node.told_of.begin(), node.told_of.end(), leads_to_member);
-    if (asks_in_vain && world_.is_up(id)) world_.stop(id);
+    const auto asks_in_vain = [&](const auto& item) { return is_misled(id, item.first); };
+    if (world_.is_up(id) && std::ranges::any_of(committed, asks_in_vain)) world_.stop(id);
     // The change that was to add the node has failed.
     if (waiting_.contains(id) && changing_.empty() && world_.is_up(id)) world_.stop(id);
     if (!world_.is_up(id)) start(id);

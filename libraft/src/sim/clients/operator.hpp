@@ -79,7 +79,7 @@ class Operator {
   void replace_damaged(NodeId id);
   /// Whether this directory was a member of every group.
   bool was_member(NodeId id) const;
-  bool was_member_somewhere(NodeId id) const;
+  bool is_misled(NodeId id, GroupId group) const;
   using Memberships = std::map<GroupId, MembershipPtr>;
   bool must_begin_anew(NodeId id, const Memberships& committed) const;
   bool is_removed(NodeId id, GroupId group, const MembershipPtr& members) const;

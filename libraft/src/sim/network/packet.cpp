@@ -33,15 +33,14 @@ std::size_t draw_bit(core::Random& dice, std::size_t bytes) {
   return byte * 8 + bit;
 }
 
-/// The order of proposals rests on TCP, which loses none without all that follow it.
+}  // namespace
+
 bool is_forwarded_command(BytesView frame) {
   if (type_of(frame) != wire::FrameType::service) return false;
   const auto message = raft::decode<ServiceMessage>(
       frame.substr(wire::frame_header_bytes), static_cast<std::uint8_t>(frame[version_offset]));
   return message && std::holds_alternative<ProposeRequest>(message->body);
 }
-
-}  // namespace
 
 std::size_t first_frame_bytes(BytesView frames) {
   return wire::frame_header_bytes + number_at(frames, length_offset);

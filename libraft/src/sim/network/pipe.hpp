@@ -34,8 +34,8 @@ class Pipe {
   bool holds_any() const { return held_ > 0; }
   /// Delivers the held packets at this instant.
   void release(Duration due);
-  /// Drops the held packets, except for the end of the connection, which a system sends again.
-  /// Returns how many were lost, and releases the rest.
+  /// Drops the held packets, except for forwarded commands and the end of the connection, which a
+  /// system sends again. Returns how many were lost, and releases the rest.
   std::size_t lose_held(Duration due);
   /// A limit on the bandwidth has ended: packets that it has delayed arrive by this instant.
   void hurry(Duration due);
