@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -84,8 +83,6 @@ class Call {
   Access& reading() { return reading(limits.timeout); }
   Access& reading(raft::Duration default_timeout);
   Access& writing();
-  /// Gives the write a session that does not depend on the prefixes which its token gains later.
-  void narrow_session(const Command& command);
 
   /// From the path, or from `?key=` where that has none.
   Bytes key() const;
@@ -107,8 +104,8 @@ class Call {
 
  private:
   void check_scope(BytesView key) const;
-  /// From Idempotency-Key. An opaque key is scoped to `used`, and a client that counts to `own`.
-  raft::Session session(std::span<const std::string> used, std::span<const std::string> own) const;
+  /// From Idempotency-Key.
+  raft::Session session() const;
 };
 
 /// The index of an entry, as the parameter or header field of that name has it.

@@ -103,11 +103,7 @@ Answer Service::serve_or_redirect(Call& call, const Route& route) {
 }
 
 boost::asio::awaitable<Replies> Service::write(Call& call, const Command& command) {
-  Access& access = call.writing();
-  // Older releases scope a session to all prefixes, and all nodes must give a retry the same one.
-  const bool has_choice = call.permit.prefixes.size() > 1 && !access.session.client.empty();
-  if (has_choice && cache_.backend().status().version.machine >= 3) call.narrow_session(command);
-  auto written = cache_.write(access, command, call.expected);
+  auto written = cache_.write(call.writing(), command, call.expected);
   std::string().swap(call.request.body);  // It may be large, and the cache has a copy now.
   return written;
 }

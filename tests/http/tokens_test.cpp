@@ -221,36 +221,20 @@ TEST_CASE("tokens with other prefixes share no Idempotency-Key", "[http][tokens]
   CHECK(client_of("all", "a3") != first);
 }
 
-// Catches a retry that is executed again because its token has gained a prefix meanwhile.
-TEST_CASE("a retry runs once although its token's other prefixes change", "[http][tokens][once]") {
+// Catches a cluster version that names sessions differently, and so forgets the stored ones.
+TEST_CASE("a retry runs once across a raise of the version", "[http][tokens][once]") {
   ServerFixture f;
   f.backend.remembers_sessions = true;
-  f.backend.state.version = {3, 3};
-  const auto pay = [&](const std::string& lines, const std::string& once,
-                       const std::string& key = "shop/paid") {
+  const std::string once = GENERATE("order-4711", "worker:1");
+  const auto pay = [&](const std::string& lines) {
     f.service.set_tokens(kv::Tokens::read(TokenFile(lines).path).value());
-    return f.client().ask("POST /v1/kv/" + key + "?op=incr HTTP/1.1\r\nHost: t\r\n" + bearer("t") +
+    return f.client().ask("POST /v1/kv/shop/paid?op=incr HTTP/1.1\r\nHost: t\r\n" + bearer("t") +
                           "Idempotency-Key: " + once + "\r\n\r\n");
   };
-  const std::string shop = "write t prefix=shop/\n";
-  const std::string carts = "write t prefix=carts/\n";
-  SECTION("with an opaque key") {
-    for (const auto& lines : {shop, shop + carts, carts + shop, shop + "write t prefix=s\n"}) {
-      CHECK(pay(lines, "order-4711").body == "1");
-    }
-  }
-  SECTION("with a client that counts, whose writes all have one session") {
-    for (const auto& lines : {shop, shop + carts, shop}) CHECK(pay(lines, "worker:1").body == "1");
-    CHECK(pay(shop + carts, "worker:2", "carts/items").body == "1");
-    CHECK(f.backend.options.back().session.client == f.backend.options.front().session.client);
-    CHECK(pay(shop, "worker:2").status == 422);
-  }
-  SECTION("but beside older releases the session is the one that they would give") {
-    f.backend.state.version = {2, 2};
-    CHECK(pay(shop + carts, "worker:1").body == "1");
-    CHECK(pay(carts + shop, "worker:1").body == "1");
-    CHECK(pay(shop, "worker:1").body == "2");
-  }
+  f.backend.state.version = {2, 2};
+  CHECK(pay("write t prefix=shop/\nwrite t prefix=carts/\n").body == "1");
+  f.backend.state.version = {3, 3};
+  CHECK(pay("write t prefix=carts/\nwrite t prefix=shop/\n").body == "1");
 }
 
 TEST_CASE("a revoked token ends its watches and long polls, and no others", "[http][tokens]") {

@@ -1,5 +1,5 @@
 // Erasing a group whose log is damaged below its records, in RocksDB's files. Catches an erased
-// group that cannot start again, and an erasure that takes the other groups with it.
+// group that cannot start again, and an erasure that loses data of other groups.
 #include <filesystem>
 
 #include "real_log.hpp"
@@ -101,7 +101,8 @@ TEST_CASE("a group with a damaged blob file is erased and begins again", "[stora
   CHECK(value_of(logs.recover(sound)).last == Index{1});
 }
 
-TEST_CASE("the erasure of a group with a damaged table leaves the others running",
+// RocksDB may compact the table at any moment, and then takes no further write of any group.
+TEST_CASE("the erasure of a group with a damaged table says what is left, and loses nothing else",
           "[storage][rocks][rot]") {
   Logs logs(300);
   logs.flip_bit_in(".sst");
@@ -113,8 +114,8 @@ TEST_CASE("the erasure of a group with a damaged table leaves the others running
     CHECK(erased.code() == Errc::corrupt);
     CHECK_THAT(erased.error().detail, Catch::Contains("the node must be replaced"));
   }
-  logs.fill(sound, 10, 1);
-  CHECK(value_of(logs.recover(sound)).last == Index{2});
+  logs.reopen();
+  CHECK(value_of(logs.recover(sound)).last == Index{1});
 }
 
 }  // namespace raft::damaged_erasure_cases

@@ -54,7 +54,11 @@ Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   if (batch.empty()) return {};
   std::optional<Error> left;
   for (int attempt = 0; attempt < 2; ++attempt) {
-    if (auto written = engine.write(batch, true); !written) return written;
+    if (auto written = engine.write(batch, true); !written) {
+      if (written.code() != Errc::corrupt) return written;
+      left = written.error();  // A compaction has met the damage, and stopped the engine.
+      break;
+    }
     left = damage_left(group, engine);
     if (!left) return {};
   }
