@@ -94,13 +94,12 @@ void MachineState::arrived(SnapshotInfo file) {
 
 void MachineState::troubled(TroubleFound trouble, bool may_heal) {
   const auto* const restoring = std::get_if<Restoring>(&condition_);
-  if (!is_damage(trouble.why)) {
-    condition_ = Failed{std::move(trouble.why)};
-  } else if (healing() != nullptr || (trouble.differs && restoring != nullptr)) {
-    return;  // That state is being replaced already.
-  } else if (trouble.differs) {
+  const bool is_damaged = is_damage(trouble.why);
+  const bool is_being_replaced = healing() != nullptr || (trouble.differs && restoring != nullptr);
+  if (is_damaged && is_being_replaced) return;
+  if (is_damaged && trouble.differs) {
     condition_ = Healing{std::move(trouble.why), Step::mark, true, !may_heal};
-  } else if (may_heal) {
+  } else if (is_damaged && may_heal) {
     Healing next{std::move(trouble.why), Step::quarantine};
     if (restoring != nullptr) next.file = restoring->file;
     condition_ = std::move(next);
