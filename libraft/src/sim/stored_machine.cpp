@@ -53,7 +53,7 @@ std::string lines_of_damage(const std::vector<std::string>& losses) {
   return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
 }
 
-/// `is_inherited`: the store has found what it lost when it opened after a kill.
+/// `is_inherited`: the store has found what it lost when it last opened.
 std::string advice_on_loss(const std::string& when, bool is_inherited) {
   const auto names = [&](const char* event) { return when.find(event) != std::string::npos; };
   if (names("full disk")) return "check every write, and leave no part of a failed one in the way";
@@ -126,12 +126,11 @@ Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
   const Result<Index> applied =
       check_opened(machine_, {"a restart", store_.promised, store_.losses});
   if (!applied) return applied.error();
-  committed_ = *applied;
+  store_.inherited = committed_ = *applied;
   const Store::Commit& commit = store_.commits[committed_];
   observed_.reopened(commit.command);
   follow_durable_index();
   if (std::exchange(store_.was_killed, false)) {
-    inherited_ = committed_;
     check_image(store_.folder->after_power_cut(), store_.promised,
                 "a kill, a restart and a power cut");
   }
@@ -291,7 +290,7 @@ Result<Index> StoredMachine::check_opened(DurableStateMachine& machine, const Cr
                            ", load_meta() returns the records of " + commit_at(applied) +
                            "\n  libraft may have erased its log up to " +
                            to_string(crash.promised) + "\n  so " +
-                           advice_on_loss(crash.when, applied < inherited_) + '\n');
+                           advice_on_loss(crash.when, applied < store_.inherited) + '\n');
   }
   check_commit(applied, observed_.state_of(machine), meta, crash);
   if (const Index durable = machine.durable_index(); durable > applied) {

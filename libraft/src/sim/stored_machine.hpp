@@ -43,7 +43,8 @@ struct Store {
   /// By `applied`; 0 is the new store. Those that a power cut has taken stay: a store that
   /// overwrites its log in place may find one of them again after the next cut.
   std::map<Index, Commit> commits;
-  Index promised;  ///< The highest durable_index() so far.
+  Index inherited;  ///< What the store held when it last opened.
+  Index promised;   ///< The highest durable_index() so far.
 };
 
 /// Makes the user's machine on the files in a folder. Errors: what that has thrown.
@@ -112,7 +113,6 @@ class StoredMachine final : public DurableStateMachine {
   Store& store_;
   const StoreOpener open_;
   Index committed_;  ///< `applied` of the last commit() or restore().
-  Index inherited_;  ///< What this process has found in the store after a kill.
   Index reported_;   ///< By durable_index() in this process.
   /// Since the last commit, with their commands, if the store's disk fills.
   std::vector<std::pair<AppliedEntry, Bytes>> staged_;
