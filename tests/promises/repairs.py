@@ -99,6 +99,10 @@ def replaced_holder(cluster):
     holder.flags.append("--hold-version=1")
     cluster.found()
     for _ in range(2):
+        # Only a leader that has heard of the hold keeps it for a removed member.
+        cluster.hand_over(other)
+        cluster.wait(lambda: "node 1 holds" in other.status().get("version_waits_for", ""),
+                     "the leader knows the hold")
         holder.stop()
         (holder.data / "identity").write_text("damage\n")
         words = [holder.binary, "replace", "--then-exit", "--node=1", f"--data={holder.data}",

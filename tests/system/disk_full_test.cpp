@@ -30,7 +30,9 @@ void wait_refusal(Cluster& cluster, int id) {
   CHECK(refused.body.find(R"("code":"storage_full")") != std::string::npos);
   CHECK(refused.body.find(R"("applied":"no")") != std::string::npos);
   CHECK(cluster.client(id).get("/livez").status == 200);
-  CHECK(cluster.client(id).get("/readyz").status == 503);
+  // The refusal may be the leader's, and come before this node has met its own full disk.
+  wait_for("the node is not ready",
+           [&] { return cluster.client(id).get("/readyz").status == 503; });
   CHECK(cluster.client(id).get("/v1/status").body.find(R"("writes_paused":true)") !=
         std::string::npos);
 }
