@@ -127,7 +127,7 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
   return change;
 }
 
-// Nobody can have looked at the data that such a member will have later.
+// No operator can have looked at the data that such a member will have later.
 void refuse_without_data(const Facts& facts, raft::NodeId id) {
   for (const raft::MemberVersion& member : facts.status.member_versions) {
     if (member.id != id) continue;

@@ -90,7 +90,7 @@ struct StateComparison {
   std::uint64_t bytes = 0;       ///< That this node has hashed.
   Duration age{0};               ///< Since it ended.
   /// Members whose state came from another member's snapshot, and that no comparison has confirmed
-  /// since. Their digests outvote nobody.
+  /// since. Their digests outvote no other member.
   std::vector<NodeId> copies{};
 };
 

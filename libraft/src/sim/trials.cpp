@@ -172,7 +172,7 @@ void Trials::stalls_source() {
   world_.node(stuck).machine_faults.hung_until = world_.now() + hours(1);
   damage_state(world_, damaged, tried_group, false);
   inquiries_.compare(leader_);
-  // Copies that no comparison has confirmed yet outvote nobody.
+  // Copies that no comparison has confirmed yet outvote no other member.
   world_.later(10 * timeout_ + seconds(2), [this] { operator_.resolve_split(tried_group); });
   require(heals(), "H6",
           node_name(damaged) + " does not heal while " + node_name(stuck) + " hangs");
