@@ -200,8 +200,12 @@ json::object disk_object(const Facts& facts) {
 // Whether requests have a good chance here.
 std::vector<Check> ready_checks(const Facts& facts) {
   const raft::Status& status = facts.status;
-  const raft::Member* own = status.membership.membership->find(status.id);
-  const bool is_waiting = own != nullptr && own->promote;
+  const raft::Membership& membership = *status.membership.membership;
+  const raft::Member* own = membership.find(status.id);
+  // Until a joint membership has ended, a new voter cannot stand in for one of the old ones.
+  const bool is_entering = membership.is_joint() && membership.is_voter(status.id) &&
+                           !std::ranges::binary_search(membership.outgoing, status.id);
+  const bool is_waiting = is_entering || (own != nullptr && own->promote);
   return {{"leader", status.leader ? "" : why_no_leader(status)},
           {"member", status.is_removed   ? "removed from the cluster"
                      : !status.is_member ? "not yet a member"

@@ -292,7 +292,10 @@ void Cluster::wait_voter(int id) {
   wait_for("node " + std::to_string(id) + " is a voter", [&] {
     if (!is_running(id)) FAIL("node " << id << " ended: " << wait_end(id));
     const std::string role = role_of(id, running().front());
-    return role == "voter" || role == "leader";
+    if (role != "voter" && role != "leader") return false;
+    // Until a joint membership has ended, the old voters need a majority of their own.
+    const HttpReply reply = client(running().front()).get("/v1/cluster");
+    return reply.status == 200 && at(reply.json(), "joint").is_null();
   });
 }
 
