@@ -64,6 +64,13 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   // A join that was interrupted may have come to nothing, so the node asks the addresses again.
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
+  if (!options_.restore.empty()) {
+    // The first index is the time of day, rounded up. That of an earlier restore must have passed.
+    asio::steady_timer pause(node_.executor(),
+                             std::chrono::microseconds(raft::skipped_indexes_min));
+    co_await pause.async_wait(asio::as_tuple(asio::deferred));
+    if (shutdown_.has_begun()) co_return std::nullopt;
+  }
   if (options_.listed() != nullptr && !options_.join_wait) co_return co_await found_or_join();
   if (!options_.join.empty()) co_return co_await join();
   if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
