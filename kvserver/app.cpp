@@ -55,10 +55,9 @@ const std::string conflict_advice =
 
 class App {
  public:
-  App(const Configuration& configuration, const Launch& launch, bool quarantines_store = false)
+  App(const Configuration& configuration, const Launch& launch)
       : options_(configuration.options),
         launch_(launch),
-        quarantines_store_(quarantines_store),
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
@@ -77,9 +76,7 @@ class App {
     watch_hangups();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code);
-      if (!is_store_damaged_ || quarantines_store_) return end(failure);
-      store_damage_ = failure;
-      return failure.exit_code;
+      return end(failure);
     }
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
@@ -89,9 +86,6 @@ class App {
     }
     return shutdown_.exit_code();
   }
-
-  /// Set if run() has ended because the store on disk is damaged. That is not logged yet.
-  const Failure& store_damage() const { return store_damage_; }
 
  private:
   // What may fail before anything runs, the cheapest first: nothing is written to a data directory
@@ -111,11 +105,15 @@ class App {
     if (launch_.replaces) {
       if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
     }
+    if (Failure failure = open_node()) return failure;
+    return open_store();
+  }
 
+  Failure open_node() {
     auto node = raft::Node::open(context_, node_options(), &legacy::converter());
     if (!node) return {exit_code_of(node.code()), node.error().detail};
     node_ = *std::move(node);
-    return open_store();
+    return {};
   }
 
   Failure read_secrets() {
@@ -192,9 +190,13 @@ class App {
     raft::DiskMapOptions options;
     options.log = log_.sink();
     auto store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);
-    is_store_damaged_ =
-        !store && (store.code() == raft::Errc::corrupt || store.code() == raft::Errc::data_missing);
-    if (is_store_damaged_ && quarantines_store_) {
+    if (!store &&
+        (store.code() == raft::Errc::corrupt || store.code() == raft::Errc::data_missing)) {
+      // Only the log tells whether there are peers, and it can be read only while no node has it
+      // open.
+      node_.reset();
+      if (!can_heal(data_)) return {exit_code_of(store.code()), store.error().detail};
+      if (Failure failure = open_node()) return failure;
       log_.warning(store.error().detail + "; the store is set aside, and this node heals");
       const auto moved = raft::quarantine_disk_map(data_ + "/kv");
       if (!moved) return {exit_code_of(moved.code()), moved.error().detail};
@@ -410,11 +412,8 @@ class App {
 
   Options options_;  // A replacement changes how the node begins.
   const Launch launch_;
-  const bool quarantines_store_;
-  bool is_store_damaged_ = false;
   bool is_accepted_ = false;  // By its cluster, if the node has asked to join.
   StoreKind store_kind_ = StoreKind::memory;
-  Failure store_damage_;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const std::size_t io_threads_ = options_.io_threads.value_or(default_io_threads(usable_cores()));
   const raft::LogWriter log_;
@@ -453,16 +452,8 @@ int run(const Configuration& configuration, const Launch& launch) {
   std::signal(SIGPIPE, SIG_IGN);
   // What clients keep here is nobody else's business, and RocksDB leaves modes to the process.
   ::umask(S_IRWXG | S_IRWXO);
-  auto app = std::make_unique<App>(configuration, launch);
-  const int code = configuration.only_checks ? app->check() : app->run();
-  const Failure damage = app->store_damage();
-  if (!damage) return code;
-  // Only the log tells whether there are peers, and it can be read only while no node has it open.
-  app.reset();
-  const Options& options = configuration.options;
-  if (can_heal(options.data)) return App(configuration, launch, /*quarantines_store=*/true).run();
-  raft::LogWriter(options.log_format, options.log_levels).error(damage.text);
-  return code;
+  App app(configuration, launch);
+  return configuration.only_checks ? app.check() : app.run();
 }
 
 }  // namespace kv
