@@ -275,16 +275,23 @@ Answer trust_replica(Service& service, Call& call) {
   const bool is_split = last && last->verdict == raft::StateComparison::Verdict::split;
   const auto settled = co_await cache.finish(call.access, cache.backend().trust(id));
   if (settled) co_return comparison_document(cache.backend().status().comparison.value());
+  if (settled.code() == raft::Errc::unknown_outcome && !call.access.is_late()) {
+    throw Problem{ProblemCode::no_quorum,
+                  "results are missing, and some members may have followed the request: look at "
+                  "their data before you name another one",
+                  Effect::unknown};
+  }
   if (settled.code() != raft::Errc::conflict) throw Refusal(settled.error(), Attempt{});
   if (!is_split) {
     throw Problem{ProblemCode::conflict,
                   "this node knows of no split, so there is nothing to settle; POST "
                   "/v1/cluster/compare gives the verdict"};
   }
-  throw Problem{ProblemCode::conflict,
-                "node " + raft::to_string(id) +
-                    " gave no digest, or another request has settled the split; /v1/status has "
-                    "the last comparison"};
+  throw Problem{
+      ProblemCode::conflict,
+      "node " + raft::to_string(id) +
+          " gave no digest, a snapshot has replaced its data during the split, or another "
+          "request has settled it; /v1/status has the last comparison"};
 }
 
 }  // namespace kv

@@ -437,8 +437,18 @@ TEST_CASE("a node is ready once the leader confirms that it is up to date", "[ht
   own.role = raft::Role::learner;
   own.promote = true;
   membership.members.push_back(own);
-  f.backend.state.membership.membership = std::make_shared<const raft::Membership>(membership);
-  CHECK(f.serve(Method::get, "/readyz").body.find("[-]member no voter yet") != std::string::npos);
+  const auto is_no_voter_yet = [&] {
+    f.backend.state.membership.membership = std::make_shared<const raft::Membership>(membership);
+    return f.serve(Method::get, "/readyz").body.find("[-]member no voter yet") != std::string::npos;
+  };
+  CHECK(is_no_voter_yet());
+  // An operator who stopped an old voter now would leave the old half without a majority.
+  membership.members.back().role = raft::Role::voter;
+  membership.members.back().promote = false;
+  membership.outgoing = {{own.id.value + 1}};
+  CHECK(is_no_voter_yet());
+  membership.outgoing.insert(membership.outgoing.begin(), own.id);
+  CHECK_FALSE(is_no_voter_yet());
 }
 
 // A client that watches from the index behind X-Raft-Index must not miss what came while the reply
@@ -616,6 +626,8 @@ TEST_CASE("a split is settled by naming the member to trust", "[http][service]")
   CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("knows of no split"));
   f.backend.state.comparison = {{41}, raft::StateComparison::Verdict::split, {{1}, {2}}};
   CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("node 2 gave no digest"));
+  f.backend.refusal = raft::Error{raft::Errc::unknown_outcome};
+  CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("before you name another one"));
   f.backend.refusal = raft::Error{raft::Errc::version_too_old};
   CHECK(code(trust(R"({"id":2})")) == "version_too_old");
   f.backend.refusal.reset();
