@@ -24,8 +24,8 @@ constexpr std::string_view level_names[] = {"linearizable", "lease", "stale"};
 
 // A client's name that no header can spell. It depends on the token's prefixes, since a repetition
 // gets the first reply and must not get one about keys that its token cannot reach.
-Bytes derived_client(const Permit& permit, std::string_view kind, std::string_view text) {
-  std::vector<std::string> prefixes = permit.prefixes;
+Bytes derived_client(std::vector<std::string> prefixes, std::string_view kind,
+                     std::string_view text) {
   std::sort(prefixes.begin(), prefixes.end());
   std::string all;
   for (const std::string& prefix : prefixes) all += std::to_string(prefix.size()) + ':' + prefix;
@@ -206,8 +206,20 @@ Access& Call::reading(raft::Duration default_timeout) {
   return access;
 }
 
-Access& Call::writing() {
-  access.session = session();
+Access& Call::writing(const Command& command) {
+  access.session = session(permit.prefixes);
+  if (permit.prefixes.size() < 2 || access.session.client.empty()) return reading();
+  std::vector<std::string> used;
+  for (const Operation& operation : command) {
+    const auto prefix = std::ranges::find_if(
+        permit.prefixes, [&](const std::string& each) { return operation.key.starts_with(each); });
+    if (prefix == permit.prefixes.end()) throw permit.refusal();
+    if (std::ranges::find(used, *prefix) == used.end()) used.push_back(*prefix);
+  }
+  raft::Session narrow = session(used);
+  if (narrow.client != access.session.client) {
+    access.former_client = std::exchange(access.session, std::move(narrow)).client;
+  }
   return reading();
 }
 
@@ -332,7 +344,7 @@ std::vector<Index> Call::known_changes() const {
 
 // CLIENT:SEQUENCE, where the name may contain colons itself. Any other key is the first and only
 // request of a client of its own. So is a quoted key, which is opaque by the IETF draft.
-raft::Session Call::session() const {
+raft::Session Call::session(const std::vector<std::string>& used) const {
   if (!request.headers.idempotency_key) return {};
   const std::string_view text = input::unquote(*request.headers.idempotency_key);
   if (text.empty()) throw bad_request("Idempotency-Key is empty; send a UUID, or CLIENT:SEQUENCE");
@@ -342,10 +354,11 @@ raft::Session Call::session() const {
       raft::parse_number(text.substr(std::min(text.size(), colon + 1))).value_or(0);
   const bool is_counted = !is_quoted && sequence > 0 && sequence <= sequence_max;
   if (!is_counted || colon == 0 || colon > client_bytes_max) {
-    return {derived_client(permit, "key", text), 1};
+    return {derived_client(used, "key", text), 1};
   }
   const std::string_view name = text.substr(0, colon);
-  return {permit.prefixes.empty() ? Bytes(name) : derived_client(permit, "name", name), sequence};
+  return {permit.prefixes.empty() ? Bytes(name) : derived_client(permit.prefixes, "name", name),
+          sequence};
 }
 
 Index parse_index(std::string_view name, std::string_view text) {

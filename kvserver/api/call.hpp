@@ -82,7 +82,7 @@ class Call {
   /// `access` with what the request says of timeout and consistency; for a write also the session.
   Access& reading() { return reading(limits.timeout); }
   Access& reading(raft::Duration default_timeout);
-  Access& writing();
+  Access& writing(const Command& command);
 
   /// From the path, or from `?key=` where that has none.
   Bytes key() const;
@@ -104,8 +104,9 @@ class Call {
 
  private:
   void check_scope(BytesView key) const;
-  /// From Idempotency-Key.
-  raft::Session session() const;
+  /// From Idempotency-Key. An opaque key is scoped to the prefixes `used`, so that it does not
+  /// depend on those which the token gains later. A client that counts has one session for all.
+  raft::Session session(const std::vector<std::string>& used) const;
 };
 
 /// The index of an entry, as the parameter or header field of that name has it.

@@ -144,7 +144,7 @@ Answer delete_prefix(Service& service, Call& call) {
   if (call.request.headers.idempotency_key) {
     throw bad_request("a prefix is deleted in several steps, without Idempotency-Key");
   }
-  const std::int64_t count = co_await service.cache().erase_prefix(call.writing(), prefix);
+  const std::int64_t count = co_await service.cache().erase_prefix(call.reading(), prefix);
   co_return json_response(200, "{\"deleted\":" + std::to_string(count) + "}\n");
 }
 

@@ -103,7 +103,7 @@ Answer Service::serve_or_redirect(Call& call, const Route& route) {
 }
 
 boost::asio::awaitable<Replies> Service::write(Call& call, const Command& command) {
-  auto written = cache_.write(call.writing(), command, call.expected);
+  auto written = cache_.write(call.writing(command), command, call.expected);
   std::string().swap(call.request.body);  // It may be large, and the cache has a copy now.
   return written;
 }

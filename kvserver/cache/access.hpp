@@ -18,6 +18,8 @@ class Access {
   // Set by the caller.
   raft::ReadLevel level = raft::ReadLevel::linearizable;
   raft::Session session;  ///< Makes a write exactly-once. An empty client: none.
+  /// For an opaque key: the client's name below cluster version 3, if that is another one.
+  raft::Bytes former_client;
   raft::Duration timeout = std::chrono::seconds(5);
   WriteOrder* order = nullptr;  ///< Null: the client has one write under way at a time.
   /// The `as_of` of the client's last operation, if that was a read whose barrier began after this

@@ -216,6 +216,7 @@ class Cache {
   void count_reads(const Shape& shape, const Replies& replies, Index entry);
   Awaitable<> mark_read_keys();
 
+  Backend::Task<bool> keeps_former_name(Access& access, const Shape& shape);
   Backend::Task<raft::Applied> submit(Access& access, Bytes command, const Shape& shape);
   Backend::Task<raft::Applied> forward(Access& access, Bytes command, raft::ProposeOptions options);
   static void count_answer(const Access& access);
@@ -237,6 +238,7 @@ class Cache {
   Index last_reader_;
   bool is_marking_ = false;
   raft::SessionPool sessions_;
+  std::optional<raft::Duration> renamed_by_;  // A log time at which version 3 was in force.
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
   Room room_;

@@ -11,8 +11,30 @@ namespace {
 
 // The cluster forgets a session in use only after so many other clients: see raft::Session.
 constexpr std::uint64_t remembered_clients = 65'536;
+constexpr auto session_lifetime = std::chrono::hours(1);
 
 }  // namespace
+
+// Below version 3 all nodes give a key its former name, and a key that was used then keeps it. An
+// empty command under that name gets the replies of the first attempt, if there was one. Otherwise
+// it takes the number, so that an attempt which is still under way there is not executed.
+Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
+  const auto is_raised = [this] { return backend_.status().version.machine >= 3; };
+  if (!is_raised() && !backend_.status().storage_full) {
+    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
+  }
+  if (!is_raised()) co_return true;
+  const State state = store_.state();
+  const raft::Duration now(static_cast<std::int64_t>(state.time));
+  if (!renamed_by_ && state.version >= 3) renamed_by_ = now;
+  if (renamed_by_ && now - *renamed_by_ > session_lifetime) co_return false;
+  raft::ProposeOptions options(raft::Session(access.former_client, 1), access.time_left());
+  options.frees_space = shape.frees_space;
+  const auto applied = co_await backend_.propose(encode(Command()), std::move(options));
+  if (!applied) co_return applied.error();
+  const auto replies = decode_replies(applied->reply);
+  co_return !replies || !replies->empty();
+}
 
 // The command must be with libraft before the caller suspends, so nothing here waits first.
 Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {

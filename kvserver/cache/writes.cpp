@@ -172,6 +172,11 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
       (shape.is_evictable && !is_known_to_fit(growth_max_of(command, shape.operations), state))) {
     co_await refuse_if_growing(access, command, shape);
   }
+  if (!access.former_client.empty()) {
+    const auto keeps = co_await keeps_former_name(access, shape);
+    if (!keeps) throw Refusal(keeps.error(), {true, access.is_late()});
+    if (*keeps) access.session.client = access.former_client;
+  }
   const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
@@ -183,6 +188,10 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
+  // See keeps_former_name(): the key has been used under another name.
+  if (replies->empty() && !access.session.client.empty()) {
+    throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
+  }
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }

@@ -221,20 +221,62 @@ TEST_CASE("tokens with other prefixes share no Idempotency-Key", "[http][tokens]
   CHECK(client_of("all", "a3") != first);
 }
 
-// Catches a cluster version that names sessions differently, and so forgets the stored ones.
-TEST_CASE("a retry runs once across a raise of the version", "[http][tokens][once]") {
+// Catches a retry that is executed again because its token has gained a prefix meanwhile, or
+// because the cluster's version has risen.
+TEST_CASE("a retry runs once although its token's other prefixes change", "[http][tokens][once]") {
   ServerFixture f;
   f.backend.remembers_sessions = true;
-  const std::string once = GENERATE("order-4711", "worker:1");
-  const auto pay = [&](const std::string& lines) {
+  f.backend.state.version = {3, 3};
+  const auto pay = [&](const std::string& lines, const std::string& once,
+                       const std::string& key = "shop/paid") {
     f.service.set_tokens(kv::Tokens::read(TokenFile(lines).path).value());
-    return f.client().ask("POST /v1/kv/shop/paid?op=incr HTTP/1.1\r\nHost: t\r\n" + bearer("t") +
+    return f.client().ask("POST /v1/kv/" + key + "?op=incr HTTP/1.1\r\nHost: t\r\n" + bearer("t") +
                           "Idempotency-Key: " + once + "\r\n\r\n");
   };
-  f.backend.state.version = {2, 2};
-  CHECK(pay("write t prefix=shop/\nwrite t prefix=carts/\n").body == "1");
-  f.backend.state.version = {3, 3};
-  CHECK(pay("write t prefix=carts/\nwrite t prefix=shop/\n").body == "1");
+  const std::string shop = "write t prefix=shop/\n";
+  const std::string carts = "write t prefix=carts/\n";
+  SECTION("with an opaque key") {
+    for (const auto& lines : {shop + carts, shop, carts + shop, shop + "write t prefix=s\n"}) {
+      CHECK(pay(lines, "order-4711").body == "1");
+    }
+    CHECK(pay(shop, "order-4712").body == "2");
+    CHECK(pay(shop + carts, "order-4712").body == "2");
+  }
+  SECTION("with a client that counts, whose writes all have one session") {
+    CHECK(pay(shop + carts, "worker:1").body == "1");
+    CHECK(pay(carts + shop, "worker:1").body == "1");
+    const std::string name = f.backend.options.back().session.client;
+    CHECK(pay(shop + carts, "worker:2", "carts/items").body == "1");
+    CHECK(f.backend.options.back().session.client == name);
+  }
+  SECTION("and an attempt under the former name is told that it is too late") {
+    CHECK(pay(shop + carts, "order-4711").body == "1");
+    f.backend.state.version = {2, 2};
+    CHECK(pay(shop + carts, "order-4711").status == 409);
+  }
+  SECTION("and a session that has begun beside older releases goes on") {
+    f.backend.state.version = {2, 2};
+    CHECK(pay(shop + carts, "worker:1").body == "1");
+    CHECK(pay(shop + carts, "order-4711").body == "2");
+    f.backend.state.version = {3, 3};
+    CHECK(pay(carts + shop, "worker:1").body == "1");
+    CHECK(pay(carts + shop, "order-4711").body == "2");
+  }
+  SECTION("and through a node that has not heard of the raise") {
+    CHECK(pay(shop + carts, "order-4711").body == "1");
+    f.backend.state.version = {2, 2};
+    f.backend.at_barrier = [&] { f.backend.state.version = {3, 3}; };
+    CHECK(pay(shop + carts, "order-4711").body == "1");
+  }
+  SECTION("at the cost of a second entry only while a former session can exist") {
+    pay(shop + carts, "first");
+    pay(shop + carts, "second");
+    CHECK(f.backend.commands.size() == 4);
+    f.backend.time += std::chrono::minutes(61);
+    f.backend.put("time", "passes");
+    CHECK(pay(shop + carts, "third").body == "3");
+    CHECK(f.backend.commands.size() == 5);
+  }
 }
 
 TEST_CASE("a revoked token ends its watches and long polls, and no others", "[http][tokens]") {
