@@ -238,6 +238,16 @@ TEST_CASE("a member that does not answer does not hold up a comparison for ever"
   CHECK(result.absent == std::vector{t.third});
 }
 
+TEST_CASE("a comparison does not wait for a member whose disk stands still", "[healing]") {
+  Texts t(false);
+  t.group.node(t.third).storage.is_stalled = true;
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.follower).compare(HandGroup::tell(told));
+  REQUIRE(
+      t.group.run_until([&] { return told->has_value(); }, t.options.timing.snapshot_patience / 2));
+  CHECK(t.status(t.follower).comparison.value().absent == std::vector{t.third});
+}
+
 TEST_CASE("a machine is not restored ahead of its log", "[healing]") {
   Texts t(true);
   t.group.node(t.follower).storage.is_stalled = true;

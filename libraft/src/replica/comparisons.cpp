@@ -225,7 +225,10 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
     send(from, DigestReply{request.index, core_.options().instance, state, value, about.is_copy,
                            is_split(), about.is_void});
   };
-  const bool is_stuck = core_.health().apply_delay >= 4 * timing_.election_timeout;
+  // An entry is applied only once it is on disk.
+  const Health health = core_.health();
+  const bool is_stuck =
+      std::max(health.apply_delay, health.sync_time) >= 4 * timing_.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
     // An older release would take a copy for a witness.
     const bool is_told = !own->second.is_copy || ports_.transport.version_with(from) >= 3;
