@@ -187,4 +187,23 @@ TEST_CASE("found 11: a learner that has just gone is not promoted", "[found-11][
   CHECK(cluster.run_until([&] { return cluster.noted(n1, NoteKind::learner_promoted); }));
 }
 
+// A replica that was removed, erased and started again at once got the log that was meant to tell
+// it of its removal. It counted as a member again halfway through, and then failed as removed.
+TEST_CASE("found 20: a removed node with an empty log is sent none", "[found-20][membership]") {
+  Setup setup;
+  setup.strangers = {n4};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  cluster.isolate(n4);
+  for (const MembershipChange& change : {adding_learners(cluster, {n4}), removing({n4})}) {
+    REQUIRE(cluster.change(n1, change));
+    cluster.settle();
+  }
+  REQUIRE(cluster.core(n1).leader_state()->peers.contains(n4));
+  cluster.heal();
+  REQUIRE(cluster.run_until([&] { return cluster.noted(n1, NoteKind::departing_released); }));
+  CHECK(cluster.core(n4).log().last_index() == Index{});
+  change_until(cluster, adding_learners(cluster, {n4}), "1 2 3 | 4 learner");
+}
+
 }  // namespace raft::test

@@ -116,6 +116,12 @@ Progress* Core::answered(const Message& message, const PeerMark& mark, Index mat
     note(NoteKind::stale_session_ignored, from);
     return nullptr;
   }
+  // A removed peer that knows of no commit has nothing to leave. It may be erased and joining
+  // again, and would take the log up to its removal for its return: see return_if_caught_up().
+  if (peer.departing && mark.commit == Index{}) {
+    peer.departing->deadline = now_;
+    return nullptr;
+  }
   peer.last_heard = now_;
   peer.heard_clock = message.clock;
   peer.is_lost = false;
