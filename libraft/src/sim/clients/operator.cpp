@@ -39,6 +39,7 @@ Founding Operator::to_join(NodeId id) const {
   for (const NodeId other : world_.ids()) {
     if (other != id) founding.join.push_back(world_.node(other).address);
   }
+  founding.wait_to_be_added = founding.join.empty();  // The only node has nobody to ask.
   return founding;
 }
 
