@@ -96,6 +96,9 @@ TEST_CASE("a leader promotes learners without being asked") {
   const std::vector<Membership> futures = changes.futures_of({present}, 0s);
   REQUIRE(futures.size() == 2);
   CHECK(futures[1].is_voter(NodeId{4}));
+  present.members.push_back(member(5, Role::learner));
+  present.members.back().promote = true;
+  CHECK(changes.futures_of({present}, 0s).size() == 4);
 }
 
 }  // namespace

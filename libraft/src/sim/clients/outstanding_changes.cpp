@@ -12,13 +12,6 @@ namespace {
 /// connection is closed after 5 s.
 constexpr Duration on_its_way_max = std::chrono::seconds(10);
 
-Membership with_all_promoted(Membership membership) {
-  for (Member& member : membership.members) {
-    if (member.promote) member.role = Role::voter;
-  }
-  return membership;
-}
-
 void add(Membership membership, std::vector<Membership>& to) {
   if (std::find(to.begin(), to.end(), membership) == to.end()) to.push_back(std::move(membership));
 }
@@ -46,8 +39,15 @@ std::vector<Membership> OutstandingChanges::futures_of(const std::vector<Members
       if (next) add(*next, futures);
     }
   }
-  const std::vector<Membership> unpromoted = futures;
-  for (const Membership& membership : unpromoted) add(with_all_promoted(membership), futures);
+  // Each learner is promoted when it has caught up, so in any order.
+  for (std::size_t at = 0; at < futures.size(); ++at) {
+    for (std::size_t member = 0; member < futures[at].members.size(); ++member) {
+      if (!futures[at].members[member].promote) continue;
+      Membership next = futures[at];
+      next.members[member].role = Role::voter;
+      add(std::move(next), futures);
+    }
+  }
   return futures;
 }
 
