@@ -229,6 +229,7 @@ void Process::tend_stopped_groups() {
       static_cast<void>(node_.disk->engine().resume());
       stopped.how.until = world_.now() + std::chrono::milliseconds(200);
     } else {
+      if (node_.disk->engine().do_syncs_lie()) thread_.fail(started.error());
       stopped.has_failed = true;
       node_.failures.erase(id);
       failed(id, started.error());

@@ -98,6 +98,8 @@ class SimulatedStorageThread {
   explicit SimulatedStorageThread(const Ports& ports) : ports_(ports) {}
 
   void submit(Item item);
+  /// A sync has failed that a real node would have left to this thread.
+  void fail(const Error& error) { final_error_ = error; }
   std::optional<Error> shortage() const;
   LogWatch& watch() { return ports_.watch; }
 
