@@ -310,9 +310,10 @@ void GroupLife::check_damage() {
     if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;
   }
-  if (!is_healing || damage.has_struck || node_.is_lost) return;
   // A state in dispute is set aside before the leader's snapshot takes its place.
-  if (world_.has_had_flaw(id_) && !replica()->core().lacks_machine()) return;
+  const bool is_replaced = world_.has_had_flaw(id_) && !replica()->core().lacks_machine();
+  damage.is_set_aside = is_healing && (damage.is_set_aside || is_replaced);
+  if (!is_healing || damage.has_struck || damage.is_set_aside || node_.is_lost) return;
   world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
                   node_name(node_.id) + " gives up a right state");
 }

@@ -21,8 +21,9 @@ struct Damage {
   /// The flaw for which the replica was taken out of service, once it has had time to store that.
   std::uint64_t known_flaw = 0;
   bool is_healing = false;
-  bool has_struck = false;  ///< At any time in this data directory.
-  bool is_trusted = false;  ///< By the operator, whose word no later damage may turn into a lie.
+  bool is_set_aside = false;  ///< In a dispute; until the healing ends, also after a restart.
+  bool has_struck = false;    ///< At any time in this data directory.
+  bool is_trusted = false;    ///< By the operator, whose word no later damage may turn into a lie.
 
   bool is_sound() const { return !is_unreadable && flaw == 0 && !is_healing; }
   std::optional<Error> error() const {
@@ -33,7 +34,8 @@ struct Damage {
 
 /// No replica of the group is damaged or heals.
 bool is_sound(const World& world, GroupId group);
-/// A running member whose state is right, a voter if there is one; 0: none.
+/// A running member that can be trusted: its state is right, and was not replaced during the
+/// dispute. A voter if there is one; 0: none.
 NodeId sound_member(const World& world, GroupId group);
 /// Whether the replica runs in a group that has the version and the voters to compare states.
 bool can_be_damaged(const World& world, NodeId id, GroupId group);
