@@ -206,4 +206,25 @@ TEST_CASE("found 20: a removed node with an empty log is sent none", "[found-20]
   change_until(cluster, adding_learners(cluster, {n4}), "1 2 3 | 4 learner");
 }
 
+// A leader that had once been removed and added again stopped as soon as it appended its second
+// removal. With two voters, the other one could never be elected.
+TEST_CASE("found 21: a removal that was undone does not commit the next one",
+          "[found-21][membership]") {
+  Setup setup;
+  setup.strangers = {n4};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  change_until(cluster, adding_learners(cluster, {n4}), "1 2 3 | 4 learner");
+  cluster.isolate(n4);
+  REQUIRE(cluster.change(n1, removing({n4})));
+  cluster.settle();
+  cluster.heal();
+  change_until(cluster, adding_learners(cluster, {n4}), "1 2 3 | 4 learner");
+  REQUIRE(cluster.change(n1, removing({n4})));
+  cluster.deliver(n1, n4);
+  REQUIRE(members(cluster, n4) == "1 2 3");
+  CHECK_FALSE(cluster.core(n4).removed());
+  CHECK(cluster.run_until([&] { return cluster.core(n4).removed(); }));
+}
+
 }  // namespace raft::test

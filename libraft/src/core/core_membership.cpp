@@ -131,6 +131,7 @@ void Core::membership_committed(const LoggedMembership& current) {
   const Membership& membership = *current.membership;
   if (membership.names(options_.id, options_.instance)) {
     if (!named_by_ && !hard_.erased) named_by_ = current.index;
+    if (removed_by_ < current.index) removed_by_.reset();  // It was added again.
   } else if (named_by_ && !membership.is_joint()) {
     removed_by_ = current.index;
   }
