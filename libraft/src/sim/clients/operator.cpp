@@ -160,7 +160,12 @@ bool Operator::can_spare(const Membership& members, NodeId id) const {
 bool Operator::has_data(const Membership& members, NodeId member, GroupId group) const {
   const Node& node = world_.node(member);
   if (node.ledger.view(group).hard_state().erased) return false;
-  if (!node.damage_of(group).is_sound()) return false;
+  // Without healing, damage in any group costs the whole directory.
+  const auto is_unfit = [&](const auto& item) {
+    return !item.second.is_sound() &&
+           (item.first == group || !world_.profile().group.integrity.heal);
+  };
+  if (std::ranges::any_of(node.damage, is_unfit)) return false;
   const auto damaged = damaged_.find(member);
   const bool is_to_be_replaced = damaged != damaged_.end() &&
                                  damaged->second.first == node.instance &&
