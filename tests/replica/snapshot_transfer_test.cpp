@@ -567,6 +567,19 @@ TEST_CASE("a sender gives the bytes that are asked for", "[SN-16][replica][snaps
   CHECK(leading.sender->transfers().at(NodeId{2}).bytes_sent == file.bytes);
 }
 
+// Would report more bytes as sent than the file has.
+TEST_CASE("bytes of an earlier file do not count for the next transfer", "[replica][snapshot]") {
+  Leading leading;
+  leading.sender->have(leading.save(11));
+  REQUIRE(leading.sender->send(leading.wanted.front()));
+  const TransferId earlier{leading.core->term(), leading.mark.session, Index{11}};
+  leading.sender->received(NodeId{2}, {earlier, 0, 1000});
+  leading.sender->have(leading.save(12));
+  REQUIRE(leading.sender->send(leading.wanted.front()));
+  leading.worker.run_all();
+  CHECK(leading.sender->transfers().at(NodeId{2}).bytes_sent == 0);
+}
+
 // The receiver then ends this transfer and is offered what there is now.
 TEST_CASE("a sender answers with nothing for a file that it does not offer",
           "[bug-25][replica][snapshot]") {

@@ -92,8 +92,9 @@ void SnapshotSender::received(NodeId from, const ChunkRequest& request) {
         Result<Bytes> read = files_.read_at(file, offset, max);
         if (read) *bytes = *std::move(read);
       },
-      [this, bytes, answer, from, offset = request.offset] {
-        if (const auto found = transfers_.find(from); found != transfers_.end()) {
+      [this, bytes, answer, from, last = request.transfer.last, offset = request.offset] {
+        const auto found = transfers_.find(from);
+        if (found != transfers_.end() && found->second.last == last && !bytes->empty()) {
           found->second.bytes_sent =
               std::max(found->second.bytes_sent, std::uint64_t{offset + bytes->size()});
         }
