@@ -312,7 +312,8 @@ void GroupLife::check_damage() {
   }
   // A state in dispute is set aside before the leader's snapshot takes its place.
   const bool is_replaced = world_.has_had_flaw(id_) && !replica()->core().lacks_machine();
-  damage.is_set_aside = is_healing && (damage.is_set_aside || is_replaced);
+  if (is_healing && is_replaced) damage.is_set_aside = true;
+  if (!is_healing && !replica()->failure()) damage.is_set_aside = false;
   if (!is_healing || damage.has_struck || damage.is_set_aside || node_.is_lost) return;
   world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
                   node_name(node_.id) + " gives up a right state");
