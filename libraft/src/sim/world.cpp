@@ -487,8 +487,8 @@ void World::back_up(NodeId id) {
     if (copied == nullptr) continue;
     if (copied->core().membership().membership->voters() == std::vector{id}) return;
   }
-  copies_.insert_or_assign(
-      id, Copy{node.process->identity()->boot, node.disk->backup(), node.ledger.views()});
+  copies_.insert_or_assign(id, Copy{node.process->identity()->boot, node.disk->backup(),
+                                    node.ledger.views(), node.erased_under});
 }
 
 // Peers notice an old copy by its boot number only if they have seen a higher one than its next
@@ -502,6 +502,7 @@ bool World::roll_back(NodeId id) {
   trace_.event(id, "is rolled back");
   node.disk->restore(copy->second.disk);
   node.ledger.views() = copy->second.views;
+  node.erased_under = copy->second.erased_under;
   node.is_lost = true;
   for (auto& [group, judged] : judged_) judged.checkers.forget(id);
   effects_.hit(Fault::rollback);

@@ -159,6 +159,7 @@ class World {
     BootNumber boot;
     Disk::Backup disk;
     Ledger::Views views;
+    std::map<GroupId, Index> erased_under;
   };
   /// The checkers' view of a group.
   struct Judged {
