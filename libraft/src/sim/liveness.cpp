@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/quorum.hpp"
+#include "replica/lifecycle/machine_state.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
@@ -320,6 +321,15 @@ void Liveness::elects() {
   if (!is_led && !has_failed() && !core_.empty() && !is_quorum(core_)) {
     bring_back_all();
     is_led = elects_soon();
+  }
+  // A leader may need voters that need its snapshot. It verifies that file only after a pause.
+  const auto has_rotten_file = [&](GroupId group) {
+    const NodeId leader = world_.leader(group);
+    return leader && world_.node(leader).has_rotten_file;
+  };
+  if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), has_rotten_file)) {
+    is_led = world_.run_until([&] { return has_leader(); },
+                              replica::lifecycle::longest_pause + snapshot_pauses * timeout_);
   }
   require(is_led, "V1", "no leader within 20 election timeouts");
 }
