@@ -68,7 +68,6 @@ endif()
 # Apart, so that it can run under ThreadSanitizer without waiting for the others.
 raft_test(storage_thread_test QUICK
   SOURCES
-    large_files_test.cpp
     storage_thread_test.cpp
     storage_thread_space_test.cpp
   USES raft_rocks raft_storage raft_protocol raft_util)

@@ -29,10 +29,6 @@ constexpr Time next_due(Time due, std::uint64_t bytes, Time now) {
   return std::max(due + time_to_grow(bytes), now - time_to_grow(std::uint64_t{4} << 20));
 }
 
-/// Larger files are deleted in pieces of this size: a sync of the log waits while the file system
-/// frees a piece.
-inline constexpr std::uint64_t freed_at_once = std::uint64_t{2} << 20;
-
 /// The files of one folder. Names are relative to it and never contain a slash. Written
 /// bytes survive a power cut once the writer was synced, and new, changed or removed names once the
 /// folder was synced. Any number of threads, as long as no two change the same file.

@@ -113,18 +113,6 @@ class PosixWriter final : public FileSystem::Writer {
   WriteBack write_back_;
 };
 
-// A sync of the log then waits for one piece at most. After an error, closing frees the rest.
-void free_in_pieces(const FileDescriptor& removed) {
-  struct stat status {};
-  // Truncating a file with another hard link would destroy that copy.
-  if (::fstat(removed.get(), &status) != 0 || status.st_nlink != 0) return;
-  for (auto bytes = static_cast<std::uint64_t>(status.st_size); bytes > freed_at_once;) {
-    bytes -= freed_at_once;
-    if (::ftruncate(removed.get(), static_cast<off_t>(bytes)) != 0) return;
-    if (::fsync(removed.get()) != 0) return;
-  }
-}
-
 struct CloseFolder {
   void operator()(DIR* folder) const { ::closedir(folder); }
 };
@@ -225,14 +213,8 @@ Result<void> PosixFiles::rename(const std::string& from, const std::string& to) 
 
 Result<void> PosixFiles::remove(const std::string& name) {
   RAFT_ASSERT(is_plain(name), name);
-  const FileDescriptor file(
-      ::openat(folder_.get(), name.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
-  if (::unlinkat(folder_.get(), name.c_str(), 0) != 0) {
-    if (errno == ENOENT) return {};
-    return posix_error(errno, "remove", path_of(name));
-  }
-  if (file) free_in_pieces(file);
-  return {};
+  if (::unlinkat(folder_.get(), name.c_str(), 0) == 0 || errno == ENOENT) return {};
+  return posix_error(errno, "remove", path_of(name));
 }
 
 Result<void> PosixFiles::sync_folder() {

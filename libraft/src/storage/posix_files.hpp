@@ -16,7 +16,7 @@ namespace raft::storage {
 inline constexpr std::array bad_block_errors{EIO, EBADMSG, EUCLEAN};
 
 /// Files are made with mode 0600. The folder is opened once: renaming or replacing it later does
-/// not affect this object. remove() frees a large file in pieces, and returns when all are free.
+/// not affect this object.
 class PosixFiles final : public FileSystem {
  public:
   /// Makes the folder, mode 0700, if it is missing. Syncs it: a killed process may have renamed a

@@ -23,6 +23,8 @@ namespace raft::storage {
 namespace {
 
 constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
+// A sync of the log waits while the file system frees a piece of this size.
+constexpr std::uint64_t freed_at_once = std::uint64_t{2} << 20;
 
 // Lets a database's tables grow at the rate of all large files. RocksDB's own limiter may leave one
 // of two waiting threads asleep for ever before 8.5.3; here no thread has to wake another.
