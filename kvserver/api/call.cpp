@@ -211,9 +211,13 @@ Access& Call::writing(const Command& command) {
   if (permit.prefixes.size() < 2 || access.session.client.empty()) return reading();
   std::vector<std::string> used;
   for (const Operation& operation : command) {
-    const auto prefix = std::ranges::find_if(
-        permit.prefixes, [&](const std::string& each) { return operation.key.starts_with(each); });
-    if (prefix == permit.prefixes.end()) throw permit.refusal();
+    // The longest, so that neither the order of the token's lines nor a wider one matters.
+    const std::string* prefix = nullptr;
+    for (const std::string& each : permit.prefixes) {
+      const bool is_longer = prefix == nullptr || each.size() > prefix->size();
+      if (is_longer && operation.key.starts_with(each)) prefix = &each;
+    }
+    if (prefix == nullptr) throw permit.refusal();
     if (std::ranges::find(used, *prefix) == used.end()) used.push_back(*prefix);
   }
   raft::Session narrow = session(used);

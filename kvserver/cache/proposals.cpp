@@ -20,7 +20,7 @@ constexpr auto session_lifetime = std::chrono::hours(1);
 // it takes the number, so that an attempt which is still under way there is not executed.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
   const auto is_raised = [this] { return backend_.status().version.machine >= 3; };
-  if (!is_raised() && !backend_.status().storage_full) {
+  if (!is_raised() && !(shape.frees_space && backend_.status().storage_full)) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
   }
   if (!is_raised()) co_return true;

@@ -236,7 +236,7 @@ TEST_CASE("a retry runs once although its token's other prefixes change", "[http
   const std::string shop = "write t prefix=shop/\n";
   const std::string carts = "write t prefix=carts/\n";
   SECTION("with an opaque key") {
-    for (const auto& lines : {shop + carts, shop, carts + shop, shop + "write t prefix=s\n"}) {
+    for (const auto& lines : {shop + carts, shop, carts + shop, "write t prefix=s\n" + shop}) {
       CHECK(pay(lines, "order-4711").body == "1");
     }
     CHECK(pay(shop, "order-4712").body == "2");
