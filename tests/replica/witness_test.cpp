@@ -59,6 +59,14 @@ TEST_CASE("a copy of a wrong state outvotes nobody, until a person decides", "[h
   CHECK(t.status(t.follower).counters.healings == 0);
 }
 
+// Catches "no effect" for a trust that the member may yet answer, and that others then follow.
+TEST_CASE("the outcome of trusting a member whose disk stands still is unknown", "[healing]") {
+  Texts t(false);
+  spread_wrong_state(t);
+  t.group.node(t.follower).storage.is_stalled = true;
+  CHECK(trust(t, t.leader, t.follower).code() == Errc::unknown_outcome);
+}
+
 TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healing]") {
   GroupOptions options = checked();
   options.retention.log_hold_bytes_max = 1;

@@ -224,8 +224,8 @@ struct DigestReply {
   enum class State : std::uint8_t {
     hashing = 1,  ///< `value` is the number of bytes so far.
     known,        ///< `value` is the digest.
-    absent,       ///< The sender has passed the entry without one.
-    healing,      ///< The sender has no state.
+    absent,   ///< The sender has passed the entry without one; or `value` is 1, and it is stuck.
+    healing,  ///< The sender has no state.
   };
 
   Index index;

@@ -238,8 +238,10 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
     answer(State::hashing, round_->own.bytes());
   } else if (core_.lacks_machine()) {
     answer(State::healing, 0);
-  } else if (request.index <= core_.applied_index() || core_.is_restoring() || is_stuck) {
+  } else if (request.index <= core_.applied_index() || core_.is_restoring()) {
     answer(State::absent, 0);
+  } else if (is_stuck) {
+    answer(State::absent, 1);
   }
 }
 
@@ -255,6 +257,7 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   const auto digest = state == State::known ? std::optional(reply.value) : std::nullopt;
   if (!testimony.digests.emplace(from, digest).second) return;
   if (state == State::healing) testimony.healing.insert(from);
+  if (state == State::absent && reply.value == 1) round_->stuck.insert(from);
   if (reply.is_copy) testimony.copies.insert(from);
   testimony.is_split = testimony.is_split || reply.is_split;
   testimony.is_void = testimony.is_void || reply.is_void;
@@ -281,9 +284,10 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
   if (settled || is_split()) is_trusted_ = has_ruled && testimony.trusted == core_.id();
   if (!testimony.trusted) return;
-  ruling_ = {
-      round.index, testimony.trusted, has_ruled,
-      testimony.digests.contains(testimony.trusted) && !testimony.digest_of(testimony.trusted)};
+  const NodeId trusted = testimony.trusted;
+  const bool is_declined = testimony.digests.contains(trusted) && !testimony.digest_of(trusted) &&
+                           !round.stuck.contains(trusted);
+  ruling_ = {round.index, trusted, has_ruled, is_declined};
   const auto own = own_digests_.find(round.index);
   if (own != own_digests_.end()) own->second.is_void = !has_ruled;
 }

@@ -86,6 +86,7 @@ class Comparisons {
     Instant begun;
     Testimony testimony{};
     std::map<NodeId, std::uint64_t> hashed{};  ///< Bytes, of the members that are not done.
+    std::set<NodeId> stuck{};  ///< Absent here, but they may yet give others a digest.
     Instant ask_at{};
     Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
