@@ -77,7 +77,7 @@ void Core::receive(const Message& message, Instant now, bool is_proven) {
     // A member with an old membership says in good faith that this node was removed: to cut the
     // connection would keep the newer one from it.
     const bool is_outdated = std::holds_alternative<Removed>(message.body) && knows(message.from);
-    if (!is_outdated) note(NoteKind::stranger_ignored, message.from);
+    if (!is_outdated) accuse(NoteKind::stranger_ignored, message.from);
     return;
   }
   // A voter grants a pre-vote without entering the candidate's term, and members that removed this
@@ -413,6 +413,11 @@ void Core::hand_out(EntryPtr entry) {
 
 void Core::note(NoteKind kind, NodeId peer, Index index) {
   ready_.notes.push_back({kind, peer, hard_.term, index});
+}
+
+void Core::accuse(NoteKind kind, NodeId peer, Index index) {
+  note(kind, peer, index);
+  ready_.accusations.push_back(ready_.notes.back());
 }
 
 }  // namespace raft::core

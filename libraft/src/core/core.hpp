@@ -225,6 +225,7 @@ class Core {
   bool is_confirmed(const Message& message) const;
   void send_confirmed();
   void note(NoteKind kind, NodeId peer = {}, Index index = {});
+  void accuse(NoteKind kind, NodeId peer, Index index = {});
   void deliver(const Message& message);
   void check_commit(const Message& message, Index before) const;
   void answer_stale_term(const Message& message);

@@ -88,6 +88,7 @@ EntryId Core::append_membership(Membership next) {
 void Core::membership_in_force_changed() {
   const LoggedMembership& current = membership();
   note(NoteKind::membership_appended, {}, current.index);
+  ready_.needs_other_peers = true;
   Leader* leader = leading();
   if (leader == nullptr) return;
   for (const Member& member : current.membership->members) {
@@ -128,6 +129,7 @@ void Core::memberships_committed_after(Index before) {
 
 void Core::membership_committed(const LoggedMembership& current) {
   note(NoteKind::membership_committed, {}, current.index);
+  ready_.needs_other_peers = true;
   const Membership& membership = *current.membership;
   if (membership.names(options_.id, options_.instance)) {
     if (!named_by_ && !hard_.erased) named_by_ = current.index;
@@ -203,6 +205,7 @@ void Core::release_departing() {
     const bool knows = peer.commit_known >= peer.departing->membership;
     if (!knows && now_ < peer.departing->deadline) return false;
     note(NoteKind::departing_released, id);
+    ready_.needs_other_peers = true;
     return true;
   });
 }

@@ -15,7 +15,7 @@ bool Core::accept_leader(const Message& message, const LeaderMark& mark) {
   // A node outside the membership may have been accepted as leader while none was heard. A member
   // replaces it.
   if (leader_ && leader_ != message.from && (knows(leader_) || !knows(message.from))) {
-    note(NoteKind::second_leader, message.from);
+    accuse(NoteKind::second_leader, message.from);
     return false;
   }
   if (leader_lost_ && leader_ == message.from) note(NoteKind::leader_found, message.from);
@@ -106,7 +106,7 @@ Progress* Core::answered(const Message& message, const PeerMark& mark, Index mat
   Leader* leader = leading();
   if (leader == nullptr) return nullptr;
   if (!is_possible(mark, match)) {
-    note(NoteKind::log_contradicted, from, std::max(mark.commit, match));
+    accuse(NoteKind::log_contradicted, from, std::max(mark.commit, match));
     return nullptr;
   }
   const auto found = leader->peers.find(from);
@@ -178,12 +178,12 @@ void Core::on(const Message& message, const AppendRejected& reply) {
   if (peer == nullptr) return;
   // See denies().
   if (!reply.rejected.value)
-    return note(NoteKind::log_contradicted, message.from, reply.hint.index);
+    return accuse(NoteKind::log_contradicted, message.from, reply.hint.index);
   if (peer->state == Progress::State::snapshot) return;
   if (reply.rejected <= peer->match) {
     // No log loses what this leader has matched. Unless the peer has just shown that it still has
     // it, and this arrived late, its disk is an old copy.
-    if (peer->shown == Index{}) note(NoteKind::entries_lost, message.from, reply.rejected);
+    if (peer->shown == Index{}) accuse(NoteKind::entries_lost, message.from, reply.rejected);
     return;
   }
   if (peer->state == Progress::State::probe && reply.rejected.next() != peer->next) return;

@@ -88,6 +88,7 @@ void Core::snapshot_failed(NodeId to, Instant now) {
   Progress* peer = find_needing_snapshot(to);
   if (peer == nullptr) return;
   note(NoteKind::snapshot_failed, to);
+  ready_.doubts_snapshot = true;
   // A peer without disk space or with a slow link would fail again: each pause is longer.
   const std::uint32_t doublings = std::min(peer->snapshot_failures++, doublings_max);
   peer->no_snapshot_before = now_ + options_.timing.election_timeout * (1u << doublings);

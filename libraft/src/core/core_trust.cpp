@@ -1,5 +1,6 @@
 // Messages that are ignored: those that only a member may send, from other nodes, and those of
-// members that contradict this node's log. The replica reads the notes and decides what follows.
+// members that contradict this node's log. The replica reads the accusations and decides what
+// follows.
 #include <algorithm>
 #include <utility>
 
@@ -70,7 +71,7 @@ bool Core::denies(const Message& message, const LeaderMark& mark, EntryId entry)
   const std::optional<Term> own = log_.term_at(entry.index);
   if (!own || *own == entry.term) return false;
   if (std::exchange(denied_in_, hard_.term) == hard_.term) {
-    note(NoteKind::log_contradicted, message.from, entry.index);
+    accuse(NoteKind::log_contradicted, message.from, entry.index);
     return true;
   }
   note(NoteKind::leader_denied, message.from, entry.index);

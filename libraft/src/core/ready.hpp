@@ -70,7 +70,7 @@ struct SoftState {
   bool operator==(const SoftState&) const = default;
 };
 
-/// Why things happened.
+/// Why things happened, for the log and the counters.
 enum class NoteKind : std::uint8_t {
   election_timeout,
   pre_campaign,
@@ -151,7 +151,12 @@ struct Ready {
   std::vector<SnapshotSend> snapshot_to;
   std::optional<SnapshotWanted> snapshot_wanted;
   std::optional<SoftState> soft_state;  ///< When it changed.
-  std::vector<Note> notes;
+  /// Of the notes stranger_ignored, second_leader, entries_lost and log_contradicted: the peer's
+  /// connection must end, or the replica fail.
+  std::vector<Note> accusations;
+  bool needs_other_peers = false;    ///< The set of nodes to stay connected with may have changed.
+  bool doubts_snapshot = false;      ///< A transfer has failed, perhaps for this node's file.
+  std::vector<Note> notes;           ///< Nothing depends on them.
   std::optional<Handover> handover;  ///< That has begun; for the log.
 };
 

@@ -351,6 +351,9 @@ void Replica::run_completions(std::size_t bytes_max) {
 
 void Replica::carry_out(core::Ready& ready) {
   for (const core::Note& note : ready.notes) observe(note);
+  if (ready.needs_other_peers) ports_.driver.membership_changed();
+  if (ready.doubts_snapshot) snapshots_.verify_newest();
+  for (const core::Note& accusation : ready.accusations) act_on(accusation);
   if (ready.handover) {
     RAFT_LOG(ports_.log, warning,
              "handing leadership over to node " + to_string(ready.handover->to) + ": " +
@@ -490,19 +493,27 @@ void Replica::observe(const core::Note& note) {
     case NoteKind::became_leader:
       ++counters_.elections_won;
       break;
-    case NoteKind::membership_appended:
-    case NoteKind::membership_committed:
-    case NoteKind::departing_released:
-      ports_.driver.membership_changed();
-      break;
     case NoteKind::stepped_down_without_quorum:
       RAFT_LOG(ports_.log, warning,
                "no longer leading: no majority has answered for " +
                    in_milliseconds(options_.timing.election_timeout));
       return;
-    case NoteKind::snapshot_failed:
-      snapshots_.verify_newest();
+    case NoteKind::leader_denied:
+      RAFT_LOG(ports_.log, error,
+               "node " + to_string(note.peer) + " leads, but lacks entry " + to_string(note.index) +
+                   ", which is committed here, and is told so");
+      return;
+    default:
       break;
+  }
+  RAFT_LOG(ports_.log, debug, "term " + to_string(note.term) + ": " + describe(note));
+}
+
+// --- the end ---
+
+void Replica::act_on(const core::Note& note) {
+  using core::NoteKind;
+  switch (note.kind) {
     case NoteKind::stranger_ignored:
       return disconnect_stranger(note.peer,
                                  "it is not a member, but sent a message that only members send");
@@ -516,18 +527,10 @@ void Replica::observe(const core::Note& note) {
       return contradicted(note.peer, "has another log than this node at " + to_string(note.index) +
                                          ", where only one can have been committed: one of the two "
                                          "has lost what was on its disk");
-    case NoteKind::leader_denied:
-      RAFT_LOG(ports_.log, error,
-               "node " + to_string(note.peer) + " leads, but lacks entry " + to_string(note.index) +
-                   ", which is committed here, and is told so");
-      return;
     default:
-      break;
+      RAFT_ASSERT(false, "this note accuses nobody");
   }
-  RAFT_LOG(ports_.log, debug, "term " + to_string(note.term) + ": " + describe(note));
 }
-
-// --- the end ---
 
 /// Keeps the connection if another group needs it.
 void Replica::disconnect_stranger(NodeId peer, const std::string& why) {

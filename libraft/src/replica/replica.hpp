@@ -151,6 +151,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void no_entries_to_apply(const core::LogFetch& wanted, const Error& error);
   void soft_state_changed(const core::SoftState& soft);
   void observe(const core::Note& note);
+  void act_on(const core::Note& note);
   void fail_if_removed();
   void fail_if_too_old();
   void out_of_memory();
