@@ -306,7 +306,9 @@ void GroupLife::check_damage() {
     damage.has_struck = true;
   }
   const bool is_healing = replica()->is_healing();
-  if (std::exchange(damage.is_healing, is_healing) && !is_healing && flaw == 0) {
+  const bool is_healed = std::exchange(damage.is_healing, is_healing) && !is_healing;
+  if (is_healed) damage.is_healed_wrongly = flaw != 0;
+  if (is_healed && flaw == 0) {
     if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;
   }

@@ -323,11 +323,13 @@ void Liveness::elects() {
     is_led = elects_soon();
   }
   // A leader may need voters that need its snapshot. It verifies that file only after a pause.
-  const auto has_rotten_file = [&](GroupId group) {
+  const auto sends_rotten_file = [&](GroupId group) {
     const NodeId leader = world_.leader(group);
-    return leader && world_.node(leader).has_rotten_file;
+    if (!leader || !world_.node(leader).has_rotten_file) return false;
+    return std::ranges::any_of(world_.replica(leader, group)->core().leader_state()->peers,
+                               [](const auto& peer) { return peer.second.snapshot_failures > 0; });
   };
-  if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), has_rotten_file)) {
+  if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), sends_rotten_file)) {
     is_led = world_.run_until([&] { return has_leader(); },
                               replica::lifecycle::longest_pause + snapshot_pauses * timeout_);
   }

@@ -48,6 +48,8 @@ struct Node {
   std::shared_ptr<DiskWeather> disk_weather = std::make_shared<DiskWeather>();
   Duration paused_until{0};  ///< Handles no event before.
   Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.
+  Duration last_start{-1};   ///< Of a group.
+  Duration starts_until{0};  ///< Its loop is held by the syncs of that start.
   /// After a jump of its clock: the next tick notices it, and the turn behind that may be late.
   unsigned ticks_after_jump = 0;
 

@@ -170,6 +170,7 @@ Result<void> Process::start(const Founding& founding) {
 }
 
 Result<void> Process::start_group(GroupId id, const Founding& founding) {
+  node_.last_start = world_.now();
   // The user deletes the store of a durable machine after the erasure of its log.
   if (const DiskView& log = node_.ledger.view(id);
       log.hard_state().erased && log.last() == EntryId{}) {

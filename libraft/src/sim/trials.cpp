@@ -217,10 +217,13 @@ void Trials::copies_wrong_state() {
     operator_.take_snapshot(leader_);
     world_.run_for(seconds(1));
   }
+  world_.node(absent).damage[tried_group].is_healed_wrongly = false;
   operator_.start(absent);
   const Duration end = world_.now() + 100 * timeout_ + seconds(60);
   while (!is_sound(world_, tried_group) && world_.now() < end && !world_.checkers().violation()) {
     world_.run_for(seconds(1));
+    require(!must_heal || !world_.node(absent).damage_of(tried_group).is_healed_wrongly, "H8",
+            node_name(absent) + " heals from a state that was wrong before it asked");
     operator_.resolve_split(tried_group);
     compares();
   }

@@ -31,7 +31,7 @@ class Trials {
   void deserts_leader();        ///< V18: a leader whose followers stop the group steps down.
   void stalls_source();         ///< H6: a replica heals although one sound member hangs.
   void leaves_one_learner();    ///< H7: the voters heal from a learner.
-  void copies_wrong_state();    ///< H3, H5: a wrong state and its copy do not win.
+  void copies_wrong_state();    ///< H3, H5, H8: a wrong state and its copy do not win.
   void restarts_wrong_state();  ///< H4: a restart does not undo a verdict.
   void waits_for_election();    ///< V20: requests are served soon after an election.
   void counts_messages();       ///< V21: a write costs a few messages for each follower.

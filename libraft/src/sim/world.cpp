@@ -113,6 +113,7 @@ void World::charge(Node& node, Call&& call) {
     const Duration begun = std::max(node.held_until, now());
     node.held_until = begun + node.disk_weather->latency(begun, disk_random_, effects_);
   }
+  if (node.last_start == now()) node.starts_until = node.held_until;
   const std::uint64_t applies = node.process->applied() - applies_before;
   if (applies == 0) return;
   const Duration each = microseconds(job_random_.between(1, 300));
@@ -400,7 +401,7 @@ void World::end_life(Node& node) {
   node.process.reset();
   node.new_failures.clear();
   node.paused_until = Duration{0};
-  node.held_until = Duration{0};
+  node.held_until = node.starts_until = Duration{0};
   node.ticks_after_jump = 0;
   if (life_ended) life_ended(node.id);
 }

@@ -48,12 +48,12 @@ void Calls::life_ended(NodeId node) {
   }
 }
 
-// A process runs nothing while it waits for a stalled disk on its loop, as to start a group.
+// A process runs nothing while the start of a group waits for a stalled disk.
 std::string Calls::unanswered() const {
   std::string text;
   for (const auto& [number, call] : waiting_) {
     const Node& node = world_.node(call.node);
-    if (std::min(node.held_until, node.disk_weather->stalled_until) > world_.now()) continue;
+    if (std::min(node.starts_until, node.disk_weather->stalled_until) > world_.now()) continue;
     if (!text.empty()) text += "; ";
     text += std::string(call.what) + " of node " + to_string(call.node);
   }
