@@ -407,12 +407,12 @@ class Node {
   }
 
   /// Deletes the log and the snapshots of a group that does not run; the store of a durable machine
-  /// is the caller's to delete afterwards. The group can then begin anew on this node, in any way
-  /// of Founding. A small record of its votes stays, so that this is safe even for a member. After
-  /// a crash the log is whole or erased; stored_groups() tells which. Blocks, so do not call it on
-  /// the executor. A group without data is no error. Errors: invalid_argument (the group runs),
-  /// busy (it is being erased), corrupt (its vote cannot be read), newer_format, storage_full,
-  /// storage_failed, stopped.
+  /// is the caller's to delete afterwards. The group can then begin anew on this node, unless
+  /// that would found it alone. A small record of its votes stays, so that this is safe even for a
+  /// member. After a crash the log is whole or erased; stored_groups() tells which. Blocks, so do
+  /// not call it on the executor. A group without data is no error. Errors: invalid_argument (the
+  /// group runs), busy (it is being erased), corrupt (its vote cannot be read), newer_format,
+  /// storage_full, storage_failed, stopped.
   Result<void> erase_group(GroupId id);
 
   /// For a group that has lost its majority for good: founds the group `fresh`, of this node alone,

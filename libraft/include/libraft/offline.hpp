@@ -75,7 +75,8 @@ inline constexpr std::uint64_t skipped_indexes_min = std::uint64_t{1} << 20;
 /// Call it after recover() for each group whose clients see indexes, for example as versions or
 /// fencing tokens: the lost nodes may have given out indexes after the survivor's last one. Applies
 /// the whole log to the machine, writes a snapshot, and moves the log to the time of day in
-/// microseconds, as Founding::backup does. Returns that index.
+/// microseconds, as Founding::backup does. Returns that index. It is rounded up to a multiple of
+/// `skipped_indexes_min`, so two clusters that begin on one state must begin 1.05 s apart.
 ///
 /// `machine` is as start_group() takes it; the node then starts with a new one. The disk needs room
 /// for a snapshot. After a crash the call may be repeated. Errors: as inspect(); conflict: the

@@ -130,7 +130,8 @@ class DurableStateMachine : public StateMachine {
   ///
   /// storage_full: nothing was written and all changes are still staged. The call is repeated after
   /// a pause, with these records and perhaps more. Until it succeeds apply() and reads may be
-  /// called, but not capture(). Any other error stops the replica.
+  /// called, but not capture(). corrupt starts healing, where that is possible. Any
+  /// other error stops the replica.
   virtual Result<void> commit(Index applied, std::span<const MetaRecord> meta) = 0;
 
   /// All records kept, in any order. Called at the start, when the store is at
