@@ -56,8 +56,8 @@ def measure_kvserver(binary: str, seconds: int) -> Results:
             yield (WRITES.format(writers), "kvserver",
                    wrk("write", side_by_side.WRITTEN_KEYS, writers))
         yield READS, "kvserver", wrk("read", side_by_side.READ_KEYS, 64)
-        yield (PIPELINED_WRITES, "kvserver, pipeline",
-               http1("/v1/kv/k1", "-m64", "-H", ":method: PUT", body=VALUE))
+        # h2load does not pipeline requests that have a body.
+        yield PIPELINED_WRITES, "kvserver, pipeline", http1(f"/set?key=k1&value={VALUE}", "-m64")
         yield PIPELINED_READS, "kvserver, pipeline", http1("/v1/kv/k1", "-m64")
         keys = [f"k{number}" for number in range(64)]
         batch = json.dumps([{"op": "put", "key": key, "value": VALUE} for key in keys])
