@@ -189,7 +189,7 @@ TEST_CASE("found 11: a learner that has just gone is not promoted", "[found-11][
 
 // A replica that was removed, erased and started again at once got the log that was meant to tell
 // it of its removal. It counted as a member again halfway through, and then failed as removed.
-TEST_CASE("found 20: a removed node with an empty log is sent none", "[found-20][membership]") {
+TEST_CASE("found 24: a removed node with an empty log is sent none", "[found-24][membership]") {
   Setup setup;
   setup.strangers = {n4};
   Cluster cluster(setup);
@@ -208,8 +208,8 @@ TEST_CASE("found 20: a removed node with an empty log is sent none", "[found-20]
 
 // A leader that had once been removed and added again stopped as soon as it appended its second
 // removal. With two voters, the other one could never be elected.
-TEST_CASE("found 21: a removal that was undone does not commit the next one",
-          "[found-21][membership]") {
+TEST_CASE("found 25: a removal that was undone does not commit the next one",
+          "[found-25][membership]") {
   Setup setup;
   setup.strangers = {n4};
   Cluster cluster(setup);

@@ -45,7 +45,7 @@ struct Target {
   HandTransport outbox;
   HandWorker worker;
   HandDriver driver;
-  SerialQueue queue{worker, true};
+  SerialQueue queue{worker};
   std::optional<bool> ended;
   core::SnapshotWanted ended_for;
   SnapshotReceiver receiver{NodeId{2},

@@ -304,12 +304,17 @@ void Core::heartbeat_if_due() {
   Leader& leader = *leading();
   const bool renews_lease = options_.lease_reads && serves_reads() && !leader.reads.under_way() &&
                             !leader.lease.is_given_up();
-  for (auto& [id, peer] : leader.peers) {
-    const bool due = now_ - peer.last_sent >= options_.timing.heartbeat;
-    if (due && renews_lease && !leader.reads.under_way()) leader.reads.begin(hard_.commit, now_);
+  const auto is_due = [&](const auto& item) {
+    return now_ - item.second.last_sent >= options_.timing.heartbeat;
+  };
+  // All peers get the round at once, since reads may have to wait for its end.
+  const bool begins_round = renews_lease && std::ranges::any_of(leader.peers, is_due);
+  if (begins_round) leader.reads.begin(hard_.commit, now_);
+  for (auto& item : leader.peers) {
+    auto& [id, peer] = item;
     // A commit index that no append has carried is sent within a tick.
     const bool has_news = std::min(hard_.commit, peer.shown) > peer.commit_sent;
-    if (due || has_news) send_heartbeat(id, peer);
+    if (begins_round || is_due(item) || has_news) send_heartbeat(id, peer);
   }
   if (renews_lease) confirm_read_round();  // A single voter asks nobody else.
 }

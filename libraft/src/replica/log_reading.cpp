@@ -55,7 +55,9 @@ void Replica::read_entries(Ticket ticket) {
   const LogRead& read = std::get<LogRead>(callers_.at(ticket).request);
   const auto end = [this, ticket, read](const Result<void>& result) {
     if (!result && result.code() == Errc::compacted) {
-      read.page->next = std::max(read.known->after, core_.log().base().last.index).next();
+      // The disk may have compacted more than the core has heard of.
+      read.page->next =
+          std::max({read.known->after, core_.log().base().last.index, read.from}).next();
     }
     answer(ticket, result ? Result<Applied>(Applied{}) : result.error());
   };

@@ -83,7 +83,7 @@ Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog rec
       options_(options),
       ports_(ports),
       core_(core_options(self, options), {std::move(recovered), first.applied}, ports.driver.now()),
-      files_queue_(ports.worker, /*may_block=*/true),
+      files_queue_(ports.worker),
       machine_(std::move(machine), std::move(first.condition), *this, ports, files_queue_),
       sender_(transfer_limits(options), core_, ports.transport, options.group, ports.worker,
               ports.driver, ports.files),
@@ -244,7 +244,7 @@ void Replica::tick() try {
 
 void Replica::maintain_version() {
   const MembershipPtr membership = core_.membership().membership;
-  versions_.ask(*membership, now());
+  if (versions_.ask(*membership, now())) wake();
   if (!leads()) return;
   const ClusterVersion agreed = versions_.agreed(*membership);
   if (agreed == membership->version || !core_.raise_version(agreed, now())) return;

@@ -1,9 +1,7 @@
-// Runs jobs one after the other: those that may block on a worker, the others on the caller's
-// thread.
+// Runs jobs on a worker, one after the other.
 #pragma once
 
 #include <deque>
-#include <utility>
 
 #include "replica/ports.hpp"
 #include "util/unique_function.hpp"
@@ -14,14 +12,10 @@ class SerialQueue {
  public:
   using Function = util::UniqueFunction<void()>;
 
-  /// `may_block`: jobs given to run() may block.
-  SerialQueue(Worker& worker, bool may_block) : worker_(worker), may_block_(may_block) {}
+  explicit SerialQueue(Worker& worker) : worker_(worker) {}
 
-  /// `done` runs after `job`, on the replica's thread. If the job does not block, and no blocking
-  /// one is ahead of it, both have run when the call returns.
-  void run(Function job, Function done) { add({std::move(job), std::move(done), may_block_}); }
-  /// The same for a job that may block, whatever `may_block` says.
-  void run_on_worker(Function job, Function done) { add({std::move(job), std::move(done), true}); }
+  /// `done` runs after `job`, on the replica's thread.
+  void run(Function job, Function done);
 
   bool is_idle() const { return !running_; }
 
@@ -29,14 +23,11 @@ class SerialQueue {
   struct Item {
     Function job;
     Function done;
-    bool may_block;
   };
 
-  void add(Item item);
   void start_next();
 
   Worker& worker_;
-  const bool may_block_;
   std::deque<Item> waiting_;
   bool running_ = false;
 };

@@ -34,6 +34,8 @@ bool Replica::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || membership.version.library < 2) return false;
+  // Its answers would be dropped, and the first read after the sleep would wait for a heartbeat.
+  if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
   for (const auto& [id, peer] : leader.peers) {
     const Member* const member = membership.find(id);

@@ -60,7 +60,7 @@ Versions::Versions(NodeId id, InstanceId instance, const GroupOptions& options,
       transport_(transport),
       connected_(connected) {}
 
-void Versions::ask(const Membership& membership, Instant now) {
+bool Versions::ask(const Membership& membership, Instant now) {
   for (auto& [id, hold] : holds_) {
     const bool is_removed = membership.find(id) == nullptr;
     hold.removed_at = is_removed ? std::optional(hold.removed_at.value_or(now)) : std::nullopt;
@@ -68,6 +68,7 @@ void Versions::ask(const Membership& membership, Instant now) {
   std::erase_if(holds_, [&](const auto& item) {
     return now - item.second.removed_at.value_or(now) > hold_outlasts_member;
   });
+  bool has_asked = false;
   for (const Member& member : membership.members) {
     if (member.id == id_ || transport_.version_with(member.id) < 2) continue;
     Peer& peer = peers_[member.id];
@@ -75,7 +76,9 @@ void Versions::ask(const Membership& membership, Instant now) {
     ++peer.unanswered;
     peer.ask_again_at = now + pause_between_version_requests;
     transport_.send(group_, ServiceMessage{id_, member.id, VersionRequest{}});
+    has_asked = true;
   }
+  return has_asked;
 }
 
 void Versions::answer(NodeId to, const Health& health, bool is_full) {

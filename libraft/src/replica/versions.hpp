@@ -40,7 +40,8 @@ class Versions {
 
   /// Asks the members that have not answered yet, or all with GroupOptions::probe_members. To be
   /// called now and then.
-  void ask(const Membership& membership, Instant now);
+  /// Returns whether it has queued a request.
+  bool ask(const Membership& membership, Instant now);
   void answer(NodeId to, const Health& health, bool is_full);
   void answered(NodeId from, const VersionReply& reply);
   /// The connection to the peer has ended, or was replaced.

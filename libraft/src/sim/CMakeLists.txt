@@ -28,7 +28,16 @@ raft_layer(sim TOGETHER
     clients/outstanding_changes.cpp
     clients/register_search.cpp
     clients/status_check.cpp
+    disk.cpp
     disk_faults.cpp
+    drills/at_rest.cpp
+    drills/drill.cpp
+    drills/drills.cpp
+    drills/members.cpp
+    drills/mistakes.cpp
+    drills/outsider.cpp
+    drills/requests.cpp
+    drills/strangers.cpp
     events.cpp
     faults/action.cpp
     faults/damage.cpp
@@ -65,5 +74,6 @@ raft_layer(sim TOGETHER
     stored_machine.cpp
     transport/connection.cpp
     trials.cpp
+    voice.cpp
     world.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -5,6 +5,7 @@
 #include "sim/disk_faults.hpp"
 #include "sim/simulated_engine.hpp"
 #include "sim/simulated_files.hpp"
+#include "storage/identity.hpp"
 
 namespace raft::sim {
 
@@ -22,6 +23,9 @@ class Disk {
   SimulatedFiles& files() { return files_; }
   /// The data directory itself, with the identity.
   SimulatedFiles& root() { return root_; }
+
+  /// Begins a life of the node as a real start does. `fresh`: the instance of a new directory.
+  Result<storage::IdentityFile> open_directory(NodeId node, InstanceId fresh);
 
   /// Draws what a power cut leaves of the un-synced data, and starts the disk again. Without
   /// power_off() before, this is the power cut. Returns how many batches of the engine are lost.

@@ -21,6 +21,7 @@ void DiskFaults::forget() {
   changes_left_.reset();
   writes_left_.reset();
   syncs_left_.reset();
+  operations_left_.reset();
 }
 
 void DiskFaults::begin_life() { errors_ = {}; }
@@ -37,11 +38,15 @@ void DiskFaults::power_on() {
   ++life_;
 }
 
-Result<void> DiskFaults::allow(DiskOperation operation, const std::string& name) {
+Result<void> DiskFaults::allow(DiskOperation operation, const std::string& name, bool is_of_log) {
   const bool changes = operation != DiskOperation::read;
   if (is_observed_ && !changes) return {};
   if (powered_ && changes && is_due(changes_left_)) powered_ = false;
   if (!powered_) return Error{Errc::storage_failed, name + ": the power is off"};
+  if (!(spares_log_ && is_of_log) && is_due(operations_left_)) {
+    return met(operation == DiskOperation::rename ? DiskOperation::write : operation,
+               name + ": I/O error");
+  }
 
   switch (operation) {
     case DiskOperation::read:

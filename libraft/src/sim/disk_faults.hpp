@@ -49,6 +49,11 @@ class DiskFaults {
     syncs_left_ = syncs;
     later_syncs_lie_ = later_lie;
   }
+  /// The same for an operation of any kind; `of_files`: those of the log do not count.
+  void fail_operation_after(std::uint64_t operations, bool of_files) {
+    operations_left_ = operations;
+    spares_log_ = of_files;
+  }
   bool do_later_syncs_lie() const { return later_syncs_lie_; }
   void set_reads_fail(bool fail) { reads_fail_ = fail; }
   /// While checkers look at the disk, they can read all that is on it.
@@ -67,7 +72,7 @@ class DiskFaults {
   std::uint64_t syncs() const { return syncs_; }
 
   /// To be asked before each operation on what `name` says. Errors: storage_full, storage_failed.
-  Result<void> allow(DiskOperation operation, const std::string& name);
+  Result<void> allow(DiskOperation operation, const std::string& name, bool is_of_log = false);
 
  private:
   Error met(DiskOperation operation, const std::string& what);
@@ -80,6 +85,8 @@ class DiskFaults {
   std::optional<std::uint64_t> changes_left_;
   std::optional<std::uint64_t> writes_left_;
   std::optional<std::uint64_t> syncs_left_;
+  std::optional<std::uint64_t> operations_left_;
+  bool spares_log_ = false;
   bool later_syncs_lie_ = false;
   std::array<std::uint64_t, static_cast<std::size_t>(DiskOperation::count_)> errors_{};
   std::uint64_t changes_ = 0;

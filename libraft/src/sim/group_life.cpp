@@ -243,6 +243,11 @@ void GroupLife::stepped() {
   follow_phases();
 }
 
+void GroupLife::check_turn_ended() {
+  if (!replica() || replica()->failure() || !replica()->core().has_ready()) return;
+  world_.violated(id_, "V25", node_name(node_.id) + " has work left, and asks for no turn");
+}
+
 void GroupLife::follow_phases() {
   const core::Core& core = replica()->core();
   const Membership& members = *core.membership().membership;
@@ -307,7 +312,10 @@ void GroupLife::check_damage() {
   }
   const bool is_healing = replica()->is_healing();
   const bool is_healed = std::exchange(damage.is_healing, is_healing) && !is_healing;
-  if (is_healed) damage.is_healed_wrongly = flaw != 0;
+  // The leader's snapshot, which takes the place of the log too, is no healing but a copy.
+  const core::Core& core = replica()->core();
+  const bool has_kept_log = core.log().base().last.index < core.applied_index();
+  if (is_healed) damage.is_healed_wrongly = flaw != 0 && has_kept_log;
   if (is_healed && flaw == 0) {
     if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;
@@ -425,7 +433,7 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
 
 void GroupLife::flush_if_wanted() {
   if (!flushed_ || !flushed_->take_flush_wanted()) return;
-  const Duration delay = std::chrono::milliseconds(world_.job_random().between(1, 60));
+  const Duration delay = std::chrono::milliseconds(world_.jobs().random.between(1, 60));
   later(delay, [this] {
     if (const auto flushed = flushed_->flush(); !flushed)
       node_.process->host().failed(id_, flushed.error());

@@ -70,6 +70,8 @@ class GroupLife final : private replica::Worker {
   void tick();
   /// After each step, before callers get its results.
   void stepped();
+  /// V25: its process has no further turn to take.
+  void check_turn_ended();
   /// Schedules a flush if the machine's request_durable() was called.
   void flush_if_wanted();
   /// Its node was shut down in order.

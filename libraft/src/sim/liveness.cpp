@@ -6,6 +6,7 @@
 
 #include "core/quorum.hpp"
 #include "replica/lifecycle/machine_state.hpp"
+#include "sim/drills/drills.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
@@ -107,9 +108,21 @@ void Liveness::judge() {
   if (profile.fills_leader) fills_leader();
   idles();
   if (profile.takes_snapshots) takes_snapshots();
-  if (profile.has_trial && core_.empty() && !has_failed()) {
-    Trials(world_, operator_, clients_.front().inquiries()).run_one();
+  if (!has_failed()) drills_and_trial();
+}
+
+void Liveness::drills_and_trial() {
+  if (!core_.empty()) {
+    bring_back_all();
+    elects();
+    converges();
   }
+  Inquiries& inquiries = clients_.front().inquiries();
+  Drill drill(world_, operator_, inquiries);
+  if (!has_failed()) drills::run_some(drill);
+  if (has_failed()) return;
+  world_.profile().has_trial ? Trials(world_, operator_, inquiries).run_one()
+                             : drills::contradicts(drill);
 }
 
 // --- H2, H5 ---

@@ -67,6 +67,7 @@ class Liveness {
   void settle();
   void bring_up();
   void bring_back_all();
+  void drills_and_trial();
   bool has_leader() const;
   bool writes_something(Duration at_most);
   bool has_converged() const;

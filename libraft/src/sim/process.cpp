@@ -21,7 +21,7 @@ std::string text_of(GroupId group, std::string text) {
 class Process::WatchedHost final : public replica::Host {
  public:
   explicit WatchedHost(Process& process)
-      : Host(process, process, process.log()), process_(process), world_(process.world_) {}
+      : Host(process, process, process.voice_.log()), process_(process), world_(process.world_) {}
 
   Hello hello(Purpose purpose, NodeId target) override {
     Hello own = Host::hello(purpose, target);
@@ -56,7 +56,9 @@ class Process::WatchedHost final : public replica::Host {
 
   void received(GroupId id, Message message) override {
     GroupLife* const group = process_.group(id);
-    if (group == nullptr || !group->replica()) return;
+    if (group == nullptr || !group->replica() || !world_.has(message.from)) {
+      return Host::received(id, message);
+    }
     world_.trace().event(process_.node_.id, "gets",
                          {message.from.value, message.term.value, message.body.index()},
                          [&] { return text_of(id, describe(message)); });
@@ -96,7 +98,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
  public:
   explicit WatchedTransport(Process& process)
       : SimulatedTransport(process.world_.network(), process, process.node_.id,
-                           process.node_.address, *process.host_),
+                           process.node_.address, *process.host_, {}, process.voice_.log()),
         process_(process) {}
 
   void send(GroupId group, const Message& message) override {
@@ -105,6 +107,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
                                   {message.to.value, message.term.value, message.body.index()},
                                   [&] { return text_of(group, describe(message)); });
     process_.groups_.at(group)->sends(message);
+    process_.has_unsent_ = true;
     SimulatedTransport::send(group, message);
   }
   void send(GroupId group, const ServiceMessage& message) override {
@@ -112,11 +115,17 @@ class Process::WatchedTransport final : public SimulatedTransport {
     GroupLife* const life = process_.group(group);
     if (life != nullptr && !std::holds_alternative<NodeHeartbeat>(message.body))
       life->sends(message);
+    process_.has_unsent_ = true;
     SimulatedTransport::send(group, message);
   }
   void send_bulk(GroupId group, const ServiceMessage& message) override {
     process_.groups_.at(group)->sends(message);
+    process_.has_unsent_ = true;
     SimulatedTransport::send_bulk(group, message);
+  }
+  void flush() override {
+    process_.has_unsent_ = false;
+    SimulatedTransport::flush();
   }
   void disconnect(NodeId peer, const std::string& why) override {
     process_.world_.trace().event(process_.node_.id, "disconnects", {peer.value},
@@ -136,7 +145,7 @@ Process::Process(World& world, Node& node)
       life_(node.lives),
       thread_({world.events(), *this, *node.disk, node.disk_weather, node.ledger,
                world.disk_random(), world.effects(), *this}),
-      worker_(*this, world.job_random()),
+      worker_(*this, world.jobs()),
       host_(std::make_unique<WatchedHost>(*this)) {
   node.disk->files().renamed = [this](const std::string& from, const std::string& to) {
     for (const auto& [id, group] : groups_) group->renamed(from, to);
@@ -151,17 +160,10 @@ Process::~Process() {
 }
 
 Result<void> Process::start(const Founding& founding) {
-  const bool has_log = !node_.disk->engine().backup().empty();
-  auto file = storage::IdentityFile::open(node_.disk->root(), node_.id, node_.instance, has_log);
+  auto file = node_.disk->open_directory(node_.id, node_.instance);
   if (!file) return file.error();
-  if (const auto begun = file->begin_life(node_.disk->engine()); !begun) return begun.error();
   identity_ = *std::move(file);
   node_.instance = identity()->instance;
-  if (world_.profile().has(Fault::group_erase)) {
-    const auto swept =
-        replica::finish_erasures(node_.disk->engine(), node_.disk->files(), *identity());
-    if (!swept) return swept;
-  }
   transport_ = std::make_unique<WatchedTransport>(*this);
   for (const GroupId id : world_.groups()) {
     if (const auto started = start_group(id, founding); !started) return started;
@@ -270,15 +272,6 @@ Result<void> Process::restart_group(GroupId id, Interruption& how) {
   return started;
 }
 
-util::Log Process::log() {
-  if (!world_.trace().prints()) return {};
-  return util::Log(
-      [this](LogLevel, std::string_view, std::string_view line) {
-        world_.trace().remark(node_.id, "says " + std::string(line));
-      },
-      LogLevel::debug);
-}
-
 GroupLife* Process::group(GroupId id) {
   const auto found = groups_.find(id);
   return found == groups_.end() ? nullptr : found->second.get();
@@ -299,9 +292,10 @@ void Process::turn() {
     for (const auto& [id, group] : groups_) group->stepped();
     host_->run_completions();
   }
-  if (transport_) transport_->flush();
+  if (has_unsent_) world_.violated({}, "V25", node_name(node_.id) + " leaves a message unsent");
   for (const auto& [id, group] : groups_) {
     group->stepped();
+    group->check_turn_ended();
     group->flush_if_wanted();
   }
 }

@@ -13,6 +13,7 @@
 #include "sim/node.hpp"
 #include "sim/simulated_storage.hpp"
 #include "sim/simulated_transport.hpp"
+#include "sim/voice.hpp"
 
 namespace raft::sim {
 
@@ -54,6 +55,7 @@ class Process final : public Loop,
   bool turn_is_late = false;  ///< The turn is delayed, to serve several events.
 
   replica::Host& host() { return *host_; }
+  const Voice& voice() const { return voice_; }
   /// Null if the group is stopped, or the process ended before it opened it.
   GroupLife* group(GroupId id);
   /// The scripted disk error that may have caused a failure; absent: the process has met none.
@@ -106,11 +108,10 @@ class Process final : public Loop,
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId group, const Error& why) override;
 
-  util::Log log();
-
   World& world_;
   Node& node_;
   const std::uint64_t life_;
+  Voice voice_{world_, node_.id};
   std::optional<storage::IdentityFile> identity_;  ///< There once started.
   SimulatedStorageThread thread_;
   SimulatedWorker worker_;
@@ -121,6 +122,7 @@ class Process final : public Loop,
   std::uint64_t applied_by_ended_runs_ = 0;
   std::unique_ptr<SimulatedTransport> transport_;  ///< Null until the identity is known.
   bool is_woken_ = false;
+  bool has_unsent_ = false;  ///< Messages are queued, and not flushed yet.
   std::optional<std::uint64_t> allocations_left_;
   bool has_lacked_memory_ = false;
 };

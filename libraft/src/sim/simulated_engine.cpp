@@ -20,7 +20,7 @@ Result<void> SimulatedEngine::write(const storage::KvBatch& batch, bool sync) {
   if (must_resume_) return Error{Errc::storage_full, disk_name + ": not yet resumed"};
 
   if (!batch.empty()) {
-    if (const auto allowed = faults_.allow(DiskOperation::write, disk_name); !allowed) {
+    if (const auto allowed = faults_.allow(DiskOperation::write, disk_name, true); !allowed) {
       return fail(allowed.error());
     }
     apply(batch, visible_);
@@ -28,7 +28,7 @@ Result<void> SimulatedEngine::write(const storage::KvBatch& batch, bool sync) {
   }
   if (!sync) return {};
   // After an error here the batch is neither certainly there nor certainly not.
-  if (const auto allowed = faults_.allow(DiskOperation::sync, disk_name); !allowed) {
+  if (const auto allowed = faults_.allow(DiskOperation::sync, disk_name, true); !allowed) {
     syncs_lie_ = syncs_lie_ || (faults_.is_powered() && faults_.do_later_syncs_lie());
     return syncs_lie_ ? allowed : fail(allowed.error());
   }
@@ -49,7 +49,7 @@ Result<void> SimulatedEngine::fail(const Error& error) {
 
 Result<std::optional<Bytes>> SimulatedEngine::get(BytesView key) const {
   if (final_error_) return *final_error_;
-  const auto allowed = faults_.allow(DiskOperation::read, storage::describe_key(key));
+  const auto allowed = faults_.allow(DiskOperation::read, storage::describe_key(key), true);
   if (!allowed) return allowed.error();
   const auto found = visible_.find(key);
   if (found == visible_.end()) return std::optional<Bytes>();
@@ -58,7 +58,7 @@ Result<std::optional<Bytes>> SimulatedEngine::get(BytesView key) const {
 
 Result<void> SimulatedEngine::scan(const storage::KeyRange& range, const Visit& visit) const {
   if (final_error_) return *final_error_;
-  const auto allowed = faults_.allow(DiskOperation::read, storage::describe_key(range.first));
+  const auto allowed = faults_.allow(DiskOperation::read, storage::describe_key(range.first), true);
   if (!allowed) return allowed;
   auto at = visible_.upper_bound(std::max(range.first, range.from));
   if (at != visible_.begin() && std::prev(at)->first >= range.first) --at;

@@ -92,6 +92,7 @@ Result<std::unique_ptr<storage::FileSystem::Writer>> SimulatedFiles::create(
   if (!allowed) return allowed.error();
   if (const auto found = names_.find(name); found != names_.end()) {
     found->second->content.clear();
+    found->second->sync_lies = false;  // All pages are new.
   } else {
     change_name({std::make_shared<File>(), std::nullopt, name});
   }

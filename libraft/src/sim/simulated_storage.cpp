@@ -46,7 +46,8 @@ Duration DiskWeather::latency(Duration now, core::Random& random, Effects& effec
   }
   if (is_slow) effects.hit(Fault::slow_disk);
   if (is_shared && (is_slow || stall > Duration{0})) effects.hit(Fault::shared_disk);
-  return stall + (is_slow ? micros(random, 20'000, 1'000'000) : micros(random, 50, 1'500));
+  return latency_min + stall +
+         (is_slow ? micros(random, 20'000, 1'000'000) : micros(random, 50, 1'500));
 }
 
 Duration SimulatedStorageThread::latency() {
@@ -209,8 +210,8 @@ Result<RecoveredLog> WatchedLog::recover() const {
 // --- worker ---
 
 Duration SimulatedWorker::latency() {
-  if (random_.between(0, 30) == 0) return micros(random_, 5'000, 150'000);
-  return micros(random_, 20, 1'500);
+  const bool is_late = weather_.random.between(0, 30) == 0 && !weather_.are_prompt;
+  return is_late ? micros(weather_.random, 5'000, 150'000) : micros(weather_.random, 20, 1'500);
 }
 
 void SimulatedWorker::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {

@@ -24,6 +24,7 @@ struct DiskWeather {
   Duration stalled_until{0};
   bool is_full = false;  ///< Nearly: proposals are refused.
   bool is_shared = false;
+  Duration latency_min{0};
 
   /// Of the next write or sync.
   Duration latency(Duration now, core::Random& random, Effects& effects) const;
@@ -187,9 +188,15 @@ class WatchedLog final : public replica::Storage {
   Disk& disk_;
 };
 
+/// How long the jobs of all workers take.
+struct JobWeather {
+  core::Random random;
+  bool are_prompt = false;  ///< Otherwise some take up to 300 ms.
+};
+
 class SimulatedWorker final : public replica::Worker {
  public:
-  SimulatedWorker(Loop& loop, core::Random& random) : loop_(loop), random_(random) {}
+  SimulatedWorker(Loop& loop, JobWeather& weather) : loop_(loop), weather_(weather) {}
 
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
 
@@ -197,7 +204,7 @@ class SimulatedWorker final : public replica::Worker {
   Duration latency();
 
   Loop& loop_;
-  core::Random& random_;
+  JobWeather& weather_;
 };
 
 }  // namespace raft::sim

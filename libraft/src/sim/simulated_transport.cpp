@@ -17,8 +17,8 @@ wire::LinkRules rules_with(const wire::ConnectionMachine::Limits& limits) {
 
 SimulatedTransport::SimulatedTransport(Network& network, Loop& loop, NodeId own,
                                        const std::string& address, TransportHandler& handler,
-                                       const wire::ConnectionMachine::Limits& limits)
-    : LinkEnvironment(own, rules_with(limits), handler, util::Log{}),
+                                       const wire::ConnectionMachine::Limits& limits, util::Log log)
+    : LinkEnvironment(own, rules_with(limits), handler, std::move(log)),
       Links(static_cast<LinkEnvironment&>(*this)),
       network_(network),
       loop_(loop),

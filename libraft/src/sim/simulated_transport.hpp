@@ -20,7 +20,8 @@ class SimulatedTransport : private wire::LinkEnvironment, public wire::Links, pr
  public:
   /// Listens at the address from now on. Network, loop and handler must outlive it.
   SimulatedTransport(Network& network, Loop& loop, NodeId own, const std::string& address,
-                     TransportHandler& handler, const wire::ConnectionMachine::Limits& limits = {});
+                     TransportHandler& handler, const wire::ConnectionMachine::Limits& limits = {},
+                     util::Log log = {});
   /// Its process has died, whose loop runs no more events.
   ~SimulatedTransport() override;
   SimulatedTransport(const SimulatedTransport&) = delete;

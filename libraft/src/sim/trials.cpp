@@ -38,12 +38,15 @@ void Trials::run_one() {
   const Integrity& integrity = profile.group.integrity;
   const std::size_t size = voters().size();
   const bool hangs = may(Fault::machine_hang) && profile.machine_blocks && size >= 3;
+  const bool keeps_leaders = !profile.has(Fault::priorities);
   const bool differs = may(Fault::damage) && integrity.compare && may_damage();
   const bool can_heal = differs && integrity.heal;
   const bool breaks = can_heal && profile.is_durable;
   const bool sleeps = may(Fault::group_stop) && profile.groups > 1 && profile.group.check_quorum;
   std::vector<Candidate> trials = {
       {&Trials::stalls_leader, hangs},
+      {&Trials::slows_leader, size >= 3 && may(Fault::slow_disk) && keeps_leaders},
+      {&Trials::stalls_everyone, hangs && keeps_leaders},
       {&Trials::damages_leader, breaks && may(Fault::low_space)},
       {&Trials::stalls_followers, hangs},
       {&Trials::slows_links, may(Fault::slow_link) && profile.has(Fault::large_commands)},
@@ -132,6 +135,47 @@ void Trials::stalls_leader() {
   (lags ? faults.slow_until : faults.hung_until) = world_.now() + hours(1);
   require(serves(followers().front(), false), "V14",
           "no writes while the machine of the leader " + to_string(leader_) + " is stuck");
+}
+
+// Each write takes half an election timeout, so nothing looks stuck.
+void Trials::slows_leader() {
+  Node& node = world_.node(world_.leader());
+  const bool is_of_machine = world_.profile().machine_blocks && random_.between(0, 2) == 0;
+  if (node.disk_weather->is_shared && !is_of_machine) return;
+  begin("the leader is slow");
+  if (is_of_machine) {
+    node.machine_faults.lag = timeout_ / 2;
+    node.machine_faults.slow_until = world_.now() + hours(1);
+  } else {
+    node.disk_weather->latency_min = timeout_ / 4;
+  }
+  const NodeId through = followers().front();
+  const Duration end = world_.now() + 80 * timeout_ + seconds(10);
+  bool is_named = false;
+  while (world_.leader() == leader_ && world_.now() < end && !world_.checkers().violation()) {
+    for (const MemberVersion& member : world_.replica(leader_)->status().member_versions) {
+      is_named = is_named || (member.id == leader_ && member.health && member.health->is_slow);
+    }
+    static_cast<void>(answer_to(through, inquiries_.fresh_command()));
+  }
+  require(world_.leader() != leader_, "V26", "a slow leader does not hand over");
+  require(is_named, "A7", "a slow leader is not reported as slow");
+  require(node.process->voice().has_warned("handing leadership over"), "V26",
+          "a leader hands over without a warning");
+}
+
+void Trials::stalls_everyone() {
+  begin("all machines hang");
+  const Term term = world_.checkers().newest_term();
+  for (const NodeId id : world_.ids()) {
+    world_.node(id).machine_faults.hung_until = world_.now() + hours(1);
+  }
+  inquiries_.propose(leader_, {inquiries_.fresh_command()}, {});
+  world_.run_for(12 * timeout_ + seconds(1));
+  require(world_.checkers().newest_term() == term, "V27",
+          "the leader changes although all machines hang");
+  require(world_.node(leader_).process->voice().has_warned("entries wait"), "V27",
+          "a machine hangs without a warning");
 }
 
 void Trials::stalls_followers() {

@@ -26,6 +26,8 @@ class Trials {
 
   void stalls_leader();         ///< V14: a leader whose machine hangs or lags stops no writes.
   void damages_leader();        ///< V15: nor does a damaged one, even while all disks are short.
+  void slows_leader();          ///< V26: a leader with a slow disk or machine hands over.
+  void stalls_everyone();       ///< V27: but not if all machines hang.
   void stalls_followers();      ///< V16: nor does a minority whose machines hang or are full.
   void slows_links();           ///< V17: a large command on slow links deposes no leader.
   void deserts_leader();        ///< V18: a leader whose followers stop the group steps down.

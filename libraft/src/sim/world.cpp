@@ -36,7 +36,7 @@ World::World(const Profile& profile, const Subject& subject, Trace& trace, Effec
       events_(profile.seed * 16 + 1),
       network_(events_, trace, effects, profile.seed * 16 + 2),
       disk_random_(profile.seed * 16 + 3),
-      job_random_(profile.seed * 16 + 4),
+      jobs_{core::Random(profile.seed * 16 + 4)},
       node_random_(profile.seed * 16 + 5) {
   for (std::uint64_t group = 0; group < profile.groups; ++group) judged_[GroupId{group}];
   shared_disk_->is_shared = true;
@@ -116,7 +116,7 @@ void World::charge(Node& node, Call&& call) {
   if (node.last_start == now()) node.starts_until = node.held_until;
   const std::uint64_t applies = node.process->applied() - applies_before;
   if (applies == 0) return;
-  const Duration each = microseconds(job_random_.between(1, 300));
+  const Duration each = microseconds(jobs_.random.between(1, 300));
   node.held_until = std::max(node.held_until, now()) + each * static_cast<std::int64_t>(applies);
 }
 
@@ -241,7 +241,7 @@ void World::start(NodeId id, const Founding& founding) {
   const Result<void> started = node.process->start(founding);
   if (node.disk->faults().is_powered()) {
     judge_start(node, started);
-    if (!started) return end_life(node);
+    if (!started) return end_in_order(node);
   }
   if (!node.disk->faults().is_powered()) {
     effects_.hit(Fault::crash_loop);
@@ -338,10 +338,9 @@ void World::crash(NodeId id) {
 
 void World::check_files(const Node& node) {
   if (node.is_lost || node.has_rotten_file) return;
-  const storage::FileSystem& files = node.disk->files();
-  const auto names = files.list();
-  if (!names) return;
-  for (const std::string& name : *names) {
+  const SimulatedFiles& files = node.disk->files();
+  node.disk->faults().set_observed(true);
+  for (const std::string& name : files.names()) {
     for (auto& [group, judged] : judged_) {
       const auto parsed = storage::parse_snapshot_name(name, group);
       if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) continue;
@@ -349,6 +348,7 @@ void World::check_files(const Node& node) {
       judged.checkers.snapshot_file(node.id, found ? std::optional(*found) : std::nullopt);
     }
   }
+  node.disk->faults().set_observed(false);
 }
 
 void World::stop(NodeId id) {
@@ -357,6 +357,10 @@ void World::stop(NodeId id) {
   effects_.hit(Fault::stop);
   meets_phases(id, "stop");
   node.process->stop();
+  end_in_order(node);
+}
+
+void World::end_in_order(Node& node) {
   end_life(node);
   // The engine, when it is opened again, writes what the operating system has kept; but not what a
   // sync that lied has reported as written.

@@ -96,6 +96,8 @@ class World {
 
   Node& node(NodeId id) { return *nodes_.at(id); }
   const Node& node(NodeId id) const { return *nodes_.at(id); }
+  /// False for strangers and outsiders.
+  bool has(NodeId id) const { return nodes_.contains(id); }
   bool is_up(NodeId id) const;
   /// Whether it is up and its replica has not failed.
   bool works(NodeId id, GroupId group = {}) const;
@@ -152,7 +154,7 @@ class World {
   bool has_had_flaw(GroupId group) const { return judged_.at(group).has_had_flaw; }
   bool has_copied_flaw(GroupId group) const { return judged_.at(group).has_copied_flaw; }
   core::Random& disk_random() { return disk_random_; }
-  core::Random& job_random() { return job_random_; }
+  JobWeather& jobs() { return jobs_; }
 
  private:
   struct Copy {
@@ -178,6 +180,7 @@ class World {
   void judge_failures(Node& node);
   void judge_failure(Node& node, GroupId group);
   void end_life(Node& node);
+  void end_in_order(Node& node);
   void check_files(const Node& node);
   void schedule_tick(NodeId id, bool is_first);
   void rot_record(Node& node);
@@ -195,7 +198,7 @@ class World {
   Events events_;
   Network network_;
   core::Random disk_random_;
-  core::Random job_random_;
+  JobWeather jobs_;
   core::Random node_random_;
 
   const std::shared_ptr<DiskWeather> shared_disk_ = std::make_shared<DiskWeather>();

@@ -307,11 +307,16 @@ Term Checkers::newest_term() const {
   return ghost_.leaders.empty() ? Term{} : ghost_.leaders.rbegin()->first;
 }
 
-std::uint64_t Checkers::news(NodeId from, NodeId to) const {
+WatchedNode::Traffic Checkers::traffic(NodeId from, NodeId to) const {
   const auto node = ghost_.nodes.find(from);
-  if (node == ghost_.nodes.end()) return 0;
+  if (node == ghost_.nodes.end()) return {};
   const auto traffic = node->second.traffic.find(to);
-  return traffic == node->second.traffic.end() ? 0 : traffic->second.news;
+  return traffic == node->second.traffic.end() ? WatchedNode::Traffic{} : traffic->second;
+}
+
+std::optional<std::uint64_t> Checkers::executed(Index index) const {
+  const auto found = ghost_.effects.find(index);
+  return found == ghost_.effects.end() ? std::nullopt : std::optional(found->second.command);
 }
 
 }  // namespace raft::sim

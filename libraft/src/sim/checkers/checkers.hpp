@@ -139,7 +139,10 @@ class Checkers {
   /// Whether a command after `applied` and up to `upto` takes effect.
   bool has_commands(Index applied, Index upto) const;
   /// The number of messages other than heartbeats from one node to the other, over all processes.
-  std::uint64_t news(NodeId from, NodeId to) const;
+  std::uint64_t news(NodeId from, NodeId to) const { return traffic(from, to).news; }
+  std::uint64_t heartbeats(NodeId from, NodeId to) const { return traffic(from, to).heartbeats; }
+  /// The digest of the command that machines have executed at the index; absent: none has.
+  std::optional<std::uint64_t> executed(Index index) const;
   /// The newest committed membership; index 0 and null before the first.
   LoggedMembership membership() const { return ghost_.committed.membership(); }
   bool was_member(NodeId id, InstanceId instance) const {
@@ -152,6 +155,7 @@ class Checkers {
  private:
   WatchedNode& watched(NodeId node) { return ghost_.nodes.at(node); }
   WatchedNode& watched(const View& view);
+  WatchedNode::Traffic traffic(NodeId from, NodeId to) const;
   void observe(WatchedNode& node);
   void observe_disk(WatchedNode& node);
 

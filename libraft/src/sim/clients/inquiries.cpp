@@ -18,13 +18,13 @@ using std::chrono::seconds;
 /// Then a call is cancelled: those that only wait have no deadline.
 constexpr Duration inquiry_patience = seconds(3);
 
+}  // namespace
+
 replica::Done without_reply(const Inquiries::Answer& answer) {
   return [answer](const Result<void>& result) {
     answer(result ? Result<Applied>(Applied{}) : result.error());
   };
 }
-
-}  // namespace
 
 /// Commands that one caller proposes in this order, without waiting for their answers.
 struct Inquiries::Pipeline {
@@ -66,10 +66,10 @@ void Inquiries::go_on() {
 }
 
 void Inquiries::ask_something(NodeId node) {
-  static constexpr std::array kinds = {&Inquiries::read_stale,       &Inquiries::read_stale,
-                                       &Inquiries::back_up,          &Inquiries::await_leadership,
-                                       &Inquiries::await_membership, &Inquiries::pipeline,
-                                       &Inquiries::propose_invalid};
+  static constexpr std::array kinds = {
+      &Inquiries::read_stale,       &Inquiries::read_stale,       &Inquiries::back_up,
+      &Inquiries::await_leadership, &Inquiries::await_membership, &Inquiries::pipeline,
+      &Inquiries::propose_invalid,  &Inquiries::await_applied,    &Inquiries::read_log};
   (this->*kinds.at(random_.between(0, kinds.size())))(node);
 }
 
@@ -152,6 +152,57 @@ void Inquiries::check_backup(NodeId node, SnapshotReader& backup, Index granted)
               to_string(granted));
   checkers_.snapshot_file(node, *found);
   world_.effects().reach("backup verified");
+}
+
+// --- the log ---
+
+/// An index near the end of the committed log.
+Index Inquiries::somewhere() {
+  const std::uint64_t end = checkers_.committed().value + 4;
+  return {end - random_.between(0, std::min<std::uint64_t>(end + 1, 40))};
+}
+
+void Inquiries::await_applied(NodeId node) {
+  const auto call = [this, node, index = somewhere()](GroupLife& life, const Answer& answer) {
+    const auto done = [=, this, &life](const Result<Applied>& result) {
+      require(!result || life.replica()->status().applied >= index, "A11", node,
+              "reports entry " + to_string(index) + " as applied before it is");
+      answer(result);
+    };
+    return life.replica()->await_applied(index, without_reply(done));
+  };
+  ask(node, "await applied", call, {});
+}
+
+void Inquiries::read_log(NodeId node) {
+  const Index from = somewhere();
+  const std::size_t bytes_max = std::size_t{1} << random_.between(0, 14);
+  const auto call = [=, this](GroupLife& life, const Answer& answer) {
+    const auto page = std::make_shared<LogPage>();
+    const auto done = [=, this](const Result<Applied>& result) {
+      if (result) check_page(node, std::max(from, Index{1}), *page);
+      require(result || result.code() != Errc::compacted || page->next > from, "A11", node,
+              "calls an entry compacted, and names no later one to read");
+      answer(result);
+    };
+    return life.replica()->read_log(from, bytes_max, page, without_reply(done));
+  };
+  ask(node, "log read", call, {});
+}
+
+/// A page has the commands that were executed, and no others.
+void Inquiries::check_page(NodeId node, Index from, const LogPage& page) {
+  auto given = page.commands.begin();
+  bool is_right = page.next > from;
+  for (Index index = from; is_right && index < page.next; index = index.next()) {
+    const std::optional<std::uint64_t> executed = checkers_.executed(index);
+    if (!executed) continue;
+    is_right = given != page.commands.end() && given->id.index == index &&
+               checkers_.log().has(given->id) && digest_of(given->command) == executed;
+    if (is_right) ++given;
+  }
+  require(is_right && given == page.commands.end(), "A11", node,
+          "reads other commands from " + to_string(from) + " on than were executed");
 }
 
 // --- calls that wait ---

@@ -28,6 +28,8 @@ class Inquiries {
   void compare(NodeId node);           ///< A4.
   void await_leadership(NodeId node);  ///< A1, also for a proposal that is bound to the term.
   void await_membership(NodeId node);  ///< A2.
+  void await_applied(NodeId node);     ///< A11.
+  void read_log(NodeId node);          ///< A11.
   void pipeline(NodeId node);          ///< D12.
   void propose_invalid(NodeId node);   ///< A5.
   /// A5: a command of the simulator with at least so many bytes is refused if they are too many.
@@ -47,6 +49,8 @@ class Inquiries {
   void send_next(NodeId node, const std::shared_ptr<Pipeline>& pipeline);
   void check_order(NodeId node, const Pipeline& pipeline);
   void check_backup(NodeId node, SnapshotReader& backup, Index granted);
+  void check_page(NodeId node, Index from, const LogPage& page);
+  Index somewhere();
   Instant deadline(NodeId node) const;
   void require(bool is_so, const char* invariant, NodeId node, const std::string& what);
 
@@ -58,5 +62,8 @@ class Inquiries {
   std::uint64_t last_number_;  ///< Of commands and requests; far above those of the clients.
   bool has_stopped_ = false;
 };
+
+/// The callback of a call without a reply.
+replica::Done without_reply(const Inquiries::Answer& answer);
 
 }  // namespace raft::sim

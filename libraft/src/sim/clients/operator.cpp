@@ -338,15 +338,18 @@ void Operator::take_snapshot(NodeId id) {
   });
 }
 
+bool Operator::sees_split(GroupId group) const {
+  return world_.has_had_flaw(group) && std::ranges::any_of(world_.up(), [&](NodeId id) {
+           if (!world_.works(id, group)) return false;
+           const std::optional<StateComparison> last =
+               world_.replica(id, group)->status().comparison;
+           return last && last->verdict == StateComparison::Verdict::split;
+         });
+}
+
 void Operator::resolve_split(GroupId group) {
-  if (!world_.has_had_flaw(group)) return;
-  const NodeId right = sound_member(world_, group);
-  const auto is_split = [&](NodeId id) {
-    if (!world_.works(id, group)) return false;
-    const std::optional<StateComparison> last = world_.replica(id, group)->status().comparison;
-    return last && last->verdict == StateComparison::Verdict::split;
-  };
-  if (!right || std::ranges::none_of(world_.up(), is_split)) return;
+  const NodeId right = sees_split(group) ? sound_member(world_, group) : NodeId{};
+  if (!right) return;
   has_seen_split_ = true;
   world_.node(right).damage[group].is_trusted = true;
   world_.happened(right, "is trusted");

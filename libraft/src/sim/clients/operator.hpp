@@ -42,6 +42,7 @@ class Operator {
   void update(NodeId id);
   void transfer(NodeId target);
   void take_snapshot(NodeId id);
+  bool sees_split(GroupId group) const;
   /// Resolves a split that a replica reports, by naming one whose state is right.
   void resolve_split(GroupId group);
   bool has_seen_split() const { return has_seen_split_; }

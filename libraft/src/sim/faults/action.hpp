@@ -66,6 +66,8 @@ enum class ActionKind : std::uint8_t {
   fail_allocation,  ///< `node`, the one after `amount` others.
   large_command,  ///< On `node`: the largest size halved `amount` times; with `other` 1 too large.
   isolate,        ///< No packet passes between `node` and the others for `amount` ms.
+  fail_file,      ///< `node`, the operation on its files after `amount` others.
+  fail_start,     ///< `node` restarts, and the operation of its disk after `amount` others fails.
   count_          ///< Not an action.
 };
 

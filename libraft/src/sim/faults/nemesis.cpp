@@ -170,6 +170,13 @@ void Nemesis::perform(const Action& action, GroupId group) {
     case ActionKind::fail_sync:
       return world_.node(node).disk->faults().fail_sync_after(action.amount,
                                                               action.other.value % 2 == 0);
+    case ActionKind::fail_file:
+      return world_.node(node).disk->faults().fail_operation_after(action.amount, true);
+    case ActionKind::fail_start:
+      world_.crash(node);
+      world_.node(node).disk->faults().fail_operation_after(action.amount, false);
+      start_later(node, Duration{0});
+      return start_later(node, milliseconds(200));
     case ActionKind::back_up:
       return world_.back_up(node);
     case ActionKind::damage:

@@ -86,6 +86,8 @@ constexpr Choice choices[] = {
     {ActionKind::fail_allocation, Fault::no_memory, 3, 0, 40},
     {ActionKind::large_command, Fault::large_commands, 2, 0, 10},
     {ActionKind::isolate, Fault::partition, 3, 50, 3000},
+    {ActionKind::fail_file, Fault::write_error, 5, 0, 30},
+    {ActionKind::fail_start, Fault::read_error, 3, 0, 40},
 };
 
 /// Whether the action does something to its node, and so can be aimed at one.

@@ -59,8 +59,9 @@ void BulkLinks::close() {
 
 void BulkLinks::dial(NodeId id, Outgoing& outgoing) {
   const std::string address = control_.address_of(id);
-  if (address.empty()) return failed(id, outgoing, "its address is not known");
   const Duration pause = std::max(outgoing.not_dialled_before - environment_.now(), Duration{0});
+  if (address.empty() && pause > Duration{0}) return outgoing.waiting.clear();
+  if (address.empty()) return failed(id, outgoing, "its address is not known");
   outgoing.dial = environment_.dial(
       address, pause, [this, id](Result<Opened> opened) { dialled(id, std::move(opened)); });
 }

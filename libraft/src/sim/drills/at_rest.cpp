@@ -1,0 +1,181 @@
+// What an idle cluster reports, keeps on its disks, and does.
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "replica/lifecycle/machine_state.hpp"
+#include "sim/drills/drills.hpp"
+#include "sim/faults/releases.hpp"
+#include "storage/snapshot_format.hpp"
+
+namespace raft::sim::drills {
+namespace {
+
+/// Each function names the first thing that is wrong; null: none.
+struct RestJudge {
+  const World& world;
+  const Node& node;
+  const GroupId group;
+  const Status status = world.replica(node.id, group)->status();
+  const GroupOptions& options = world.profile().group;
+  const Membership& members = *status.membership.membership;
+  /// The longest time between two heartbeats.
+  const Duration beat = 2 * (options.timing.heartbeat + options.timing.tick);
+
+  bool is_wrong(const std::optional<MemberHealth>& health) const {
+    return !health || health->applied != status.last_index || health->is_short || health->is_slow ||
+           health->is_restoring || health->is_healing;
+  }
+
+  const char* itself() const {
+    if (status.leader != world.leader(group)) return "leader";
+    if (!status.is_member || status.is_removed || !status.waiting_for.empty()) return "is_member";
+    if (status.leader_for > world.now() * 2) return "leader_for";
+    if (status.voters_reached != members.voters().size()) return "voters_reached";
+    if (status.applied != status.last_index) return "applied";
+    if (status.pending_proposals + status.pending_reads > 0) return "pending_proposals";
+    if (status.since_leader_contact > beat) return "since_leader_contact";
+    if (status.receiving_bytes_total > 0) return "receiving_bytes_total";
+    if (status.shortage || status.damage) return "shortage";
+    if (status.version != newer_release(world.subject())) return "version";
+    if (!status.version_waits_for.empty()) return "version_waits_for";
+    return members.find(node.id)->address == node.address ? nullptr : "address";
+  }
+
+  const char* others() const {
+    const bool leads = status.role == RoleNow::leader;
+    if (status.peers.size() != (leads ? members.members.size() - 1 : 0)) return "peers";
+    for (const PeerStatus& peer : status.peers) {
+      if (peer.match != status.last_index || peer.receiving_snapshot) return "match";
+      if (peer.since_contact > beat) return "since_contact";
+      if (status.is_asleep) continue;
+      if (peer.round_trip <= Duration{0} || peer.round_trip > beat) return "round_trip";
+      if (is_wrong(peer.health)) return "health of a peer";
+    }
+    for (const MemberVersion& member : status.member_versions) {
+      const bool is_own = member.id == node.id;
+      // A sleeping replica asks nobody.
+      if (status.is_asleep && !is_own) continue;
+      if (member.newest != status.version || member.accepted != status.version) return "newest";
+      if (member.is_silent) return "is_silent";
+      const bool is_known = is_own || leads || options.probe_members;
+      if (!status.is_asleep && is_wrong(member.health) == is_known) return "health of a member";
+    }
+    return nullptr;
+  }
+
+  const char* files() const {
+    if (node.process->identity()->joining.contains(group)) return "a mark that it joins";
+    std::size_t snapshots = 0;
+    for (const std::string& name : node.disk->files().names()) {
+      const auto parsed = storage::parse_snapshot_name(name, group);
+      if (parsed && parsed->kind != storage::SnapshotName::Kind::received) ++snapshots;
+    }
+    // Files that were being sent stay until the next snapshot.
+    const bool may_have_failed = node.process->disk_error().has_value();
+    if (!may_have_failed &&
+        snapshots > (world.profile().is_durable ? 0 : members.members.size() + 1))
+      return "snapshots that it does not need";
+    // The log is kept while a copied state awaits its confirmation.
+    if (status.comparison && !status.comparison->copies.empty()) return nullptr;
+    const Retention& retention = options.retention;
+    const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
+    const bool is_long = entries > 2 * retention.snapshot_log_entries + retention.trailing_entries;
+    return is_long ? "more of its log than the retention allows" : nullptr;
+  }
+};
+
+/// The first text that `judge` gives for any replica, after the replica's name.
+template <class Judge>
+std::string first_wrong(const World& world, const char* verb, Judge judge) {
+  for (const NodeId id : world.ids()) {
+    for (const GroupId group : world.groups()) {
+      const char* const wrong = judge(RestJudge{world, world.node(id), group});
+      if (wrong == nullptr) continue;
+      return node_name(id) + " of the idle group " + to_string(group) + verb + wrong;
+    }
+  }
+  return {};
+}
+
+/// All that an idle cluster leaves as it is.
+auto work_of(const World& world) {
+  std::vector<std::uint64_t> work;
+  for (const NodeId id : world.ids()) {
+    work.push_back(world.node(id).disk->faults().syncs());
+    work.push_back(world.node(id).process->voice().warnings());
+    for (const GroupId group : world.groups()) {
+      const Status status = world.replica(id, group)->status();
+      const Counters& counters = status.counters;
+      work.insert(work.end(), {status.last_index.value, counters.elections_started,
+                               counters.snapshots_taken, counters.comparisons});
+    }
+  }
+  return work;
+}
+
+void falls_silent(Drill& drill) {
+  World& world = drill.world;
+  auto before = work_of(world);
+  drill.eventually("V23", drill.patience(), [&] {
+    world.run_for(std::max<Duration>(2 * drill.timing.election_timeout, std::chrono::seconds(1)));
+    return std::exchange(before, work_of(world)) == before ? "" : "an idle node works or warns";
+  });
+}
+
+// A call that only waits keeps no group awake. One whose answer was lost does until its deadline,
+// and so does a snapshot that was lent.
+void sleeps(Drill& drill) {
+  World& world = drill.world;
+  if (drill.chance(50)) drill.inquiries.await_membership(drill.leader());
+  world.run_for(drill.timing.tick);
+  const auto awake = [&] {
+    return first_wrong(world, " stays ", [](const RestJudge& judge) {
+      return judge.status.is_asleep ? nullptr : "awake";
+    });
+  };
+  if (!drill.eventually(
+          "V23", default_deadline + 2 * (drill.timing.snapshot_patience + drill.patience()), awake))
+    return;
+  const Duration end = world.now() + 3 * drill.timing.election_timeout;
+  while (world.now() < end && drill.require(awake().empty(), "V23", "a group wakes by itself")) {
+    world.run_for(drill.timing.heartbeat);
+  }
+}
+
+void counts_heartbeats(Drill& drill) {
+  constexpr int periods = 10;
+  const NodeId leader = drill.leader();
+  const NodeId peer = drill.follower();
+  if (!peer) return;
+  const std::uint64_t before = drill.world.checkers().heartbeats(leader, peer);
+  drill.world.run_for(periods * (drill.timing.heartbeat + drill.timing.tick));
+  const std::uint64_t sent = drill.world.checkers().heartbeats(leader, peer) - before;
+  drill.require(sent >= periods - 2 && sent <= 2 * periods + 2, "V23",
+                std::to_string(sent) + " heartbeats in the time for ten");
+}
+
+}  // namespace
+
+// A snapshot that has failed is tried again after a pause.
+void rests(Drill& drill) {
+  World& world = drill.world;
+  const Duration patience = replica::lifecycle::longest_pause + 10 * drill.patience();
+  const auto untidy = [&] {
+    return first_wrong(world, " keeps ", [](const RestJudge& judge) { return judge.files(); });
+  };
+  const auto untrue = [&] {
+    return first_wrong(world, " reports a wrong ", [](const RestJudge& judge) {
+      const char* const wrong = judge.itself();
+      return wrong != nullptr ? wrong : judge.others();
+    });
+  };
+  if (!drill.settles() || !drill.eventually("D14", patience, untidy)) return;
+  if (!drill.eventually("A7", patience, untrue)) return;
+  falls_silent(drill);
+  if (!drill.has_failed()) world.groups().size() > 1 ? sleeps(drill) : counts_heartbeats(drill);
+}
+
+}  // namespace raft::sim::drills

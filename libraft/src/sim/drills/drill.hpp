@@ -1,0 +1,83 @@
+// What all drills and their checks share: a calm cluster, and calls that wait for their answers.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/random.hpp"
+#include "sim/clients/inquiries.hpp"
+#include "sim/clients/operator.hpp"
+#include "sim/world.hpp"
+
+namespace raft::sim {
+
+/// Under faults any call may fail. A drill runs without faults, where each call has one right
+/// outcome and a short time for it. It concerns the first group, and leaves the cluster calm.
+class Drill {
+ public:
+  struct Outcome {
+    Result<Applied> result = Error{Errc::timed_out, "no answer"};
+    Duration took{0};
+    bool is_answered = false;
+  };
+  using Pending = std::shared_ptr<const Outcome>;
+  using Call = std::function<void(replica::Replica&, const Inquiries::Answer&)>;
+
+  Drill(World& of, Operator& by, Inquiries& through);
+
+  // --- calls ---
+  Pending begin(NodeId node, const Call& call);
+  Outcome await(const Pending& pending, Duration at_most);
+  Outcome call(NodeId node, const Call& call) { return await(begin(node, call), patience()); }
+  Pending begin_write(NodeId node, const replica::Proposal& proposal);
+  Pending begin_write(NodeId node, const Command& command) {
+    return begin_write(node, replica::Proposal{command});
+  }
+  Outcome write(NodeId node, const Command& command) {
+    return await(begin_write(node, command), patience());
+  }
+  /// A new command, which must succeed.
+  Outcome write(NodeId node);
+  Outcome change(NodeId node, const MembershipChange& change);
+  Outcome transfer(NodeId node, NodeId target);
+  Outcome take_snapshot(NodeId node);
+
+  // --- checks; each returns whether the run goes on ---
+  bool require(bool is_so, const char* invariant, const std::string& what);
+  /// V22: the call has ended with this error, or without one.
+  bool expect(const Outcome& outcome, std::optional<Errc> error, const std::string& what);
+  bool succeeds(const Outcome& outcome, const std::string& what) {
+    return expect(outcome, std::nullopt, what);
+  }
+  /// Waits until `wrong` returns an empty text; else that is the violation.
+  bool eventually(const char* invariant, Duration at_most,
+                  const std::function<std::string()>& wrong);
+  /// Waits until all nodes are members and have applied the whole log.
+  bool settles();
+  bool has_failed() const { return world.checkers().violation().has_value(); }
+
+  // --- the cluster ---
+  NodeId leader() const { return world.leader(); }
+  const Membership& members() const { return *world.checkers().membership().membership; }
+  Status status(NodeId node) const { return world.replica(node)->status(); }
+  NodeId anyone();
+  /// A voter that does not lead; 0: there is none.
+  NodeId follower();
+  /// Such a voter that every group can do without, in a run whose leaders stay where they are.
+  NodeId spare();
+  bool chance(std::uint64_t percent) { return random.between(0, 100) < percent; }
+  /// For a call that may wait for workers.
+  Duration patience() const;
+
+  World& world;
+  Operator& its_operator;
+  Inquiries& inquiries;
+  core::Random random;
+  const GroupOptions& options;
+  const Timing& timing;
+};
+
+}  // namespace raft::sim

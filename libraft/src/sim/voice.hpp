@@ -1,0 +1,43 @@
+// The log lines of one process: printed with the trace, counted, and checked for floods.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include <libraft/options.hpp>
+#include "util/log.hpp"
+
+namespace raft::sim {
+
+class World;
+
+class Voice {
+ public:
+  Voice(World& world, NodeId node) : world_(world), node_(node) {}
+
+  /// Must not be used after this object has ended.
+  util::Log log();
+  /// Errors included.
+  std::uint64_t warnings() const { return warnings_; }
+  std::uint64_t errors() const { return errors_; }
+  /// Whether a warning or an error has begun with these words.
+  bool has_warned(std::string_view beginning) const;
+
+ private:
+  struct Repetitions {
+    Duration since{0};
+    std::uint64_t count = 0;
+  };
+
+  void say(LogLevel level, std::string_view line);
+
+  World& world_;
+  const NodeId node_;
+  std::uint64_t warnings_ = 0;
+  std::uint64_t errors_ = 0;
+  std::map<std::string, Repetitions, std::less<>> kinds_;  ///< Lines without their digits.
+};
+
+}  // namespace raft::sim
