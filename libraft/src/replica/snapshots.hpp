@@ -38,7 +38,8 @@ class Snapshots {
   /// Replaces the newest file if it is corrupt.
   void verify_newest();
 
-  bool is_idle() const { return writing_ == nullptr; }
+  /// No file is being written, and a durable machine has none that maintain() must remove.
+  bool is_idle() const { return writing_ == nullptr && !(newest_ && machine_.is_durable()); }
   /// False during the pause after a failed attempt.
   bool may_start() const { return ports_.driver.now() >= no_start_before_; }
   std::uint64_t newest_bytes() const { return newest_ ? newest_->bytes : 0; }

@@ -30,6 +30,7 @@ raft_layer(sim TOGETHER
     clients/status_check.cpp
     disk.cpp
     disk_faults.cpp
+    drills/absences.cpp
     drills/at_rest.cpp
     drills/drill.cpp
     drills/drills.cpp

@@ -452,11 +452,13 @@ void GroupLife::gets(const Message& message) {
 }
 
 void GroupLife::sends(const Message& message) {
+  has_offered_ = has_offered_ || std::holds_alternative<SnapshotOffer>(message.body);
   checkers_.sends(view(), message);
   if (world_.profile().has(Fault::small_limits)) count_limits(message);
 }
 
 void GroupLife::sends(const ServiceMessage& message) {
+  has_offered_ = has_offered_ || std::holds_alternative<HealReply>(message.body);
   const std::size_t chunk_bytes = hosted_.options().limits.snapshot_chunk_bytes;
   const auto* chunk = std::get_if<Chunk>(&message.body);
   if (chunk != nullptr && chunk->offset > 0 && !chunk->bytes.empty() &&

@@ -44,6 +44,8 @@ class GroupLife final : private replica::Worker {
   ObservedMachine& observed() { return observed_; }
   /// Failed reads of entries for followers, which are no reason for a replica to stop.
   std::uint64_t unread_for_peers() const { return unread_for_peers_; }
+  /// Whether it has offered or lent a snapshot.
+  bool has_offered() const { return has_offered_; }
   /// As of its last step.
   Phases phases() const { return phases_; }
   /// What its disk called committed when it was opened.
@@ -126,6 +128,7 @@ class GroupLife final : private replica::Worker {
   std::uint64_t unread_for_peers_ = 0;
   std::uint64_t ticks_ = 0;
   bool is_stopping_ = false;
+  bool has_offered_ = false;
   Phases phases_;
   Index committed_at_start_;
   Duration chunk_at_{0};     ///< When the last chunk of a snapshot came.

@@ -54,6 +54,13 @@ class Process::WatchedHost final : public replica::Host {
     }
   }
 
+  void receiving(NodeId peer, Purpose purpose) override {
+    for (const auto& [id, group] : process_.groups_) {
+      if (group->replica()) world_.checkers(id).is_receiving(process_.node_.id);
+    }
+    Host::receiving(peer, purpose);
+  }
+
   void received(GroupId id, Message message) override {
     GroupLife* const group = process_.group(id);
     if (group == nullptr || !group->replica() || !world_.has(message.from)) {

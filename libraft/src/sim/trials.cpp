@@ -51,6 +51,7 @@ void Trials::run_one() {
       {&Trials::stalls_followers, hangs},
       {&Trials::slows_links, may(Fault::slow_link) && profile.has(Fault::large_commands)},
       {&Trials::deserts_leader, sleeps},
+      {&Trials::rots_log, size >= 3 && may(Fault::running_rot) && keeps_leaders},
       {&Trials::stalls_source, can_heal && hangs && size >= 5},
       {&Trials::leaves_one_learner, breaks && may(Fault::membership)},
       {&Trials::copies_wrong_state, can_heal},
@@ -203,6 +204,26 @@ void Trials::damages_leader() {
   world_.run_for(2 * timeout_);
   require(serves(healthy, true), "V15",
           "no space can be freed while the leader " + to_string(leader_) + " is damaged");
+}
+
+// After a restart the leader has no entries in memory.
+void Trials::rots_log() {
+  begin("the log rots that a follower needs");
+  const NodeId absent = followers().front();
+  const Index needed = world_.replica(absent)->core().log().last_index().next();
+  world_.stop(absent);
+  if (!serves(leader_, false)) return;
+  for (const NodeId id : world_.up()) restart(id);
+  if (!world_.run_until([&] { return bool(world_.leader()); }, 20 * timeout_)) return;
+  const NodeId leader = world_.leader();
+  if (!serves(leader, false) || !world_.rot_entry(leader, needed)) return;
+  operator_.start(absent);
+  const Index end = world_.checkers().committed();
+  const auto has_caught_up = [&] {
+    return world_.works(absent) && world_.replica(absent)->core().applied_index() >= end;
+  };
+  require(world_.run_until(has_caught_up, 20 * timeout_ + seconds(40)), "V28",
+          node_name(absent) + " does not catch up with a leader whose log has rotted");
 }
 
 void Trials::stalls_source() {

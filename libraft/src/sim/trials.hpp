@@ -31,6 +31,7 @@ class Trials {
   void stalls_followers();      ///< V16: nor does a minority whose machines hang or are full.
   void slows_links();           ///< V17: a large command on slow links deposes no leader.
   void deserts_leader();        ///< V18: a leader whose followers stop the group steps down.
+  void rots_log();              ///< V28: a follower catches up although the leader's log rots.
   void stalls_source();         ///< H6: a replica heals although one sound member hangs.
   void leaves_one_learner();    ///< H7: the voters heal from a learner.
   void copies_wrong_state();    ///< H3, H5, H8: a wrong state and its copy do not win.

@@ -547,28 +547,36 @@ void World::rot(NodeId id) {
 
 void World::rot_running(NodeId id) {
   Node& node = *nodes_.at(id);
-  const std::uint64_t bit = disk_random_.next();
   std::vector<std::string> files = node.disk->files().names();
   std::erase_if(files, [&](const std::string& name) {
     const auto parsed = storage::parse_snapshot_name(name);
     return !parsed || parsed->kind != storage::SnapshotName::Kind::complete;
   });
-  if (!files.empty() && disk_random_.between(0, 2) == 0) {
-    node.disk->files().rot(files[disk_random_.between(0, files.size())], bit % (1 << 24));
-    happened(id, "snapshot rots");
-  } else {
-    if (!works(id)) return;
-    // The record that holds the oldest entry, or else the one before it.
-    const core::Core& core = replica(id)->core();
-    const Index index = core.log().first_index();
-    const SimulatedEngine::Backup& stored = node.disk->engine().backup();
-    const auto after = stored.upper_bound(storage::entry_key(GroupId{}, index));
-    if (index > core.applied_index() || after == stored.begin()) return;
-    const Bytes key = std::prev(after)->first;
-    if (!node.disk->engine().holds(key)) return;
-    node.disk->engine().rot(key, bit % (1 << 24));
-    happened(id, "log rots");
+  if (files.empty() || disk_random_.between(0, 2) != 0) {
+    if (works(id)) rot_entry(id, replica(id)->core().log().first_index());
+    return;
   }
+  const std::uint64_t bit = disk_random_.between(0, 1 << 24);
+  node.disk->files().rot(files[disk_random_.between(0, files.size())], bit);
+  has_rotted(node, "snapshot rots");
+}
+
+bool World::rot_entry(NodeId id, Index index) {
+  Node& node = *nodes_.at(id);
+  const core::Core& core = replica(id)->core();
+  if (index < core.log().first_index() || index > core.applied_index()) return false;
+  const SimulatedEngine::Backup& stored = node.disk->engine().backup();
+  const auto after = stored.upper_bound(storage::entry_key(GroupId{}, index));
+  if (after == stored.begin()) return false;
+  const Bytes key = std::prev(after)->first;
+  if (!node.disk->engine().holds(key)) return false;
+  node.disk->engine().rot(key, disk_random_.between(0, 1 << 24));
+  has_rotted(node, "log rots");
+  return true;
+}
+
+void World::has_rotted(Node& node, const char* what) {
+  happened(node.id, what);
   effects_.hit(Fault::running_rot);
   node.has_rotten_file = node.is_lost = true;
   node.unnoticed_until = now() + seconds(3);

@@ -91,6 +91,8 @@ class World {
   /// Flips one bit of a snapshot, or of an entry that is applied, while the node runs. The node is
   /// lost; it must pass no damaged byte on.
   void rot_running(NodeId id);
+  /// The same for the record with this entry. False: the log has none, or it is not applied.
+  bool rot_entry(NodeId id, Index index);
   /// Checks that the finished snapshots on its disk are complete, and the same as elsewhere.
   void check_files(NodeId id) { check_files(*nodes_.at(id)); }
 
@@ -184,6 +186,7 @@ class World {
   void check_files(const Node& node);
   void schedule_tick(NodeId id, bool is_first);
   void rot_record(Node& node);
+  void has_rotted(Node& node, const char* what);
   bool is_restored_from(const Node& node, GroupId group, const std::string& file) const;
   void judge_start(Node& node, const Result<void>& started);
   void count(const Node& node, Totals& totals) const;

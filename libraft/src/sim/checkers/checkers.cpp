@@ -29,6 +29,7 @@ void check_alone(Ghost& ghost, WatchedNode& node, const Sight& now, bool log_cha
 void Checkers::founded_on(const SnapshotMeta& base) {
   Entry entry;
   entry.term = base.last.term;
+  entry.time = base.time;
   while (ghost_.committed.last() < base.last.index) {
     entry.index = ghost_.committed.last().next();
     if (entry.index == base.membership.index) entry.body = base.membership.membership;

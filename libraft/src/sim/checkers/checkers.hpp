@@ -60,6 +60,8 @@ class Checkers {
   void after_receive(const View& view, const Message& message);
   /// After each event of that node, behind its pump, before results reach clients.
   void after_step(const View& view, Duration now);
+  /// A long frame is arriving, behind which answers may wait.
+  void is_receiving(NodeId node) { watched(node).unheard_since.reset(); }
   /// The number of pending requests at that node.
   void waiting(const View& view, std::size_t proposals, std::size_t reads);
   /// Before the message can arrive anywhere.
@@ -141,6 +143,7 @@ class Checkers {
   /// The number of messages other than heartbeats from one node to the other, over all processes.
   std::uint64_t news(NodeId from, NodeId to) const { return traffic(from, to).news; }
   std::uint64_t heartbeats(NodeId from, NodeId to) const { return traffic(from, to).heartbeats; }
+  std::uint64_t chunk_bytes(NodeId from, NodeId to) const { return traffic(from, to).chunk_bytes; }
   /// The digest of the command that machines have executed at the index; absent: none has.
   std::optional<std::uint64_t> executed(Index index) const;
   /// The newest committed membership; index 0 and null before the first.

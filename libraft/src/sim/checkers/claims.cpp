@@ -197,6 +197,7 @@ void check_claims(Ghost& ghost, WatchedNode& node, const ServiceMessage& message
   }
   const auto* chunk = std::get_if<Chunk>(&message.body);
   if (chunk == nullptr || chunk->bytes.empty()) return;
+  node.traffic[message.to].chunk_bytes += chunk->bytes.size();
   const TransferId& transfer = chunk->transfer;
   const auto offer = ghost.offers.find({node.id, transfer.term, transfer.session, transfer.last});
   if (offer == ghost.offers.end()) {

@@ -52,6 +52,10 @@ void learn(Ghost& ghost, const WatchedNode& node, const Sight& now, Term by) {
     }
     const FollowedLog::Link& link = node.log.link(next);
     const Entry& entry = *link.entry;
+    const CommittedEntry* const before = ghost.committed.at(next.prev());
+    if (before != nullptr && entry.time < before->time) {
+      ghost.report.violated("L3", "the log's time falls at " + to_string(entry.id()));
+    }
     ghost.committed.append(entry, {entry.term, link.chain}, by, under);
     const Command* command = entry.command();
     if (command != nullptr) count_commits(ghost, *ghost.committed.at(next), entry.id());

@@ -32,7 +32,7 @@ Index CommittedLog::last_before(Term term) const {
 
 void CommittedLog::append(const Entry& entry, Place place, Term by, MembershipPtr under) {
   RAFT_ASSERT(entry.index == last().next());
-  CommittedEntry added{place, by, std::move(under)};
+  CommittedEntry added{place, by, std::move(under), entry.time};
   added.plain = entries_.empty() ? 0 : entries_.back().plain;
   if (const Command* command = entry.command()) {
     added.command = fingerprint(*command);

@@ -17,8 +17,9 @@ namespace raft::sim {
 /// A committed entry.
 struct CommittedEntry {
   Place place;
-  Term by;                    ///< Of the leader that committed it first.
-  MembershipPtr under;        ///< The membership that decided.
+  Term by;              ///< Of the leader that committed it first.
+  MembershipPtr under;  ///< The membership that decided.
+  LogTime time{};
   std::uint64_t command = 0;  ///< Fingerprint of what the client sent; 0: no command.
   std::uint64_t session = 0;  ///< Fingerprint of client and sequence; 0: without a session.
   std::uint64_t plain = 0;    ///< Commands without a session up to here: all are executed.

@@ -73,11 +73,11 @@ struct RestJudge {
       const auto parsed = storage::parse_snapshot_name(name, group);
       if (parsed && parsed->kind != storage::SnapshotName::Kind::received) ++snapshots;
     }
-    // Files that were being sent stay until the next snapshot.
-    const bool may_have_failed = node.process->disk_error().has_value();
-    if (!may_have_failed &&
-        snapshots > (world.profile().is_durable ? 0 : members.members.size() + 1))
-      return "snapshots that it does not need";
+    // Files that were written while another was being sent stay until the next snapshot.
+    const bool is_durable = world.profile().is_durable;
+    const bool may_keep =
+        node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());
+    if (!may_keep && snapshots > (is_durable ? 0 : 1)) return "snapshots that it does not need";
     // The log is kept while a copied state awaits its confirmation.
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;

@@ -108,7 +108,7 @@ bool Drill::settles() {
       const core::Core& leading = world.replica(world.leader(group), group)->core();
       return std::ranges::all_of(world.ids(), [&](NodeId id) {
         const core::Core& core = world.replica(id, group)->core();
-        return core.leader_at_hand() == leading.id() &&
+        return core.leader_at_hand() == leading.id() && world.node(id).held_until <= world.now() &&
                core.applied_index() == leading.log().last_index();
       });
     };

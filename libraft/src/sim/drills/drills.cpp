@@ -18,6 +18,8 @@ void run_some(Drill& drill) {
                                        {"the leader stops", stops_leader},
                                        {"the leader is lost", loses_leader},
                                        {"disks fill", fills_disks},
+                                       {"a pause", pauses},
+                                       {"a group restarts", restarts_group},
                                        {"links break", breaks_links},
                                        {"a priority rises", raises_priority},
                                        {"a node catches up", catches_up},

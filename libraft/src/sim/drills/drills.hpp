@@ -22,11 +22,15 @@ void compares(Drill& drill);
 // members.cpp; all are V22 and A7
 void changes_members(Drill& drill);
 void transfers(Drill& drill);
+void fills_disks(Drill& drill);
+void raises_priority(Drill& drill);
+
+// absences.cpp; all are V22 and A7
 void stops_leader(Drill& drill);
 void loses_leader(Drill& drill);
-void fills_disks(Drill& drill);
 void breaks_links(Drill& drill);
-void raises_priority(Drill& drill);
+void pauses(Drill& drill);
+void restarts_group(Drill& drill);
 void catches_up(Drill& drill);
 
 // strangers.cpp

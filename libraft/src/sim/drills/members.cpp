@@ -1,6 +1,5 @@
-// Drills in which members change, leave for a while, or take over.
+// Drills in which members change, take over, or run short of space.
 #include <algorithm>
-#include <chrono>
 #include <string>
 #include <vector>
 
@@ -79,19 +78,6 @@ bool is_led_anew(Drill& drill, Term before, const std::string& what) {
                        "V22", what + " does not lead to one election");
 }
 
-/// While the node is down, the others must know and say that.
-void is_missed(Drill& drill, NodeId absent) {
-  drill.eventually("A7", drill.patience(), [&] {
-    const Status status = drill.status(drill.leader());
-    const auto peer = std::ranges::find(status.peers, absent, &PeerStatus::id);
-    const bool is_so = peer != status.peers.end() && !peer->health &&
-                       peer->since_contact >= drill.timing.election_timeout;
-    return is_so ? "" : "the leader reports on a member that is down as if it answered";
-  });
-  drill.expect(drill.transfer(drill.leader(), absent), Errc::timed_out,
-               "a transfer to a member that is down");
-}
-
 }  // namespace
 
 void changes_members(Drill& drill) {
@@ -117,6 +103,8 @@ void changes_members(Drill& drill) {
   MembershipChange demotion;
   demotion.demote = {id};
   if (!changes(drill, demotion, 2, "a demotion")) return;
+  drill.world.run_for(2 * drill.timing.election_timeout);
+  drill.require(!drill.members().is_voter(id), "A8", "a learner is promoted unasked");
   drill.expect(drill.transfer(drill.anyone(), id), Errc::invalid_argument,
                "a transfer to a learner");
   MembershipChange promotion;
@@ -131,6 +119,12 @@ void transfers(Drill& drill) {
                "a transfer to a stranger");
   const NodeId former = drill.leader();
   if (!drill.spare()) return;
+  const Duration idle = drill.timing.election_timeout;
+  const auto log_time = [&] {
+    return drill.world.replica(drill.leader())->core().log().last_time();
+  };
+  const LogTime written = log_time();
+  drill.world.run_for(idle);
   const NodeId target = drill.chance(50) ? drill.follower() : NodeId{};
   std::vector<Counters> before;
   for (const NodeId id : drill.world.ids()) before.push_back(drill.status(id).counters);
@@ -140,6 +134,8 @@ void transfers(Drill& drill) {
   const NodeId leader = drill.leader();
   drill.require(leader != former && (!target || leader == target), "A8",
                 "another node leads than the transfer has named");
+  drill.require(log_time().since_founding >= written.since_founding + idle / 2, "V22",
+                "a transfer loses the time that has passed since the last entry");
   const Status status = drill.status(leader);
   const Counters& earlier = before.at(leader.value - 1);
   drill.require(status.counters.elections_started == earlier.elections_started + 1 &&
@@ -147,59 +143,6 @@ void transfers(Drill& drill) {
                     status.elected_in > Duration{0} &&
                     status.elected_in < drill.timing.election_timeout,
                 "A7", node_name(leader) + " reports its election wrongly");
-}
-
-// A leader that stops in order hands over, and answers all that it was asked before.
-void stops_leader(Drill& drill) {
-  if (!drill.spare()) return;
-  World& world = drill.world;
-  const NodeId former = drill.leader();
-  const Term term = world.checkers().newest_term();
-  const Drill::Pending waiting = drill.begin(former, [](Replica& replica, const Answer& answer) {
-    replica.await_applied(Index{~std::uint64_t{0}}, without_reply(answer));
-  });
-  const Drill::Pending written = drill.begin_write(former, drill.inquiries.fresh_command());
-  world.run_for(std::chrono::microseconds(400));
-  world.wind_down(former, 2 * drill.patience());
-  const auto is_replaced = [&] { return world.checkers().newest_term() > term; };
-  drill.require(world.run_until(is_replaced, drill.timing.election_timeout / 2), "V22",
-                "a leader that stops does not hand over");
-  drill.require(world.run_until([&] { return !world.is_up(former); }, drill.patience()), "V22",
-                "an idle node uses up its grace period");
-  drill.expect(*waiting, Errc::stopped, "a wait on a node that stops");
-  if (!drill.succeeds(*written, "a write just before the stop")) return;
-  drill.its_operator.start(former);
-}
-
-// Followers that see their connections break do not wait for their timers. What they had passed
-// on goes to the next leader if it can be repeated.
-void loses_leader(Drill& drill) {
-  World& world = drill.world;
-  const NodeId peer = drill.spare();
-  const NodeId former = drill.leader();
-  if (!peer || drill.options.limits.pending_proposals_max < 2 || !drill.write(peer).result) return;
-  world.pause(former, drill.timing.heartbeat);
-  const Drill::Pending plain = drill.begin_write(peer, drill.inquiries.fresh_command());
-  const Drill::Pending numbered =
-      drill.begin_write(peer, Command{"orphan", 1, drill.inquiries.fresh_command().bytes});
-  const Drill::Pending read = drill.begin(peer, [](Replica& replica, const Answer& answer) {
-    replica.read(ReadLevel::linearizable, replica::never, {}, without_reply(answer));
-  });
-  world.run_for(std::chrono::milliseconds(5));
-  const std::uint64_t said = world.checkers().news(peer, former);
-  const Term term = world.checkers().newest_term();
-  world.crash(former);
-  const auto has_campaigned = [&] {
-    return world.checkers().news(peer, former) > said || drill.status(peer).term > term;
-  };
-  const Duration promised = drill.options.lease_reads ? drill.timing.election_timeout : Duration{0};
-  drill.require(world.run_until(has_campaigned, promised + std::chrono::milliseconds(120)), "V22",
-                "a follower waits for a leader whose connection has broken");
-  drill.expect(*plain, Errc::unknown_outcome, "a write that the leader took with it");
-  drill.succeeds(drill.await(read, 3 * drill.patience()), "a read that the leader took with it");
-  const Drill::Outcome repeated = drill.await(numbered, drill.patience());
-  if (read->took < std::chrono::seconds(2)) drill.succeeds(repeated, "a request of a session");
-  drill.its_operator.start(former);
 }
 
 // Writes need space on a majority, unless they free some.
@@ -233,19 +176,6 @@ void fills_disks(Drill& drill) {
   drill.write(drill.anyone());
 }
 
-// The leader dials again before its followers campaign.
-void breaks_links(Drill& drill) {
-  const NodeId peer = drill.spare();
-  if (!peer || !drill.options.check_quorum) return;
-  const Term term = drill.world.checkers().newest_term();
-  drill.world.network().reset(drill.leader(), peer);
-  drill.world.run_for(2 * drill.timing.election_timeout);
-  if (!drill.settles()) return;
-  drill.write(peer);
-  drill.require(drill.world.checkers().newest_term() == term, "V7",
-                "a connection that breaks unseats the leader");
-}
-
 void raises_priority(Drill& drill) {
   const NodeId heir = drill.spare();
   if (!heir) return;
@@ -256,53 +186,12 @@ void raises_priority(Drill& drill) {
     });
   };
   set(2);
+  drill.world.run_for(3 * drill.timing.election_timeout);
+  drill.require(drill.leader() != heir, "V13", "a voter takes over before it has proved fit");
   drill.eventually("V13", 3 * drill.patience(), [&] {
     return drill.leader() == heir ? "" : "a voter whose priority was raised does not take over";
   });
   set(1);
-}
-
-// A member is away while the log is compacted, and the log grows on while it catches up.
-void catches_up(Drill& drill) {
-  World& world = drill.world;
-  const NodeId absent = drill.spare();
-  const NodeId leader = drill.leader();
-  if (!absent || world.node(leader).has_rotten_file) return;
-  const std::optional<StateComparison> compared = drill.status(leader).comparison;
-  if (compared && !compared->copies.empty()) return;  // Then the leader keeps its log.
-  const Index had = drill.status(absent).last_index;
-  world.stop(absent);
-  is_missed(drill, absent);
-  if (drill.leader() != leader) return drill.its_operator.start(absent);
-  const auto compacts = [&] {
-    for (std::uint64_t left = drill.options.retention.trailing_entries + 2; left > 0; --left) {
-      drill.write(leader);
-    }
-    return drill.succeeds(drill.take_snapshot(leader), "a snapshot");
-  };
-  const auto uncompacted = [&] {
-    return drill.status(leader).first_index > had.next() ? "" : "a snapshot leaves the log long";
-  };
-  if (!compacts() ||
-      !drill.eventually("D14", drill.patience() + 20 * drill.timing.election_timeout, uncompacted))
-    return;
-
-  const std::uint64_t sent = drill.status(leader).counters.snapshots_sent;
-  drill.its_operator.start(absent);
-  const auto is_offered = [&] {
-    const std::vector<PeerStatus> peers = drill.status(leader).peers;
-    return drill.status(absent).last_index > had ||
-           std::ranges::any_of(peers, &PeerStatus::snapshot_bytes_total);
-  };
-  if (world.run_until(is_offered, drill.patience()) && drill.leader() == leader) compacts();
-  if (!drill.settles() || drill.leader() != leader) return;
-  const std::uint64_t installed = drill.status(absent).counters.snapshots_installed;
-  drill.require(installed == 1, "V21",
-                "a member needs " + std::to_string(installed) + " snapshots to catch up");
-  drill.eventually("A7", drill.timing.heartbeat, [&] {
-    const bool is_counted = drill.status(leader).counters.snapshots_sent == sent + 1;
-    return is_counted ? "" : "snapshots that were sent are counted wrongly";
-  });
 }
 
 }  // namespace raft::sim::drills
