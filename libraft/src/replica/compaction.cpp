@@ -1,6 +1,7 @@
 #include "replica/compaction.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <utility>
 
@@ -60,7 +61,10 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
     unreadable_ = core_.applied_index();
     // Without an entry after the base, a start reads erased records.
     core_.record_time(now);
+  } else if (now < no_read_error_before_) {
+    return;
   }
+  no_read_error_before_ = now + std::chrono::seconds(1);
   RAFT_LOG(ports_.log, error,
            "cannot read old entries for node " + to_string(peer) + ": " + error.detail +
                (is_corrupt ? "; a snapshot will replace them" : ""));

@@ -49,6 +49,7 @@ class Compaction {
   bool compacting_ = false;
   Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
   Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
+  Instant no_read_error_before_{};  ///< In the log: each heartbeat leads to another read.
   Index durable_requested_;
 };
 

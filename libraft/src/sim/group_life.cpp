@@ -389,13 +389,6 @@ void GroupLife::log_synced() {
   if (replica() && node_.ledger.view(id_).base().last.index != told_base_) tell_restorable();
 }
 
-// A leader that fetches for a follower begins at what is applied or below; an apply begins above.
-void GroupLife::log_unread(Index first) {
-  if (!replica() || first > replica()->core().applied_index()) return;
-  ++unread_for_peers_;
-  world_.effects().hit(Fault::read_error);
-}
-
 /// A snapshot counts if it has a durable name, and is of this log's history.
 Index GroupLife::restorable() const {
   const DiskView& view = node_.ledger.view(id_);

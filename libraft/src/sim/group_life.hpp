@@ -42,8 +42,6 @@ class GroupLife final : private replica::Worker {
   replica::Replica* replica() { return hosted_.replica(); }
   const replica::Replica* replica() const { return hosted_.replica(); }
   ObservedMachine& observed() { return observed_; }
-  /// Failed reads of entries for followers, which are no reason for a replica to stop.
-  std::uint64_t unread_for_peers() const { return unread_for_peers_; }
   /// Whether it has offered or lent a snapshot.
   bool has_offered() const { return has_offered_; }
   /// As of its last step.
@@ -79,7 +77,6 @@ class GroupLife final : private replica::Worker {
   /// Its node was shut down in order.
   void closed();
   void log_synced();
-  void log_unread(Index first);
   void renamed(const std::string& from, const std::string& to);
   void sends(const Message& message);
   void sends(const ServiceMessage& message);
@@ -125,7 +122,6 @@ class GroupLife final : private replica::Worker {
 
   std::vector<SnapshotInfo> offered_;  ///< By leaders, to this life.
   Index told_base_;                    ///< Of the log, as the checkers know it.
-  std::uint64_t unread_for_peers_ = 0;
   std::uint64_t ticks_ = 0;
   bool is_stopping_ = false;
   bool has_offered_ = false;

@@ -264,12 +264,12 @@ Result<void> Process::restart_group(GroupId id, Interruption& how) {
     ErasingEngine engine(id, node_.disk->engine(), node_.ledger);
     node_.erased_under[id] = world_.checkers(id).membership().index;
     const Result<void> erased = replica::erase_group(id, engine, node_.disk->files(), *this);
+    log_synced();
     if (!erased) {
       node_.erased_under[id] = {};  // It may or may not have happened.
       return erased;
     }
     world_.effects().hit(Fault::group_erase);
-    log_synced();
   }
   world_.trace().event(node_.id, "starts a group", {id.value});
   node_.failures.erase(id);
@@ -347,17 +347,19 @@ void Process::log_synced() {
 
 void Process::log_failed(GroupId group) { world_.checkers(group).disk_failed(node_.id); }
 
+// A read for a follower or a caller begins at what is applied or below; an apply begins above.
 void Process::log_unread(GroupId id, Index first) {
-  if (GroupLife* const running = group(id)) running->log_unread(first);
+  const replica::Replica* const reader = world_.replica(node_.id, id);
+  if (reader == nullptr || first > reader->core().applied_index()) return;
+  ++harmless_read_errors_;
+  world_.effects().hit(Fault::read_error);
 }
 
 std::optional<Fault> Process::disk_error() const {
-  std::uint64_t unread_for_peers = 0;
-  for (const auto& [id, group] : groups_) unread_for_peers += group->unread_for_peers();
   const DiskFaults& faults = node_.disk->faults();
   if (faults.errors(DiskOperation::sync) > 0) return Fault::sync_error;
   if (faults.errors(DiskOperation::write) > 0) return Fault::write_error;
-  if (faults.errors(DiskOperation::read) > unread_for_peers) return Fault::read_error;
+  if (faults.errors(DiskOperation::read) > harmless_read_errors_) return Fault::read_error;
   return std::nullopt;
 }
 

@@ -117,7 +117,8 @@ class Process final : public Loop,
   SimulatedWorker worker_;
   const std::unique_ptr<replica::Host> host_;
   std::map<GroupId, std::unique_ptr<GroupLife>> groups_;
-  std::map<GroupId, Stopped> stopped_;  ///< From the stop on, also while in `groups_`.
+  std::map<GroupId, Stopped> stopped_;      ///< From the stop on, also while in `groups_`.
+  std::uint64_t harmless_read_errors_ = 0;  ///< They are no reason for a replica to stop.
   std::uint64_t ended_runs_ = 0;
   std::uint64_t applied_by_ended_runs_ = 0;
   std::unique_ptr<SimulatedTransport> transport_;  ///< Null until the identity is known.

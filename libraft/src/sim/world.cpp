@@ -710,6 +710,15 @@ void World::entered(NodeId id, GroupId group, Phase phase) {
 void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   trace_.event(host, "refuses", {guest.node.value, static_cast<std::uint64_t>(why.reason)},
                [&] { return "node " + to_string(guest.node) + ": " + why.detail; });
+  const auto needs_guest = [&](GroupId group) {
+    if (!works(host, group)) return false;
+    const core::Core& core = replica(host, group)->core();
+    return core.membership().index <= core.commit() &&
+           core.membership().membership->names(guest.node, guest.instance);
+  };
+  if (why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) {
+    checkers().violated("refusal", "refused although another group needs it: " + why.detail);
+  }
   if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
   const Node& other = *nodes_.at(guest.node);
   // A hello of an earlier process may arrive after one of a newer process.

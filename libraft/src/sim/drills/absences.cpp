@@ -164,8 +164,11 @@ void catches_up(Drill& drill) {
   const NodeId absent = drill.spare();
   const NodeId leader = drill.leader();
   if (!absent || world.node(leader).has_rotten_file) return;
-  const std::optional<StateComparison> compared = drill.status(leader).comparison;
-  if (compared && !compared->copies.empty()) return;  // Then the leader keeps its log.
+  const auto keeps_log = [&] {
+    const std::optional<StateComparison> compared = drill.status(leader).comparison;
+    return compared && !compared->copies.empty();
+  };
+  if (keeps_log()) return;
   const Index had = drill.status(absent).last_index;
   world.stop(absent);
   is_missed(drill, absent);
@@ -177,12 +180,15 @@ void catches_up(Drill& drill) {
     return drill.succeeds(drill.take_snapshot(leader), "a snapshot");
   };
   const auto uncompacted = [&] {
-    return drill.status(leader).first_index > had.next() ? "" : "a snapshot leaves the log long";
+    return drill.status(leader).first_index > had.next() || keeps_log()
+               ? ""
+               : "a snapshot leaves the log long";
   };
   if (!compacts() ||
       !drill.eventually("D14", drill.patience() + 20 * drill.timing.election_timeout, uncompacted))
     return;
 
+  if (drill.status(leader).first_index <= had.next()) return drill.its_operator.start(absent);
   const std::uint64_t sent = drill.status(leader).counters.snapshots_sent;
   const std::uint64_t bytes = world.checkers().chunk_bytes(leader, absent);
   drill.its_operator.start(absent);

@@ -71,7 +71,7 @@ struct RestJudge {
     std::size_t snapshots = 0;
     for (const std::string& name : node.disk->files().names()) {
       const auto parsed = storage::parse_snapshot_name(name, group);
-      if (parsed && parsed->kind != storage::SnapshotName::Kind::received) ++snapshots;
+      if (parsed && parsed->kind == storage::SnapshotName::Kind::complete) ++snapshots;
     }
     // Files that were written while another was being sent stay until the next snapshot.
     const bool is_durable = world.profile().is_durable;

@@ -239,10 +239,15 @@ void compares(Drill& drill) {
                     status.counters.comparisons > before.counters.comparisons,
                 "A7", node_name(node) + " reports a comparison of equal states wrongly");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
-  drill.require(last.copies == copies, "A7", "a comparison names the wrong copies");
+  // A mark stays on the disk if its removal has failed.
+  const bool are_marks_true = std::ranges::none_of(drill.world.ids(), [&](NodeId id) {
+    return drill.world.node(id).process->disk_error().has_value();
+  });
+  drill.require(!are_marks_true || last.copies == copies, "A7",
+                "a comparison names the wrong copies");
   if (!drill.settles()) return;
   drill.eventually("D14", drill.patience(), [&] {
-    const bool is_open = !last.absent.empty() || marked(drill.world).empty();
+    const bool is_open = !are_marks_true || !last.absent.empty() || marked(drill.world).empty();
     return is_open ? "" : "a state stays in doubt after all were found equal";
   });
   drill.require(drill.status(node).last_index == before.last_index.next(), "V21",

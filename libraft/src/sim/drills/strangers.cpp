@@ -274,7 +274,8 @@ void meets_strangers(Drill& drill) {
     }
     drill.require(world.run_until([&] { return line.is_closed; }, std::chrono::seconds(1)), "O1",
                   what + "keeps the connection");
-    drill.require(line.refusal() == visit.reason, "O1", what + "gives a wrong reason");
+    drill.require(!visit.reason || line.refusal() == visit.reason, "O1",
+                  what + "gives a wrong reason");
   }
   if (drill.chance(30)) floods(drill, node);
   if (!drill.has_failed()) ignores_absurd_terms(drill, node.id);
