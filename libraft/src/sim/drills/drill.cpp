@@ -30,9 +30,9 @@ Duration Drill::patience() const { return 4 * timing.election_timeout + std::chr
 Drill::Pending Drill::begin(NodeId node, const Call& call) {
   auto outcome = std::make_shared<Outcome>();
   if (!world.works(node)) return outcome;
-  world.on_node(node, Duration{0}, [&of = world, node, call, answer = fill(outcome, world)] {
-    call(*of.replica(node), answer);
-  });
+  const Inquiries::Answer answer = fill(outcome, world);
+  world.on_node(node, Duration{0},
+                [&of = world, node, call, answer] { call(*of.replica(node), answer); });
   return outcome;
 }
 

@@ -89,7 +89,7 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
                world_.jobs().random.next()}) {}
 
   Result<void> open() {
-    if (const Result<void> opened = group.open(); !opened) return opened;
+    if (Result<void> opened = group.open(); !opened) return opened;
     host.take_in(group);
     tick();
     return {};
@@ -175,7 +175,7 @@ Result<void> Outsider::start(const Founding& founding) {
 
 Result<void> Outsider::start(const GroupOptions& options) {
   if (life_) stop();
-  if (const Result<void> checked = replica::check(options); !checked) return checked;
+  if (Result<void> checked = replica::check(options); !checked) return checked;
   Result<storage::IdentityFile> identity = disk.open_directory(id, instance_);
   if (!identity) return identity.error();
   life_ = std::make_unique<Life>(*this, *std::move(identity), options);
