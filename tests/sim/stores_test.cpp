@@ -448,7 +448,7 @@ TEST_CASE("a restore that a power cut can tear or undo is found", "[sim][stores]
   CHECK_THAT(report_of(journal(Bug::restore_in_place)),
              Contains("violates S2") && Contains("a power cut in the middle of restore()"));
   CHECK_THAT(report_of(journal(Bug::restore_without_folder_sync)),
-             Contains("violates S2") && Contains("a power cut after restore()"));
+             Contains("violates S2") && Contains("journal.new is back: its folder was not synced"));
 }
 
 TEST_CASE("other breaches of a store's contract are named", "[sim][stores]") {

@@ -108,10 +108,10 @@ void Liveness::judge() {
   if (profile.fills_leader) fills_leader();
   idles();
   if (profile.takes_snapshots) takes_snapshots();
-  if (!has_failed()) drills_and_trial();
 }
 
 void Liveness::drills_and_trial() {
+  if (has_failed()) return;
   if (!core_.empty()) {
     bring_back_all();
     elects();

@@ -33,6 +33,8 @@ class Liveness {
 
   /// Stops the faults and runs all checks in order. Ends at the first violation.
   void judge();
+  /// After judge(): brings all nodes back, and runs drills and one trial.
+  void drills_and_trial();
   /// The run has ended early, and its cluster need not work.
   bool is_given_up() const { return is_given_up_; }
   bool was_core_alone() const { return was_core_alone_; }
@@ -67,7 +69,6 @@ class Liveness {
   void settle();
   void bring_up();
   void bring_back_all();
-  void drills_and_trial();
   bool has_leader() const;
   bool writes_something(Duration at_most);
   bool has_converged() const;

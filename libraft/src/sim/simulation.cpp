@@ -91,7 +91,12 @@ void Simulation::run_phases(const Schedule& schedule) {
   if (checkers_.violation()) return;
   world_.mark({}, "the faults stop");
   const bool must_recover = !profile_.is_over_limit && !is_beyond_repair(world_);
-  if (must_recover) liveness_.judge();
+  if (must_recover) {
+    liveness_.judge();
+    // So that a violation is reported near its cause.
+    if (!checkers_.violation()) check_history();
+    liveness_.drills_and_trial();
+  }
   if (!must_recover || liveness_.is_given_up()) halt();
   if (checkers_.violation()) return;
   check_end();
