@@ -44,6 +44,8 @@ class GroupLife final : private replica::Worker {
   ObservedMachine& observed() { return observed_; }
   /// Whether it has offered or lent a snapshot.
   bool has_offered() const { return has_offered_; }
+  /// The number of snapshots that were offered or lent to it.
+  std::size_t offers() const { return offered_.size(); }
   /// As of its last step.
   Phases phases() const { return phases_; }
   /// What its disk called committed when it was opened.

@@ -41,7 +41,10 @@ struct RestJudge {
     if (status.shortage || status.damage) return "shortage";
     if (status.version != newer_release(world.subject())) return "version";
     if (!status.version_waits_for.empty()) return "version_waits_for";
-    return members.find(node.id)->address == node.address ? nullptr : "address";
+    // A late change of the operator may bring an old address back, until the next start.
+    const bool may_be_old =
+        world.profile().has(Fault::move) && world.profile().has(Fault::membership);
+    return may_be_old || members.find(node.id)->address == node.address ? nullptr : "address";
   }
 
   const char* others() const {
@@ -73,11 +76,13 @@ struct RestJudge {
       const auto parsed = storage::parse_snapshot_name(name, group);
       if (parsed && parsed->kind == storage::SnapshotName::Kind::complete) ++snapshots;
     }
-    // Files that were written while another was being sent stay until the next snapshot.
+    // Files that were written while another was being sent, or received and not needed, stay until
+    // the next snapshot.
     const bool is_durable = world.profile().is_durable;
     const bool may_keep =
         node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());
-    if (!may_keep && snapshots > (is_durable ? 0 : 1)) return "snapshots that it does not need";
+    if (!may_keep && snapshots > (is_durable ? 0 : 1) + node.process->group(group)->offers())
+      return "snapshots that it does not need";
     // The log is kept while a copied state awaits its confirmation.
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;

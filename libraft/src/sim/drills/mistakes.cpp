@@ -369,7 +369,6 @@ void asks_wrong_nodes(Drill& drill) {
 }
 
 void joins_in_vain(Drill& drill) {
-  const Index before = drill.world.checkers().membership().index;
   const std::string member = drill.world.node(drill.anyone()).address;
   Outsider twin(drill.world, drill.anyone());
   GroupOptions options;
@@ -384,7 +383,7 @@ void joins_in_vain(Drill& drill) {
   starts(drill, node.start(options));
   waits(drill, node, "cannot be reached");
   fails(drill, node, Errc::timed_out, "that cannot be reached");
-  drill.require(drill.world.checkers().membership().index == before, "O3",
+  drill.require(drill.members().find(first_id) == nullptr, "O3",
                 "a node is added that cannot be reached");
 }
 
