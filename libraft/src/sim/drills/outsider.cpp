@@ -125,9 +125,9 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
   }
   Transport& transport() override { return transport_; }
   void wake() override { is_woken_ = true; }
-  bool stores(GroupId id) override {
+  bool stores(GroupId asked) override {
     const auto stored = replica::stored_groups(node_.disk.engine(), *keeper_.identity());
-    return stored && std::ranges::binary_search(*stored, id);
+    return stored && std::ranges::binary_search(*stored, asked);
   }
   void opened(GroupId) override {}
   void leader_changed(GroupId, NodeId, Term) override {}
