@@ -255,9 +255,9 @@ class Group {
   /// applied commands from there on, of about `bytes_max` in all, or one that is larger. libraft's
   /// own entries and commands that a session kept from being executed are left out, so a page may
   /// be empty. Has no deadline. Errors: as async_await_leadership(); healing; version_too_old
-  /// (below version 3 of the library); compacted, and LogPage::next is the first index that can be
-  /// read. Retention says how much the log keeps. Entries also count as compacted if they are older
-  /// than version 3, or than the last 4,096 commands that were left out.
+  /// (below version 3 of the library); compacted, and LogPage::next is the first index that is not
+  /// known to be gone. Retention says how much the log keeps. Entries also count as compacted if
+  /// they are older than version 3, or than the last 4,096 commands that were left out.
   template <class Token>
   auto async_read_log(Index from, std::size_t bytes_max, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code, LogPage)>(
