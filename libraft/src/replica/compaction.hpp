@@ -49,7 +49,8 @@ class Compaction {
   bool compacting_ = false;
   Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
   Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
-  Instant no_read_error_before_{};  ///< In the log: each heartbeat leads to another read.
+  /// No read error is logged before then: a peer's heartbeats make the leader read again and again.
+  Instant no_read_error_before_{};
   Index durable_requested_;
 };
 

@@ -12,7 +12,7 @@ namespace {
 using replica::Replica;
 using Answer = Inquiries::Answer;
 
-/// While the node is down, the others must know and say that.
+/// The leader must report a member that is down, and refuse a transfer to it.
 void is_missed(Drill& drill, NodeId absent) {
   drill.eventually("A7", drill.patience(), [&] {
     const Status status = drill.status(drill.leader());

@@ -21,7 +21,7 @@ struct RestJudge {
   const Status status = world.replica(node.id, group)->status();
   const GroupOptions& options = world.profile().group;
   const Membership& members = *status.membership.membership;
-  /// The longest time between two heartbeats.
+  /// Twice the longest time between two heartbeats.
   const Duration beat = 2 * (options.timing.heartbeat + options.timing.tick);
 
   bool is_wrong(const std::optional<MemberHealth>& health) const {
@@ -59,7 +59,7 @@ struct RestJudge {
     }
     for (const MemberVersion& member : status.member_versions) {
       const bool is_own = member.id == node.id;
-      // A sleeping replica asks nobody.
+      // A sleeping replica does not ask its peers for their versions.
       if (status.is_asleep && !is_own) continue;
       if (member.newest != status.version || member.accepted != status.version) return "newest";
       if (member.is_silent) return "is_silent";
