@@ -19,6 +19,8 @@ constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
 // How long a run is served before others on the executor have their turn.
 constexpr auto run_turn = std::chrono::milliseconds(1);
+// The client reads so many replies while the next ones are made.
+constexpr std::size_t replies_at_once = 24;
 
 // Completes when the handler that it leaves in `sleeper` is called.
 auto sleep_in(asio::any_completion_handler<void()>& sleeper) {
@@ -200,6 +202,7 @@ void Pipeline::finish(std::size_t place, Response response, const Dialog::Receip
   exchange.response = std::move(response);
 
   if (unanswered_ == 0 && (begun_ == size_ || is_paused_)) return deliver();
+  if (unanswered_ == 0 && !exchange.is_write && begun_ - delivered_ >= replies_at_once) deliver();
   deliver_soon();
   if (is_newest || unanswered_ == 0) wake();
 }
