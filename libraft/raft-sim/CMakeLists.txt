@@ -8,6 +8,7 @@ add_executable(raft-sim
   reach.cpp
   record.cpp
   report.cpp
+  subject.cpp
   summary_text.cpp)
 set_target_properties(raft-sim PROPERTIES UNITY_BUILD ON)
 target_compile_definitions(raft-sim PRIVATE RAFT_SIM_VERSION="${PROJECT_VERSION}")

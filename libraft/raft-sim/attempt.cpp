@@ -9,6 +9,7 @@
 #include <stdexcept>
 
 #include "sim/last_lines.hpp"
+#include "subject.hpp"
 #include "summary_text.hpp"
 
 namespace raft_sim {
@@ -24,7 +25,7 @@ const std::string verdict_mark = "verdict\n";
 const std::string refusal_mark = "not a script: ";
 
 void simulate(const std::string& script, const raft::sim::Options& options, std::ostream& out) {
-  const auto summary = raft::sim::replay(script, options, raft::sim::register_subject());
+  const auto summary = raft::sim::replay(script, options, subject());
   if (!summary) {
     out << refusal_mark << summary.error().detail << '\n';
     return;
@@ -119,7 +120,7 @@ std::string last_events(const std::string& script) {
   Apart process([&](std::ostream& out) {
     raft::sim::Options options;
     options.trace = &out;
-    const auto summary = raft::sim::replay(script, options, raft::sim::register_subject());
+    const auto summary = raft::sim::replay(script, options, subject());
     if (!summary) out << summary.error().detail << '\n';
   });
   raft::sim::LastLines lines(last_events_max);

@@ -55,7 +55,9 @@ endforeach()
 
 set_source_files_properties(main.cpp hunt.cpp trial.cpp PROPERTIES UNITY_GROUP command)
 add_executable(raft-mutants EXCLUDE_FROM_ALL
-  main.cpp choice.cpp hunt.cpp trial.cpp ${spliced_files} ${spliced}/stamp ${unchanged_files})
+  main.cpp choice.cpp hunt.cpp trial.cpp ${PROJECT_SOURCE_DIR}/libraft/raft-sim/subject.cpp
+  ${spliced_files} ${spliced}/stamp ${unchanged_files})
+target_include_directories(raft-mutants PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 set_target_properties(raft-mutants PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 # -O2 takes longer to compile than it saves in one check.
 target_compile_options(raft-mutants PRIVATE -O1)

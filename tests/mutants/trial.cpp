@@ -11,6 +11,7 @@
 #include <stdexcept>
 
 #include "mutants/choice.hpp"
+#include "raft-sim/subject.hpp"
 
 namespace mutants {
 namespace {
@@ -39,7 +40,7 @@ std::string script_with(const Mutant& mutant, std::uint64_t seed) {
   setrlimit(RLIMIT_AS, &memory);
   setrlimit(RLIMIT_CORE, &no_core);
   choose(mutant);
-  const Summary summary = raft::sim::replay(script, {}, raft::sim::register_subject()).value();
+  const Summary summary = raft::sim::replay(script, {}, raft_sim::subject()).value();
   for (const Summary::Violation& violation : summary.violations) {
     std::cout << verdict_mark << violation.invariant << ' ' << violation.what << '\n';
   }
@@ -124,8 +125,7 @@ void trace_seed(const Mutant& mutant, std::uint64_t seed, std::ostream& out) {
   choose(mutant.number);
   raft::sim::Options options;
   options.trace = &out;
-  out << raft::sim::replay(script_with(mutant, seed), options, raft::sim::register_subject())
-             .value();
+  out << raft::sim::replay(script_with(mutant, seed), options, raft_sim::subject()).value();
 }
 
 }  // namespace mutants

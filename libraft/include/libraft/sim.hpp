@@ -146,6 +146,9 @@ struct Subject {
   /// With `durable_machine`: some commits and restores are repeated by a second machine whose disk
   /// is full. It may return an error or throw, but must not end the process.
   bool fills_disk = false;
+  /// Optional, for a program with its own `operator new`: makes allocations of at least so many
+  /// bytes throw, until the next call. Fault::no_memory then also strikes while a frame is encoded.
+  std::function<void(std::size_t bytes)> without_memory{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.

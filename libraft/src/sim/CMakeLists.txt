@@ -28,6 +28,7 @@ raft_layer(sim TOGETHER
     clients/outstanding_changes.cpp
     clients/register_search.cpp
     clients/status_check.cpp
+    conduct.cpp
     disk.cpp
     disk_faults.cpp
     drills/absences.cpp
@@ -76,5 +77,11 @@ raft_layer(sim TOGETHER
     transport/connection.cpp
     trials.cpp
     voice.cpp
+    what_if/any_role.cpp
+    what_if/copy.cpp
+    what_if/following.cpp
+    what_if/leading.cpp
+    what_if/notes.cpp
+    what_if/what_if.cpp
     world.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -25,6 +25,7 @@ class Process::WatchedHost final : public replica::Host {
 
   Hello hello(Purpose purpose, NodeId target) override {
     Hello own = Host::hello(purpose, target);
+    process_.conduct_.greets(own);
     own.version_max = static_cast<std::uint16_t>(world_.release_of(process_.node_).library);
     return own;
   }
@@ -32,6 +33,7 @@ class Process::WatchedHost final : public replica::Host {
   std::optional<Refused> judge(const Hello& hello, bool is_proven) override {
     auto refused = Host::judge(hello, is_proven);
     if (refused) world_.refused(process_.node_.id, hello, *refused);
+    if (!refused) process_.conduct_.lets_in(hello);
     return refused;
   }
 
@@ -44,6 +46,7 @@ class Process::WatchedHost final : public replica::Host {
       const bool has_led = group->replica() && group->replica()->core().leader() == peer;
       if (is_new_life && has_led) led.push_back(id);
     }
+    process_.conduct_.connected(peer);
     Host::connected(peer, hello);
     for (const GroupId id : led) {
       world_.effects().hit(Fault::quick_restart);
@@ -87,7 +90,8 @@ class Process::WatchedHost final : public replica::Host {
     const bool is_late = proposal != nullptr && group != nullptr && group->replica() &&
                          world_.checkers(id).has_timed_out(proposal->command);
     const Index last = is_late ? group->replica()->core().log().last_index() : Index{};
-    Host::received(id, std::move(message), std::move(reply));
+    process_.conduct_.gets(id, message,
+                           [&] { Host::received(id, std::move(message), std::move(reply)); });
     if (!is_late || group->replica()->core().log().last_index() == last) return;
     world_.checkers(id).violated(
         "D11", "node " + to_string(process_.node_.id) + " appends a command after its deadline");
@@ -109,6 +113,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
         process_(process) {}
 
   void send(GroupId group, const Message& message) override {
+    if (process_.allocations_left_ == 0U) send_without_memory(group, message.to);
     process_.allocate();
     process_.world_.trace().event(process_.node_.id, "sends",
                                   {message.to.value, message.term.value, message.body.index()},
@@ -122,6 +127,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
     GroupLife* const life = process_.group(group);
     if (life != nullptr && !std::holds_alternative<NodeHeartbeat>(message.body))
       life->sends(message);
+    process_.conduct_.sends(group, message);
     process_.has_unsent_ = true;
     SimulatedTransport::send(group, message);
   }
@@ -139,8 +145,39 @@ class Process::WatchedTransport final : public SimulatedTransport {
                                   [&] { return why; });
     SimulatedTransport::disconnect(peer, why);
   }
+  void set_peers(const std::map<NodeId, std::string>& peers) override {
+    process_.conduct_.sets_peers(peers);
+    SimulatedTransport::set_peers(peers);
+  }
+  void introduce(const std::string& address, GroupId group, std::optional<ServiceBody> request,
+                 util::UniqueFunction<void(Result<Introduction>)> done) override {
+    process_.conduct_.asks(group, address, request);
+    auto answered = [this, group, request, run = process_.ended_runs_,
+                     done = std::move(done)](Result<Introduction> answer) mutable {
+      if (run == process_.ended_runs_) process_.conduct_.is_answered(group, request, answer);
+      done(std::move(answer));
+    };
+    SimulatedTransport::introduce(address, group, std::move(request), std::move(answered));
+  }
 
  private:
+  /// Lets the allocation fail within the connection, while that encodes a long message. This leaves
+  /// no trace, so the run is the same in programs that cannot do it.
+  void send_without_memory(GroupId group, NodeId to) {
+    // No queue has room for so much, unless commands are large.
+    constexpr std::size_t bytes = std::size_t{4} << 20;
+    const World& world = process_.world_;
+    if (!world.subject().without_memory || world.profile().has(Fault::large_commands)) return;
+    const ServiceMessage message{process_.node_.id, to, ProposeReply{{}, 0, {}, Bytes(bytes, 'x')}};
+    world.subject().without_memory(bytes);
+    try {
+      SimulatedTransport::send(group, message);
+    } catch (const std::bad_alloc&) {
+      process_.world_.effects().reach("allocation fails in a frame");
+    }
+    world.subject().without_memory(~std::size_t{0});
+  }
+
   Process& process_;
 };
 
@@ -201,7 +238,7 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
   const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_, ended_runs_};
   GroupLife& group = *(groups_[id] = std::make_unique<GroupLife>(parts, options));
   if (const auto opened = group.open(); !opened) return opened;
-  host_->take_in(group.hosted());
+  conduct_.restarts(id, [&] { host_->take_in(group.hosted()); });
   return {};
 }
 
@@ -250,6 +287,7 @@ void Process::tend_stopped_groups() {
 void Process::close_group(GroupId id, Stopped& stopped) {
   world_.effects().hit(Fault::group_stop);
   host_->let_go(id);
+  conduct_.group_closed(id);
   stopped.draining = std::move(groups_.extract(id).mapped());
   stopped.draining->close();
   applied_by_ended_runs_ += stopped.draining->observed().applied().value;
@@ -305,6 +343,7 @@ void Process::turn() {
     group->check_turn_ended();
     group->flush_if_wanted();
   }
+  conduct_.turn_ended();
 }
 
 void Process::tick() {

@@ -9,6 +9,7 @@
 #include <libraft/options.hpp>
 #include <libraft/sim.hpp>
 #include "replica/host.hpp"
+#include "sim/conduct.hpp"
 #include "sim/group_life.hpp"
 #include "sim/node.hpp"
 #include "sim/simulated_storage.hpp"
@@ -105,13 +106,16 @@ class Process final : public Loop,
   Transport& transport() override;
   void wake() override { is_woken_ = true; }
   void opened(GroupId group) override { groups_.at(group)->opened(); }
-  void leader_changed(GroupId, NodeId, Term) override {}
+  void leader_changed(GroupId group, NodeId leader, Term) override {
+    conduct_.names_leader(group, leader);
+  }
   void failed(GroupId group, const Error& why) override;
 
   World& world_;
   Node& node_;
   const std::uint64_t life_;
   Voice voice_{world_, node_.id};
+  Conduct conduct_{world_, node_};
   std::optional<storage::IdentityFile> identity_;  ///< There once started.
   SimulatedStorageThread thread_;
   SimulatedWorker worker_;

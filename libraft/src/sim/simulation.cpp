@@ -69,6 +69,8 @@ Trace::Sink Simulation::printer(std::ostream* out) {
 
 Summary Simulation::run(const Schedule& schedule) {
   run_phases(schedule);
+  if (const auto& found = world_.examiner().finding())
+    checkers_.violated(found->invariant, found->what);
   if (picture_ != nullptr) draw_picture();
   return summary();
 }

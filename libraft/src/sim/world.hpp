@@ -22,6 +22,7 @@
 #include "sim/profile.hpp"
 #include "sim/report/timeline.hpp"
 #include "sim/trace.hpp"
+#include "sim/what_if/what_if.hpp"
 
 namespace raft::sim {
 
@@ -157,6 +158,7 @@ class World {
   bool has_copied_flaw(GroupId group) const { return judged_.at(group).has_copied_flaw; }
   core::Random& disk_random() { return disk_random_; }
   JobWeather& jobs() { return jobs_; }
+  what_if::Examiner& examiner() { return examiner_; }
 
  private:
   struct Copy {
@@ -206,6 +208,7 @@ class World {
 
   const std::shared_ptr<DiskWeather> shared_disk_ = std::make_shared<DiskWeather>();
   std::map<GroupId, Judged> judged_;
+  what_if::Examiner examiner_;
   std::map<NodeId, std::unique_ptr<Node>> nodes_;
   std::map<NodeId, Copy> copies_;
   std::vector<PhaseListener> phase_listeners_;

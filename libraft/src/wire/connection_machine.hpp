@@ -111,6 +111,7 @@ class ConnectionMachine {
   bool is_established() const { return state_ == State::established; }
   /// Less than three quarters of the queue are full.
   bool has_room() const { return queued_bytes() < limits_.send_queue_bytes_max / 4 * 3; }
+  std::size_t queued_bytes() const { return output_.size() + unsent_; }
   bool is_closed() const { return state_ == State::closed; }
   Side side() const { return side_; }
   /// The version agreed on; 0 until the other side's hello has come.
@@ -147,8 +148,6 @@ class ConnectionMachine {
   void queue_handshake(FrameType type, const Greeting& greeting);
 
   void close(Closed::Cause cause, std::string detail, std::optional<Refused> refused = {});
-
-  std::size_t queued_bytes() const { return output_.size() + unsent_; }
 
   // What this connection is.
   Side side_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "core/quorum.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -17,6 +18,8 @@ struct StatusJudge {
   const Checkers& checkers = world.checkers(group);
   const core::Core& core = world.replica(node.id, group)->core();
   const Membership& members = *status.membership.membership;
+  const Instant clock = node.clock.at(world.now());
+  const replica::Directories& connected = node.process->host().connected();
 
   const char* role() const {
     if (status.id != node.id || status.group != group) return "id";
@@ -25,6 +28,13 @@ struct StatusJudge {
     if (status.role != (status.failure ? RoleNow::follower : core.role())) return "role";
     if (status.leader && checkers.leader_of(status.term) != status.leader) return "leader";
     if (status.role == RoleNow::leader && status.leader != node.id) return "leader";
+    if (status.leader != (status.failure ? NodeId{} : core.leader_at_hand())) return "leader";
+    if (status.is_asleep != world.replica(node.id, group)->is_asleep()) return "is_asleep";
+    if (!status.is_asleep &&
+        status.since_leader_contact !=
+            (core.is_leader() ? Duration{0} : clock - core.last_leader_contact())) {
+      return "since_leader_contact";
+    }
     if (status.leader_for < Duration{0} || status.elected_in < Duration{0}) return "leader_for";
     return nullptr;
   }
@@ -49,14 +59,46 @@ struct StatusJudge {
         !node.erased_under.contains(group)) {
       return "is_member";
     }
-    if (!members.is_joint() && !members.members.empty()) {
-      const std::size_t voters = members.voters().size();
-      if (status.voters_needed != voters / 2 + 1) return "voters_needed";
-      if (status.voters_reached > voters) return "voters_reached";
+    const bool has_heard = status.failure && status.failure->code == Errc::removed;
+    if (status.is_removed != (has_heard || core.removed())) return "is_removed";
+    // In a joint membership both numbers are of the half that lacks more.
+    const auto is_reached = [&](NodeId id) { return id == node.id || connected.contains(id); };
+    if (!members.members.empty() &&
+        (status.voters_reached >= status.voters_needed) != core::has_quorum(members, is_reached)) {
+      return "voters_reached";
     }
+    const std::size_t voters = members.voters().size();
+    if (!members.is_joint() && status.voters_needed != (voters == 0 ? 0 : voters / 2 + 1)) {
+      return "voters_needed";
+    }
+    return nullptr;
+  }
+
+  const char* versions() const {
     if (status.member_versions.size() != members.members.size()) return "member_versions";
-    const MembershipPtr committed = checkers.membership().membership;
-    if (committed && !committed->version.covers(status.version)) return "version";
+    if (status.version != core.log().membership_at(status.commit).membership->version) {
+      return "version";
+    }
+    const ClusterVersion own{newest_library_version, world.release_of(node).machine};
+    for (const MemberVersion& member : status.member_versions) {
+      const bool is_own = member.id == node.id;
+      if (!is_own && !connected.contains(member.id) && member.newest) return "newest";
+      if (member.is_silent && !world.profile().group.probe_members) return "is_silent";
+      const bool holds =
+          !members.version.covers(own) && !(member.accepted && member.accepted->covers(own));
+      const char* const why = member.accepted ? (member.newest->covers(own) ? " holds" : " runs")
+                              : connected.contains(member.id) ? " has not"
+                                                              : " is not";
+      const bool is_named =
+          status.version_waits_for.find(node_name(member.id) + why) != std::string::npos;
+      if (holds != is_named) return "version_waits_for";
+      if (!is_own || status.failure) continue;
+      if (!member.health || member.health->is_short != status.storage_full ||
+          member.health->is_healing != core.lacks_machine() ||
+          (member.health->is_restoring || member.health->is_healing) != core.is_restoring()) {
+        return "health of its own";
+      }
+    }
     return nullptr;
   }
 
@@ -67,7 +109,12 @@ struct StatusJudge {
       if (member.id != node.id && std::ranges::none_of(status.peers, is_it)) return "peers";
     }
     const auto is_wrong = [&](const PeerStatus& peer) {
-      return peer.match > status.last_index || peer.snapshot_bytes_sent > peer.snapshot_bytes_total;
+      const core::Progress& known = core.leader_state()->peers.at(peer.id);
+      return peer.match != known.match || peer.round_trip != known.round_trip ||
+             (!status.is_asleep && peer.since_contact != clock - known.last_heard) ||
+             peer.receiving_snapshot != (known.state == core::Progress::State::snapshot) ||
+             (peer.health && (known.is_lost || peer.health->is_short != known.is_full)) ||
+             peer.snapshot_bytes_sent > peer.snapshot_bytes_total;
     };
     return std::ranges::any_of(status.peers, is_wrong) ? "peers" : nullptr;
   }
@@ -106,8 +153,9 @@ struct StatusJudge {
 void check_status(World& world, NodeId id, GroupId group, const Status& status,
                   const Counters& before) {
   const StatusJudge judge{world, world.node(id), group, status};
-  for (const char* const field : {judge.role(), judge.indexes(), judge.membership(), judge.peers(),
-                                  judge.health(), judge.counters(before)}) {
+  for (const char* const field :
+       {judge.role(), judge.indexes(), judge.membership(), judge.versions(), judge.peers(),
+        judge.health(), judge.counters(before)}) {
     if (field != nullptr) world.violated(group, "A7", node_name(id) + " reports a wrong " + field);
   }
   if (status.comparison) {

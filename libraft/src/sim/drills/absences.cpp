@@ -192,6 +192,9 @@ void catches_up(Drill& drill) {
   const std::uint64_t sent = drill.status(leader).counters.snapshots_sent;
   const std::uint64_t bytes = world.checkers().chunk_bytes(leader, absent);
   drill.its_operator.start(absent);
+  if (world.profile().late_turns > 300 && world.works(absent)) {
+    return world.node(absent).process->group({})->delay_end_of_transfer();
+  }
   std::uint64_t offered = 0;
   const auto is_offered = [&] {
     for (const PeerStatus& peer : drill.status(leader).peers) offered += peer.snapshot_bytes_total;

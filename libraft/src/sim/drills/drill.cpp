@@ -54,9 +54,13 @@ Drill::Outcome Drill::write(NodeId node) {
 }
 
 Drill::Outcome Drill::change(NodeId node, const MembershipChange& change) {
-  return call(node, [change](replica::Replica& replica, const Inquiries::Answer& answer) {
-    replica.change_membership(change, without_reply(answer));
-  });
+  Outcome outcome =
+      call(node, [change](replica::Replica& replica, const Inquiries::Answer& answer) {
+        replica.change_membership(change, without_reply(answer));
+      });
+  require(outcome.result || !outcome.result.error().detail.empty(), "V22",
+          "a change is refused without a reason");
+  return outcome;
 }
 
 Drill::Outcome Drill::transfer(NodeId node, NodeId target) {

@@ -1,6 +1,9 @@
 #include "sim/transport/connection.hpp"
 
+#include <new>
 #include <utility>
+
+#include "util/assert.hpp"
 
 namespace raft::sim {
 
@@ -53,9 +56,17 @@ void Connection::machine_closed(Closed verdict) { end(Ending::by(std::move(verdi
 template <class AnyMessage>
 void Connection::queue(GroupId group, const AnyMessage& message) {
   if (owner_ == nullptr || !is_established()) return;
-  was_active_ = true;
   machine_.set_unsent(socket_.unsent());
-  if (!machine_.send(group, message)) {
+  const std::size_t queued = machine_.queued_bytes();
+  bool is_queued = false;
+  try {
+    is_queued = machine_.send(group, message);
+  } catch (const std::bad_alloc&) {
+    RAFT_ASSERT(machine_.queued_bytes() == queued, "half a frame is left in the queue");
+    throw;
+  }
+  was_active_ = true;
+  if (!is_queued) {
     // The sender is in the middle of its turn, so the end is reported in a later one.
     environment_.after(Duration{0}, [self = shared()] {
       if (self->owner_ != nullptr) self->pass_events_on();
