@@ -78,10 +78,12 @@ raft_layer(sim TOGETHER
     trials.cpp
     voice.cpp
     what_if/any_role.cpp
+    what_if/changing.cpp
     what_if/copy.cpp
     what_if/following.cpp
     what_if/leading.cpp
     what_if/notes.cpp
+    what_if/peers.cpp
     what_if/what_if.cpp
     world.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -13,6 +13,24 @@ namespace {
 /// After a question about joining or founding that has not brought the node further.
 constexpr Duration pause_after_question = std::chrono::milliseconds(200);
 
+template <class... Bodies>
+bool is_any(const ServiceBody& body) {
+  return (std::holds_alternative<Bodies>(body) || ...);
+}
+
+std::optional<RequestId> forwarded_id(const ServiceBody& body) {
+  if (const auto* const write = std::get_if<ProposeRequest>(&body)) return write->id;
+  const auto* const read = std::get_if<ReadRequest>(&body);
+  return read != nullptr ? std::optional(read->id) : std::nullopt;
+}
+
+template <class Reply>
+bool refuses_to_lead(const ServiceBody& body, RequestId request) {
+  const auto* const reply = std::get_if<Reply>(&body);
+  return reply != nullptr && reply->id == request &&
+         static_cast<Errc>(reply->error) == Errc::not_leader;
+}
+
 bool is_removed_for_good(const replica::Replica& replica) {
   return replica.failure() && replica.failure()->code == Errc::removed;
 }
@@ -20,17 +38,14 @@ bool is_removed_for_good(const replica::Replica& replica) {
 /// The answer that a node owes at once; absent: none, or one that may take a while.
 std::optional<ServiceBody> answer_due(const replica::Replica* replica, bool runs_group,
                                       const ServiceMessage& message) {
-  const auto is = [&]<class Body>(const Body&) {
-    return std::holds_alternative<Body>(message.body);
-  };
-  if (!runs_group && is(SleepRequest{})) return WakeRequest{};
-  if (!runs_group && is(DigestRequest{})) return DigestReply{};
+  if (!runs_group && is_any<SleepRequest>(message.body)) return WakeRequest{};
+  if (!runs_group && is_any<DigestRequest>(message.body)) return DigestReply{};
   if (replica == nullptr) return std::nullopt;
   const core::Core& core = replica->core();
   const bool serves =
       !replica->failure() && (core.knows(message.from) || core.leader() == message.from);
-  if (is(VersionRequest{}) && !replica->failure()) return VersionReply{};
-  if (is(HealRequest{}) && serves) return HealReply{};
+  if (is_any<VersionRequest>(message.body) && !replica->failure()) return VersionReply{};
+  if (is_any<HealRequest>(message.body) && serves) return HealReply{};
   const auto* const digest = std::get_if<DigestRequest>(&message.body);
   if (digest == nullptr) return std::nullopt;
   const bool knows = !serves || core.is_restoring() || digest->index <= core.applied_index();
@@ -64,6 +79,18 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
   const Duration heartbeat = world_.profile().group.timing.heartbeat;
   const ServiceBody& body = message.body;
   if (answers_) answers_->insert(body.index());
+  const bool takes_part =
+      is_any<ProposeRequest, ReadRequest, VersionRequest, VersionReply, CompareRequest,
+             DigestRequest, HealRequest, HealReply, SleepRequest>(body);
+  const replica::Replica* const replica = takes_part ? world_.replica(node_.id, group) : nullptr;
+  if (replica != nullptr && replica->failure()) {
+    require(false, group, "D5", std::string("has failed, and sends a ") + name_of(body));
+  }
+  if (const std::optional<RequestId> id = forwarded_id(body)) {
+    if (std::exchange(groups_[group].was_refused, false))
+      keeps_pace(group, "request", message.to, {});
+    groups_[group].forwarded = *id;
+  }
   if (std::holds_alternative<NodeHeartbeat>(body)) {
     keeps_pace(group, "heartbeat", message.to, heartbeat);
     if (world_.groups().size() == 1) require(false, group, "V29", "has heartbeats for one group");
@@ -133,6 +160,13 @@ void Conduct::gets(GroupId group, const ServiceMessage& message,
     own.healing_pause =
         std::clamp(2 * own.healing_pause, timing.heartbeat, 4 * timing.election_timeout);
     own.paces[{"healing", {}}].not_before = now() + own.healing_pause;
+  }
+  if (const RequestId last = groups_[group].forwarded;
+      refuses_to_lead<ProposeReply>(message.body, last) ||
+      refuses_to_lead<ReadReply>(message.body, last)) {
+    groups_[group].was_refused = true;
+    groups_[group].paces[{"request", message.from}].not_before =
+        now() + world_.profile().group.timing.heartbeat;
   }
   const char* const name = name_of(message.body);
   answers_.emplace();

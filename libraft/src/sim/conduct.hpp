@@ -50,6 +50,8 @@ class Conduct {
     std::string referred_to;  ///< The leader's address, as a member has told it to this joiner.
     NodeId source;            ///< Of healing: it was asked, and has not refused since.
     Duration healing_pause{0};
+    RequestId forwarded;  ///< The last request.
+    bool was_refused = false;
     NodeId leader;
     bool is_asleep = false;
   };

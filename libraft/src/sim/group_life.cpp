@@ -261,6 +261,7 @@ void GroupLife::stepped() {
   checkers_.after_step(view(), world_.now());
   check_raise();
   check_damage();
+  check_is_frozen();
   follow_phases();
 }
 
@@ -316,6 +317,16 @@ bool GroupLife::is_undisturbed() const {
   return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
          !replica()->core().lacks_machine() && !faulty_.is_blocked() &&
          node_.machine_faults.is_calm(world_.now());
+}
+
+/// D5.
+void GroupLife::check_is_frozen() {
+  if (!replica()->failure()) return;
+  const core::Core& core = replica()->core();
+  const Frozen now{core.term(),         core.role(),   core.log().last(),
+                   core.log().stable(), core.commit(), core.applied_index()};
+  if (std::exchange(frozen_, now).value_or(now) == now) return;
+  world_.violated(id_, "D5", node_name(node_.id) + " has failed, and goes on with the protocol");
 }
 
 /// A10: the failure of a machine stops its replica, whichever call has met it.

@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include <libraft/options.hpp>
@@ -106,6 +108,7 @@ class GroupLife final : private replica::Worker {
   void follow_failure();
   void check_raise();
   void check_damage();
+  void check_is_frozen();
   void tell_restorable();
   void count_limits(const Message& message);
 
@@ -135,6 +138,8 @@ class GroupLife final : private replica::Worker {
   bool is_stopping_ = false;
   bool has_offered_ = false;
   Phases phases_;
+  using Frozen = std::tuple<Term, RoleNow, EntryId, Index, Index, Index>;
+  std::optional<Frozen> frozen_;  ///< Its core since it has failed.
   Index committed_at_start_;
   Duration chunk_at_{0};     ///< When the last chunk of a snapshot came.
   Duration verdict_age_{0};  ///< For how long it has been out of service on a working disk.

@@ -30,6 +30,17 @@ bool is_carried_out(const MembershipChange& change, const Membership& members) {
          std::ranges::all_of(change.update, is_updated);
 }
 
+/// Whether the answer to trust_state() fits the comparison that has ended last.
+bool fits_ruling(const Result<void>& answer, const StateComparison& last, NodeId trusted,
+                 Index asked_at) {
+  const bool is_settled = last.index > asked_at && last.verdict != StateComparison::Verdict::split;
+  const bool has_digest = std::ranges::count(last.absent, trusted) == 0;
+  if (answer) return is_settled && has_digest && std::ranges::count(last.differing, trusted) == 0;
+  if (answer.code() == Errc::unknown_outcome)
+    return last.verdict != StateComparison::Verdict::outvoted;
+  return answer.error().detail.find("gave no digest") == std::string::npos || !has_digest;
+}
+
 }  // namespace
 
 // --- founding ---
@@ -354,8 +365,15 @@ void Operator::resolve_split(GroupId group) {
   world_.node(right).damage[group].is_trusted = true;
   world_.happened(right, "is trusted");
   world_.on_node(right, Duration{0}, [this, right, group] {
-    if (world_.works(right, group))
-      world_.replica(right, group)->trust_state(right, [](const Result<void>&) {});
+    if (!world_.works(right, group)) return;
+    replica::Replica& replica = *world_.replica(right, group);
+    const Index asked_at = replica.core().commit();
+    replica.trust_state(right, [=, this, &replica](const Result<void>& result) {
+      if (fits_ruling(result, replica.status().comparison.value_or(StateComparison{}), right,
+                      asked_at))
+        return;
+      world_.violated(group, "A4", node_name(right) + " misreports whether it was trusted");
+    });
   });
 }
 

@@ -39,6 +39,16 @@ struct StatusJudge {
     return nullptr;
   }
 
+  const char* options() const {
+    const core::Options& own = core.options();
+    const GroupOptions& given = world.profile().group;
+    const bool is_same = own.pre_vote == given.pre_vote && own.check_quorum == given.check_quorum &&
+                         own.lease_reads == given.lease_reads && own.thrifty == given.thrifty &&
+                         own.limits.append_bytes_max == given.limits.append_bytes_max &&
+                         own.boot == node.process->identity()->boot && own.seed != 0;
+    return is_same ? nullptr : "set of options";
+  }
+
   const char* indexes() const {
     if (status.commit != core.commit()) return "commit";
     if (status.applied > status.commit || status.applied > checkers.committed()) return "applied";
@@ -154,8 +164,8 @@ void check_status(World& world, NodeId id, GroupId group, const Status& status,
                   const Counters& before) {
   const StatusJudge judge{world, world.node(id), group, status};
   for (const char* const field :
-       {judge.role(), judge.indexes(), judge.membership(), judge.versions(), judge.peers(),
-        judge.health(), judge.counters(before)}) {
+       {judge.role(), judge.options(), judge.indexes(), judge.membership(), judge.versions(),
+        judge.peers(), judge.health(), judge.counters(before)}) {
     if (field != nullptr) world.violated(group, "A7", node_name(id) + " reports a wrong " + field);
   }
   if (status.comparison) {

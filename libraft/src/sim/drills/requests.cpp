@@ -187,6 +187,9 @@ void repeats(Drill& drill) {
   }
   drill.expect(drill.write(drill.anyone(), {"unknown", 2, drill.inquiries.fresh_command().bytes}),
                Errc::session_expired, "request 2 of an unknown client");
+  drill.eventually("A7", drill.patience(), [&] {
+    return drill.status(drill.leader()).oldest_session > Duration{0} ? "" : "no session is silent";
+  });
 }
 
 void follows_log(Drill& drill) {

@@ -185,6 +185,24 @@ void hears_of_removal(const Copy& copy) {
   }
 }
 
+// A leader of the term of the erasure may count on what was erased.
+void keeps_tombstone(const Copy& copy) {
+  const Erasure erased = copy->hard_state().erased;
+  const Index lacking = copy->log().last_index().next();
+  const NodeId leader = copy->leader() ? copy->leader() : copy.others().front();
+  const bool ends_term = copy->term() == erased.term && lacking <= erased.last.index;
+  const MessageBody requests[] = {Heartbeat{{{}, {}, lacking}},
+                                  AppendRequest{{}, {copy->term(), lacking}, {}}};
+  for (const MessageBody& request : requests) {
+    if (!ends_term && std::holds_alternative<Heartbeat>(request)) continue;
+    Copy asked = copy;
+    asked.receive(leader, copy->term(), request);
+    asked.expect((asked->term() > copy->term()) == ends_term && !asked.out().send.empty() &&
+                     (ends_term || asked->hard_state().erased.awaited.index >= lacking),
+                 "let a leader count on entries that it has erased");
+  }
+}
+
 void stands_still(Copy copy) {
   const Copy before = copy;
   const Duration pause = 5 * copy.timeout();

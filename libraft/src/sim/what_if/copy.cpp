@@ -67,7 +67,11 @@ Copy& Copy::take(const Input& input) {
   at_ = now_ + moment;
   out_ = step(input);
   std::optional<PersistWork> unwritten = out_.persist;
-  while (unwritten || (!core_.is_restoring() && core_.applied_index() < core_.handed_out())) {
+  const auto may_apply = [this] {
+    return hung_ != Part::machine && !core_.is_restoring() &&
+           core_.applied_index() < core_.handed_out();
+  };
+  while (hung_ != Part::disk && (unwritten || may_apply())) {
     core::Ready more = step([&](core::Core& core, Instant now) {
       unwritten ? core.persisted(unwritten->number, now) : core.applied(core.handed_out(), now);
     });
@@ -87,6 +91,11 @@ Copy& Copy::receive(NodeId from, Term term, const MessageBody& body, bool is_pro
 }
 
 Copy& Copy::tick() { return take(&core::Core::tick); }
+
+Copy& Copy::hang(Part part) {
+  hung_ = part;
+  return *this;
+}
 
 Copy& Copy::wait(Duration time) { return wait_until(now_ + time); }
 

@@ -1,6 +1,7 @@
 // A copy of a running core, which is given inputs that the original does not get.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <stdexcept>
 #include <string>
@@ -20,7 +21,8 @@ struct Finding : std::runtime_error {
   const char* invariant;
 };
 
-/// Its disk and its state machine finish their work at once. Each input is checked for W1.
+/// Its disk and its state machine finish their work at once, unless they hang. Each input is
+/// checked for W1.
 class Copy {
  public:
   using Input = std::function<void(core::Core&, Instant)>;
@@ -35,6 +37,10 @@ class Copy {
   /// Lets time pass before the next input.
   Copy& wait(Duration time);
   Copy& wait_until(Instant instant);
+
+  /// From now on that part finishes nothing.
+  enum class Part : std::uint8_t { none, disk, machine };
+  Copy& hang(Part part);
 
   // --- the outputs of the last input ---
   const core::Ready& out() const { return out_; }
@@ -72,6 +78,7 @@ class Copy {
 
   core::Core core_;
   core::Ready out_;
+  Part hung_ = Part::none;
   Instant at_;
   Instant now_;
 };

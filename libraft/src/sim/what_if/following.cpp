@@ -22,7 +22,8 @@ EntryPtr entry_at(const Copy& copy, Term term, Index index, EntryBody body = Noo
 }
 
 SnapshotOffer offer_of(const Copy& copy, EntryId last) {
-  return {new_session, {{last, copy->log().last_time(), copy->membership()}}};
+  const LogTime later{copy->log().last_time().since_founding + copy.timeout()};
+  return {new_session, {{last, later, copy->membership()}}};
 }
 
 bool is_elector(const Copy& copy) {
@@ -123,6 +124,13 @@ void takes_snapshot(Copy copy) {
               "not report a failed transfer");
 
   Copy late = copy;
+  late.receive(
+      leader, copy->term(),
+      AppendRequest{new_session, copy->log().last(), {entry_at(copy, last.term, last.index)}});
+  ends(late, true);
+  late.expect(!late.out().restore && late->commit() == last.index,
+              "replace a log that has caught up");
+  late = copy;
   if (!needs_no_vote(late)) ends(time_out(late), true);
   late.expect(needs_no_vote(late) || (late.out().restore && !asks_for_votes(late) &&
                                       late.sent<AppendAccepted>(leader) == nullptr),
@@ -131,6 +139,7 @@ void takes_snapshot(Copy copy) {
   copy.expect(copy.out().restore && copy->log().last() == last && copy.out().needs_other_peers &&
                   copy.sent<AppendAccepted>(leader) != nullptr,
               "not install a snapshot");
+  copy.expect(copy->log().last_time() == wanted.snapshot.meta.time, "lose the time of a snapshot");
   for (const Index restored : {last.index.prev(), last.index}) {
     copy.take([&](Core& core, Instant now) { core.applied(restored, now); });
     copy.expect(copy->is_restoring() == (restored < last.index), "misjudge the end of a restore");

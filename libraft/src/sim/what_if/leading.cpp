@@ -1,8 +1,9 @@
 // What a leader does: with its peers as they are, and after they have all caught up.
 #include <algorithm>
-#include <chrono>
+#include <array>
 
 #include "core/quorum.hpp"
+#include "sim/what_if/peers.hpp"
 #include "sim/what_if/what_if.hpp"
 
 namespace raft::sim::what_if {
@@ -11,49 +12,6 @@ namespace {
 using core::Core;
 using core::NoteKind;
 using core::Progress;
-
-const Progress& view_of(const Copy& copy, NodeId id) { return copy->leader_state()->peers.at(id); }
-
-std::vector<NodeId> peers_of(const Copy& copy) {
-  std::vector<NodeId> ids;
-  if (!copy->is_leader()) return ids;
-  for (const auto& [id, peer] : copy->leader_state()->peers) ids.push_back(id);
-  return ids;
-}
-
-/// Of a peer that is as well as the leader.
-PeerMark mark_of(const Copy& copy, NodeId id) {
-  Health health = copy->health();
-  health.state = Health::State::serving;
-  return {view_of(copy, id).session, copy->leader_state()->reads.newest(),
-          std::max(copy->commit(), Index{1}), false, health};
-}
-
-Copy& acknowledge(Copy& copy, NodeId id) {
-  return copy.receive(id, copy->term(),
-                      AppendAccepted{mark_of(copy, id), copy->log().last_index()});
-}
-
-/// All peers answer a heartbeat.
-Copy& hear_all(Copy& copy, const std::function<void(PeerMark&)>& change = {}) {
-  for (const NodeId id : peers_of(copy)) {
-    PeerMark mark = mark_of(copy, id);
-    if (change) change(mark);
-    copy.receive(id, copy->term(), HeartbeatReply{mark});
-  }
-  return copy;
-}
-
-Copy& propose(Copy& copy) {
-  return copy.take([&](Core& core, Instant now) {
-    copy.expect(core.propose({}, now).has_value(), "refuse a command");
-  });
-}
-
-bool gets_entries(const Copy& copy, NodeId id) {
-  const auto* const append = copy.sent<AppendRequest>(id);
-  return append != nullptr && !append->entries.empty();
-}
 
 // --- peers as they are ---
 
@@ -111,6 +69,20 @@ void reconnects(Copy copy, NodeId id) {
   }
 }
 
+void drops_old_entries(Copy copy, NodeId id) {
+  const Progress& peer = view_of(copy, id);
+  const core::LogFetch wanted{id, peer.next, peer.next, 0, copy->term(), peer.session};
+  std::array fetches{wanted, wanted, wanted};
+  fetches[0].term = Term{};
+  fetches[1].session = {};
+  for (const core::LogFetch& fetch : fetches) {
+    copy.take([&](Core& core, Instant now) { core.fetched(fetch, {}, now); });
+    copy.expect(copy.sent<AppendRequest>(id) == nullptr && copy.out().fetch.empty() &&
+                    peer.fetching == (&fetch != &fetches.back()),
+                "misjudge a read of its log");
+  }
+}
+
 void is_cut_off(Copy copy) {
   const bool needs_others =
       !core::has_quorum(copy.members(), [&](NodeId id) { return id == copy->id(); });
@@ -124,39 +96,47 @@ void is_cut_off(Copy copy) {
 
 // --- peers that have caught up ---
 
-/// All peers take all entries at once, until no change is left to complete. False: it does not lead
-/// any more, or hands over.
-bool settle(Copy& copy) {
-  const auto is_settled = [&](NodeId id) {
-    const Progress& peer = view_of(copy, id);
-    const Member* const member = copy.members().find(id);
-    return member != nullptr && !(member->role == Role::learner && member->promote) &&
-           peer.match == copy->log().last_index() && peer.commit_sent == peer.match &&
-           !peer.fetching;
+void writes_much(const Copy& copy) {
+  const NodeId peer = copy.others().front();
+  const Limits& limits = copy->options().limits;
+  const auto write = [](Copy& leader, std::size_t bytes) {
+    std::optional<Errc> error;
+    leader.take([&](Core& core, Instant now) {
+      const Result<EntryId> entry = core.propose({{}, 0, Bytes(bytes, 'x')}, now);
+      if (!entry) error = entry.code();
+    });
+    return error;
   };
-  for (int rounds = 0; rounds < 12; ++rounds) {
-    for (const NodeId id : peers_of(copy)) {
-      // No disk reads for a copy; a new connection ends the wait for that.
-      if (copy->is_leader() && view_of(copy, id).fetching) {
-        copy.take([id](Core& core, Instant now) { core.peer_connected(id, now); });
-      }
-      if (copy->is_leader()) acknowledge(copy, id);
-    }
-    if (!copy->is_leader() || !copy.tick()->is_leader() || copy->leader_state()->transfer) {
-      return false;
-    }
-    if (copy->commit() < copy->log().last_index() || copy.members().is_joint()) continue;
-    if (!std::ranges::all_of(peers_of(copy), is_settled)) continue;
-    hear_all(copy).tick();
-    for (const auto& [id, peer] : copy->leader_state()->peers) {
-      copy.expect(peer.state == Progress::State::replicate && !peer.kept_behind && !peer.catch_up &&
-                      !peer.offered && !peer.heartbeat_sent,
-                  "treat a peer as if it were behind");
-    }
-    return true;
+  Copy busy = copy;
+  const LogTime before = busy->log().last_time();
+  propose(busy.hang(Copy::Part::disk).wait(copy.heartbeat()));
+  busy.expect(busy->log().last_time() > before, "let the log's time stand still");
+  const std::size_t entry_bytes = busy->leader_state()->uncommitted_bytes;
+  const bool is_full = entry_bytes >= limits.uncommitted_bytes_max;
+  busy.expect(write(busy, 0) == (is_full ? std::optional(Errc::busy) : std::nullopt) &&
+                  busy.is_silent() == (is_full || entry_bytes < limits.gathered_bytes_max),
+              "not gather entries behind a batch");
+
+  // The peer must know its leader before a long append begins to arrive.
+  constexpr std::size_t long_bytes = 10'000;
+  for (const std::size_t bytes : {std::size_t{1}, long_bytes}) {
+    busy = copy;
+    if (write(busy, bytes))
+      return busy.expect(bytes > limits.command_bytes_max, "refuse a command");
+    busy.expect(bytes <= limits.command_bytes_max, "accept a command that is too large");
+    if (busy->log().memory_first() > busy->log().last_index()) return;
+    busy.take([peer](Core& core, Instant now) { core.peer_connected(peer, now); });
+    busy.expect((busy.sent<Heartbeat>(peer) != nullptr) == (bytes == long_bytes),
+                "not announce exactly the long probes");
   }
-  copy.expect(false, "not complete its work although all peers answer");
-  return false;
+
+  busy = copy;
+  const std::size_t window = view_of(busy, peer).inflight.window();
+  acknowledge(propose(busy).wait(copy.timeout() / 2), peer);
+  const core::Inflight& inflight = view_of(busy, peer).inflight;
+  busy.expect((inflight.window() < window || window <= std::size_t{64} << 10) &&
+                  !inflight.is_prompt(copy.timeout(), busy.at()) && inflight.answered() > copy.at(),
+              "not notice a slow peer");
 }
 
 void replicates(Copy copy) {
@@ -235,101 +215,11 @@ void reads(Copy copy) {
       "not ask a spare at the next tick, and only then");
 }
 
-void hands_over(Copy copy) {
-  const std::vector<NodeId> voters = copy.other_voters();
-  const auto transfer = [](Copy& leader, NodeId to) {
-    NodeId heir;
-    leader.take([&](Core& core, Instant now) {
-      if (const Result<NodeId> asked = core.transfer_leadership(to, now)) heir = *asked;
-    });
-    return leader.sent<TimeoutNow>(heir) != nullptr ? heir : NodeId{};
-  };
-  const auto is_unfit = [](PeerMark& mark) { mark.health.state = Health::State::healing; };
-  const auto is_full = [](PeerMark& mark) { mark.is_full = true; };
-  const auto is_slow = [](PeerMark& mark) { mark.health.sync_time = std::chrono::hours(1); };
-  hear_all(copy.wait(3 * copy.timeout())).tick();
-  for (const auto trouble : {+is_unfit, +is_slow}) {
-    Copy other = copy;
-    other.expect(!transfer(hear_all(other, trouble), voters.front()),
-                 "hand over to an unfit voter");
-  }
-
-  // How the leader is, how its peers are, and whether it hands over by itself.
-  const Copy::Input loses_machine = [](Core& core, Instant now) {
-    core.lose_machine();
-    core.disk_is_full(false, now);
-  };
-  const Copy::Input fills_disk = [](Core& core, Instant now) { core.disk_is_full(true, now); };
-  const std::tuple<Copy::Input, void (*)(PeerMark&), bool> cases[] = {
-      {loses_machine, is_full, true},   {loses_machine, is_slow, true},
-      {loses_machine, is_unfit, false}, {fills_disk, [](PeerMark&) {}, true},
-      {fills_disk, is_full, false},     {fills_disk, is_slow, false}};
-  for (const auto& [own, of_peers, leaves] : cases) {
-    Copy troubled = copy;
-    hear_all(troubled.take(own).wait(std::chrono::seconds(2)), of_peers).tick();
-    troubled.expect(
-        troubled.out().handover.has_value() == leaves && !troubled.tick().out().handover,
-        "misjudge whether another voter is better off");
-  }
-
-  const NodeId heir = transfer(copy, NodeId{});
-  copy.expect(heir && !transfer(copy, heir), "not ask a successor once");
-  hear_all(copy.wait(copy.timeout())).tick();
-  copy.expect(!copy->leader_state()->transfer, "wait for a successor for ever");
-  copy.expect((transfer(copy, NodeId{}) == heir) == (voters.size() == 1),
-              "ask an unwilling successor again");
-}
-
-void sends_snapshot(Copy copy) {
-  const SnapshotMeta base{copy->log().last(), copy->log().last_time(), copy->membership()};
-  if (copy->applied_index() < base.last.index) return;
-  MembershipChange change;
-  change.add_learners = {{stranger, {1, 1}, "stranger", Role::learner, true}};
-  copy.take([&](Core& core, Instant now) {
-    core.compacted(base);
-    copy.expect(core.change_membership(change, now).has_value(), "refuse a learner");
-  });
-  copy.expect(copy.sent<AppendRequest>(stranger) != nullptr, "not probe a learner");
-  const Index probed = view_of(copy, stranger).next.prev();
-  const Term term = copy->term();
-  copy.receive(stranger, term, AppendRejected{mark_of(copy, stranger), probed, {}});
-  const auto offer = [&](EntryId last) {
-    copy.take([&](Core& core, Instant now) {
-      core.offer_snapshot(stranger, {{last, base.time, base.membership}}, now);
-    });
-    return copy.sent<SnapshotOffer>(stranger) != nullptr;
-  };
-  const auto is_needed = [&] { return !copy.out().snapshot_to.empty(); };
-  copy.expect(is_needed() && copy.noted(NoteKind::peer_probes) && !offer({}) && is_needed(),
-              "not ask for a snapshot that reaches its log");
-  for (const int pause : {1, 2}) {
-    copy.expect(offer(base.last) && copy->compaction_holders() == std::vector{stranger} &&
-                    copy.tick().sent<SnapshotOffer>(stranger) == nullptr,
-                "not offer a snapshot once, and keep the log behind it");
-    hear_all(copy.wait(copy.timeout())).tick();
-    copy.expect(copy.sent<SnapshotOffer>(stranger) != nullptr, "not repeat an offer");
-    copy.receive(stranger, term, SnapshotDeclined{mark_of(copy, stranger), base.last.index});
-    copy.expect(copy.out().doubts_snapshot && copy->compaction_holders().empty(),
-                "wait for a snapshot that is declined");
-    for (int waited = 1; waited <= pause; ++waited) {
-      hear_all(copy.wait(copy.timeout()));
-      copy.expect(is_needed() == (waited == pause), "not pause longer after each failed snapshot");
-    }
-  }
-  if (!settle(copy)) return;
-  copy.expect(copy.members().is_voter(stranger) && !view_of(copy, stranger).no_snapshot_before,
-              "not promote a learner that has caught up");
-  change = {};
-  change.remove = {stranger};
-  copy.take(
-      [&](Core& core, Instant now) { static_cast<void>(core.change_membership(change, now)); });
-  if (settle(copy)) copy.expect(!copy->knows(stranger), "not let go of a removed member");
-}
-
 }  // namespace
 
 void leads(Copy copy) {
   for (const NodeId id : peers_of(copy)) {
+    if (view_of(copy, id).fetching) drops_old_entries(copy, id);
     if (id != peers_of(copy).front() && !view_of(copy, id).offered) continue;
     judges_answers(copy, id);
     if (view_of(copy, id).match >= copy->log().base().last.index) reconnects(copy, id);
@@ -343,8 +233,13 @@ void leads(Copy copy) {
   if (copy->is_restoring() || !settle(copy)) return;
   reads(copy);
   sends_snapshot(copy);
-  if (!copy.others().empty()) replicates(copy);
-  if (!copy.other_voters().empty()) hands_over(copy);
+  changes_voters(copy);
+  if (copy.others().empty()) return;
+  replicates(copy);
+  writes_much(copy);
+  if (copy.other_voters().empty()) return;
+  hands_over(copy);
+  gets_stuck(copy);
 }
 
 }  // namespace raft::sim::what_if

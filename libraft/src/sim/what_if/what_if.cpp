@@ -34,6 +34,8 @@ std::uint32_t kind_of(const core::Core& core) {
 
 void Examiner::look_at(const core::Core& core, Duration now) try {
   if (core.has_ready() || core.waits_for_disk() || core.log().last_index() == Index{}) return;
+  // No disk reads for a copy.
+  if (!core.is_restoring() && core.handed_out() < core.commit()) return;
   if (finding_ || !examined_.insert(kind_of(core)).second) return;
   const Copy copy(core);
   refuses_calls(copy);
@@ -44,7 +46,7 @@ void Examiner::look_at(const core::Core& core, Duration now) try {
   distrusts_strangers(copy);
   votes(copy);
   hears_of_removal(copy);
-  if (!copy->hard_state().erased) follows(copy);
+  copy->hard_state().erased ? keeps_tombstone(copy) : follows(copy);
 } catch (const Finding& found) {
   const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(now).count();
   finding_ = {found.invariant, "at " + std::to_string(micros) + " us " + found.what(), now};

@@ -33,11 +33,18 @@ void distrusts_strangers(const Copy& copy);
 void votes(const Copy& copy);
 void hears_of_removal(const Copy& copy);
 void stands_still(Copy copy);
+void keeps_tombstone(const Copy& copy);
 
 // following.cpp
 void follows(Copy copy);
 
 // leading.cpp
 void leads(Copy copy);
+
+// changing.cpp: for a leader whose peers have caught up
+void hands_over(Copy copy);
+void gets_stuck(const Copy& copy);
+void changes_voters(const Copy& copy);
+void sends_snapshot(Copy copy);
 
 }  // namespace raft::sim::what_if
