@@ -20,6 +20,7 @@ std::vector<Family> listed() {
   return {
       {"",
        {"allocation fails",
+        "allocation fails in a frame",
         "apply fails",
         "asleep",
         "backup verified",
@@ -37,6 +38,7 @@ std::vector<Family> listed() {
         "joining",
         "joint",
         "log rots",
+        "offer as its transfer ends",
         "read of a wrong state",
         "reading a capture fails",
         "receiving",

@@ -86,4 +86,6 @@ raft_layer(sim TOGETHER
     what_if/peers.cpp
     what_if/what_if.cpp
     world.cpp
+    world_directories.cpp
+    world_excuses.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

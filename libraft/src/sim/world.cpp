@@ -6,7 +6,6 @@
 
 #include "sim/digest.hpp"
 #include "sim/faults/releases.hpp"
-#include "storage/keys.hpp"
 #include "storage/snapshot_format.hpp"
 #include "util/assert.hpp"
 
@@ -168,41 +167,6 @@ void World::crash_if_powerless(Node& node) {
   crash(node.id);
 }
 
-/// A replica may fail only for a reason that the simulation has caused.
-void World::judge_failures(Node& node) {
-  for (const GroupId group : std::exchange(node.new_failures, {})) judge_failure(node, group);
-}
-
-void World::judge_failure(Node& node, GroupId group) {
-  const Error& why = node.failures.at(group);
-  Checkers& checkers = this->checkers(group);
-  const bool is_out = checkers.was_removed(node.id, node.instance);
-  // A node may fail because its id is taken only if it was never a member.
-  const bool has_other_id =
-      why.code == Errc::id_taken && !checkers.was_member(node.id, node.instance);
-  const std::optional<Fault> disk_error = node.process->disk_error();
-  // A founder's companion may hear of the cluster only after that has removed it: then it is told
-  // that it is no member.
-  const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
-  const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
-                          (is_out && is_told_so) || has_other_id || node.is_lost ||
-                          is_too_old(node) || node.machine_faults.has_failed ||
-                          (why.code == Errc::machine_failed && node.process->has_lacked_memory());
-  effects_.reach(std::string("failure: ") + to_string(why.code));
-  if (why.code == Errc::corrupt && node.damage[group].has_struck) {
-    effects_.hit(Fault::damage);
-    node.unnoticed_until = now() + seconds(2);
-    return;
-  }
-  if (why.code == Errc::corrupt && !has_reason && has_copied_flaw(group)) {
-    return violated(group, "H3", node_name(node.id) + " is stopped by a wrong state and its copy");
-  }
-  if (why.code == Errc::storage_failed && disk_error) effects_.hit(*disk_error);
-  if (!has_reason) {
-    checkers.violated("fail-stop", "node " + to_string(node.id) + " failed: " + why.detail);
-  }
-}
-
 // --- nodes ---
 
 NodeId World::add() {
@@ -249,53 +213,6 @@ void World::start(NodeId id, const Founding& founding) {
   }
   take_turn(node);
   if (node.process) schedule_tick(id, true);
-}
-
-/// A start may be refused only for a reason that the simulation has caused, and must be refused for
-/// that one.
-void World::judge_start(Node& node, const Result<void>& started) {
-  if (!started) {
-    node.failures.emplace(GroupId{}, started.error());
-    trace_.event(node.id, "cannot start", {}, [&] { return started.error().detail; });
-  }
-  if (is_too_old(node)) return;
-  if (!started) effects_.reach(std::string("start refused: ") + to_string(started.code()));
-  const bool is_full = !started && started.code() == Errc::storage_full &&
-                       (node.disk->faults().free_bytes() != ~std::uint64_t{0} ||
-                        now() < node.machine_faults.full_until);
-  if (is_full && started.error().detail.find(full_store_text) != std::string::npos) {
-    violated({}, "V19", node_name(node.id) + " does not start while a restore lacks space");
-  }
-  if (!started && node.machine_faults.has_failed) return;
-  // A replica that is known to be damaged and cannot heal stays out of service.
-  const auto has_struck = [](const auto& item) { return item.second.has_struck; };
-  if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
-      (!profile_.group.integrity.heal ||
-       started.error().detail.find(".differs") != std::string::npos) &&
-      std::ranges::any_of(node.damage, has_struck)) {
-    node.is_lost = true;
-  }
-  const std::optional<Fault> disk_error = node.process->disk_error();
-  if (node.is_rotten) {
-    if (!started && started.code() == Errc::corrupt) return effects_.hit(Fault::rot);
-    if (is_full || (!started && disk_error)) return;
-    const auto heals = [&](GroupId group) {
-      return replica(node.id, group) != nullptr && replica(node.id, group)->is_healing();
-    };
-    if (started && std::ranges::any_of(groups(), heals)) {
-      node.is_rotten = false;
-      node.unnoticed_until = now() + seconds(2);
-      return happened(node.id, "heals from rot");
-    }
-    return checkers().violated(
-        "rot", "node " + to_string(node.id) +
-                   (started ? " starts with rot in what it needs"
-                            : " does not notice its rot: " + started.error().detail));
-  }
-  if (started || node.is_lost || is_full) return;
-  if (disk_error) return effects_.hit(*disk_error);
-  checkers().violated("recovery",
-                      "node " + to_string(node.id) + " cannot start: " + started.error().detail);
 }
 
 // The first tick of a life stands for all its timers.
@@ -461,162 +378,6 @@ bool World::is_too_old(const Node& node) const {
          });
 }
 
-void World::wipe(NodeId id) {
-  RAFT_ASSERT(!is_up(id));
-  Node& node = *nodes_.at(id);
-  trace_.event(id, "is wiped");
-  node.disk = std::make_unique<Disk>();
-  node.ledger = {};
-  node.points = {};
-  node.damage = {};
-  node.machine_faults = {};
-  node.erased_under.clear();
-  node.stores.clear();
-  node.disk_weather->clear();
-  node.instance = fresh_instance();
-  node.is_lost = false;
-  node.is_rotten = false;
-  node.has_rotten_file = false;
-  node.failures.clear();
-  copies_.erase(id);
-  for (auto& [group, judged] : judged_) judged.checkers.forget(id);
-}
-
-// No peer can tell a node that its copy is old if the copy is from when it was the only voter: it
-// knows of none, and leads at once. docs/operations.md says so.
-void World::back_up(NodeId id) {
-  Node& node = *nodes_.at(id);
-  if (replica(id) == nullptr || node.process->is_interrupted() || profile_.is_durable) return;
-  for (const GroupId group : groups()) {
-    const replica::Replica* const copied = replica(id, group);
-    if (copied == nullptr) continue;
-    if (copied->core().membership().membership->voters() == std::vector{id}) return;
-  }
-  copies_.insert_or_assign(id, Copy{node.process->identity()->boot, node.disk->backup(),
-                                    node.ledger.views(), node.erased_under});
-}
-
-// Peers notice an old copy by its boot number only if they have seen a higher one than its next
-// start uses; docs/operations.md says so.
-bool World::roll_back(NodeId id) {
-  const auto copy = copies_.find(id);
-  Node& node = *nodes_.at(id);
-  if (copy == copies_.end() || replica(id) == nullptr) return false;
-  if (node.process->identity()->boot.value < copy->second.boot.value + 2) return false;
-  crash(id);
-  trace_.event(id, "is rolled back");
-  node.disk->restore(copy->second.disk);
-  node.ledger.views() = copy->second.views;
-  node.erased_under = copy->second.erased_under;
-  node.is_lost = true;
-  for (auto& [group, judged] : judged_) judged.checkers.forget(id);
-  effects_.hit(Fault::rollback);
-  return true;
-}
-
-void World::rot(NodeId id) {
-  RAFT_ASSERT(!is_up(id));
-  Node& node = *nodes_.at(id);
-  const std::uint64_t where = disk_random_.between(0, 10);
-  const std::uint64_t bit = disk_random_.next();
-  const auto strike = [&](SimulatedFiles& files, const std::string& name, bool is_needed) {
-    trace_.event(id, "rots", {}, [&] { return name + (is_needed ? "" : ", which it can spare"); });
-    files.rot(name, static_cast<std::size_t>(bit % (files.look_at(name)->size() * 8)));
-    node.is_rotten = is_needed;
-    node.is_lost = node.is_lost || is_needed;
-  };
-  const std::string identity = "identity";
-  if (where < 2 && node.disk->root().look_at(identity) != nullptr) {
-    return strike(node.disk->root(), identity, true);
-  }
-  std::vector<std::string> snapshots;
-  for (const std::string& name : node.disk->files().names()) {
-    if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
-  }
-  // Whether a real store needs a snapshot is known only once it is open.
-  if (where < 6 && !snapshots.empty() && node.stores.empty()) {
-    const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
-    node.has_rotten_file = true;
-    const bool is_needed = std::any_of(judged_.begin(), judged_.end(), [&](const auto& item) {
-      return is_restored_from(node, item.first, name);
-    });
-    return strike(node.disk->files(), name, is_needed);
-  }
-  rot_record(node);
-}
-
-void World::rot_running(NodeId id) {
-  Node& node = *nodes_.at(id);
-  std::vector<std::string> files = node.disk->files().names();
-  std::erase_if(files, [&](const std::string& name) {
-    const auto parsed = storage::parse_snapshot_name(name);
-    return !parsed || parsed->kind != storage::SnapshotName::Kind::complete;
-  });
-  if (files.empty() || disk_random_.between(0, 2) != 0) {
-    if (works(id)) rot_entry(id, replica(id)->core().log().first_index());
-    return;
-  }
-  const std::uint64_t bit = disk_random_.between(0, 1 << 24);
-  node.disk->files().rot(files[disk_random_.between(0, files.size())], bit);
-  has_rotted(node, "snapshot rots");
-}
-
-bool World::rot_entry(NodeId id, Index index) {
-  Node& node = *nodes_.at(id);
-  const core::Core& core = replica(id)->core();
-  if (index < core.log().first_index() || index > core.applied_index()) return false;
-  const SimulatedEngine::Backup& stored = node.disk->engine().backup();
-  const auto after = stored.upper_bound(storage::entry_key(GroupId{}, index));
-  if (after == stored.begin()) return false;
-  const Bytes key = std::prev(after)->first;
-  if (!node.disk->engine().holds(key)) return false;
-  node.disk->engine().rot(key, disk_random_.between(0, 1 << 24));
-  has_rotted(node, "log rots");
-  return true;
-}
-
-void World::has_rotted(Node& node, const char* what) {
-  happened(node.id, what);
-  effects_.hit(Fault::running_rot);
-  node.has_rotten_file = node.is_lost = true;
-  node.unnoticed_until = now() + seconds(3);
-}
-
-/// Damages a record of the log, all of which a start reads.
-void World::rot_record(Node& node) {
-  const SimulatedEngine::Backup& stored = node.disk->engine().backup();
-  if (stored.empty()) return;
-  auto at = stored.begin();
-  std::advance(at, static_cast<std::ptrdiff_t>(disk_random_.between(0, stored.size())));
-  if (at->second.empty()) return;
-  const Bytes key = at->first;
-  trace_.event(node.id, "rots");
-  node.disk->engine().rot(key, disk_random_.between(0, at->second.size() * 8));
-  node.is_rotten = true;
-  node.is_lost = true;
-}
-
-/// A machine that is volatile, or behind the log's beginning, is restored from the newest complete
-/// snapshot of an entry that the log has. All other files are removed or received to their end.
-bool World::is_restored_from(const Node& node, GroupId group, const std::string& file) const {
-  const DiskView& view = node.ledger.view(group);
-  const auto points = node.points.find(group);
-  const bool has_points = points != node.points.end() && !points->second.empty();
-  const Index applied = has_points ? points->second.newest().applied : Index{};
-  if (profile_.is_durable && applied >= view.base().last.index) return false;
-  std::string newest;
-  Index newest_index;
-  for (const std::string& name : node.disk->files().names()) {
-    const auto parsed = storage::parse_snapshot_name(name, group);
-    if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) continue;
-    const EntryId last = parsed->last;
-    if (view.term_at(last.index) != last.term || last.index < newest_index) continue;
-    newest = name;
-    newest_index = last.index;
-  }
-  return newest == file;
-}
-
 bool World::is_up(NodeId id) const {
   const auto found = nodes_.find(id);
   return found != nodes_.end() && found->second->process != nullptr;
@@ -705,27 +466,6 @@ void World::mark(NodeId id, const char* text) {
 void World::entered(NodeId id, GroupId group, Phase phase) {
   effects_.reach(to_string(phase));
   for (const PhaseListener& listener : phase_listeners_) listener(id, group, phase);
-}
-
-void World::refused(NodeId host, const Hello& guest, const Refused& why) {
-  trace_.event(host, "refuses", {guest.node.value, static_cast<std::uint64_t>(why.reason)},
-               [&] { return "node " + to_string(guest.node) + ": " + why.detail; });
-  const auto needs_guest = [&](GroupId group) {
-    if (!works(host, group)) return false;
-    const core::Core& core = replica(host, group)->core();
-    return core.membership().index <= core.commit() &&
-           core.membership().membership->names(guest.node, guest.instance);
-  };
-  if (why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) {
-    checkers().violated("refusal", "refused although another group needs it: " + why.detail);
-  }
-  if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
-  const Node& other = *nodes_.at(guest.node);
-  // A hello of an earlier process may arrive after one of a newer process.
-  const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
-                       other.instance != guest.instance;
-  if (!other.is_lost && !is_late)
-    checkers().violated("refusal", "refused for no reason: " + why.detail);
 }
 
 std::uint64_t World::seed_for(NodeId id, std::uint64_t life, GroupId group) const {

@@ -50,7 +50,7 @@ std::optional<core::NoteKind> wrong_note(const Facts& before, const core::Core& 
       {became_follower, before.leads() && !after.leads(), true},
       {leader_lost, !before.leader_lost && after.leader_lost, true},
       {leader_found,
-       before.leader_lost && !after.leader_lost && after.leader == before.leader &&
+       before.leader_lost && !after.leader_lost && after.leader && after.leader == before.leader &&
            after.term == before.term,
        true},
       {log_truncated, is_cut},
