@@ -358,6 +358,11 @@ void GroupLife::check_damage() {
   const core::Core& core = replica()->core();
   const bool has_kept_log = core.log().base().last.index < core.applied_index();
   if (is_healed) damage.is_healed_wrongly = flaw != 0 && has_kept_log;
+  const bool was_healing = phases_[static_cast<std::size_t>(Phase::healing)];
+  if (is_healed && was_healing && !replica()->failure() &&
+      replica()->status().counters.healings == 0) {
+    world_.violated(id_, "A7", node_name(node_.id) + " does not count its healing");
+  }
   if (is_healed && flaw == 0) {
     if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;

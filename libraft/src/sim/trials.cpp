@@ -314,7 +314,13 @@ void Trials::restarts_wrong_state() {
   operator_.take_snapshot(id);
   world_.run_for(seconds(1));
   inquiries_.compare(leader_);
-  if (!world_.run_until([&] { return *is_out || !world_.works(id); }, seconds(10))) return;
+  if (!world_.run_until([&] { return *is_out || !world_.works(id); }, seconds(10))) {
+    const StateComparison last =
+        world_.replica(leader_)->status().comparison.value_or(StateComparison{});
+    return require(last.verdict != StateComparison::Verdict::split || voters().size() < 3 ||
+                       !last.absent.empty() || !last.copies.empty(),
+                   "H2", "a sound majority does not outvote a wrong state");
+  }
   world_.run_for(seconds(2));
   restart(id);
   for (int reads = 0; reads < 3; ++reads) {

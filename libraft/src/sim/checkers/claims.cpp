@@ -83,7 +83,11 @@ class Claims {
     }
     bool is_own = node_.log.holds(request.prev);
     Index at = request.prev.index;
+    std::size_t bytes = 0;
     for (const EntryPtr& entry : request.entries) {
+      if (bytes > core_.options().limits.append_bytes_max)
+        violated("T3", "sends too much at once: ");
+      bytes += size_of(*entry);
       at = at.next();
       is_own = is_own && entry->index == at && is_in_log(entry);
     }

@@ -18,6 +18,10 @@ using std::chrono::seconds;
 /// Then a call is cancelled: those that only wait have no deadline.
 constexpr Duration inquiry_patience = seconds(3);
 
+bool was_cancelled(const Result<Applied>& result) {
+  return !result && result.code() == Errc::timed_out;
+}
+
 }  // namespace
 
 replica::Done without_reply(const Inquiries::Answer& answer) {
@@ -229,7 +233,11 @@ void Inquiries::await_membership(NodeId node) {
   const bool asks_for_any = random_.between(0, 2) == 0;
   const auto call = [this, node, asks_for_any](GroupLife& life, const Answer& answer) {
     const Index after = asks_for_any ? Index{} : life.replica()->applied_membership().index;
+    const std::optional<Index> named = life.replica()->core().named_by();
+    const bool is_due =
+        asks_for_any && named && life.replica()->applied_membership().index >= *named;
     const auto done = [=, this, &life](const Result<Applied>& result) {
+      require(!is_due || !was_cancelled(result), "A6", node, "does not report its membership");
       answer(result);
       if (!result) return;
       const LoggedMembership& told = life.replica()->applied_membership();
@@ -253,14 +261,22 @@ void Inquiries::await_membership(NodeId node) {
 }
 
 void Inquiries::await_leadership(NodeId node) {
-  ask(
-      node, "await leadership",
-      [](GroupLife& life, const Answer& answer) {
-        return life.replica()->await_leadership(answer);
-      },
-      [this, node](const Result<Applied>& result) {
-        if (result) lead(node, result->id);
-      });
+  const auto call = [this, node](GroupLife& life, const Answer& answer) {
+    const auto led = [&life] {
+      const core::Core& core = life.replica()->core();
+      const bool is_so = core.is_leader() && life.is_undisturbed() &&
+                         core.applied_index() >= core.leader_state()->term_start;
+      return is_so ? core.term() : Term{};
+    };
+    return life.replica()->await_leadership([=, this, term = led()](const Result<Applied>& result) {
+      require(!was_cancelled(result) || term == Term{} || term != led(), "A1", node,
+              "leads, and is not told so");
+      answer(result);
+    });
+  };
+  ask(node, "await leadership", call, [this, node](const Result<Applied>& result) {
+    if (result) lead(node, result->id);
+  });
 }
 
 /// Acts as a program that does a leader's work until its leadership ends.

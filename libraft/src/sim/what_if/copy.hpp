@@ -29,6 +29,8 @@ class Copy {
 
   /// The original has no work left, and does not wait for its disk.
   explicit Copy(const core::Core& original);
+  Copy(const Copy&) = default;
+  Copy& operator=(const Copy&) = default;
 
   // --- inputs: each is a turn ---
   Copy& take(const Input& input);
