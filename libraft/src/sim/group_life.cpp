@@ -322,6 +322,7 @@ bool GroupLife::is_undisturbed() const {
 /// D5.
 void GroupLife::check_is_frozen() {
   if (!replica()->failure()) return;
+  checkers_.is_receiving(node_.id);  // V8: its core keeps the role that it had, and hears nobody.
   const core::Core& core = replica()->core();
   const Frozen now{core.term(),         core.role(),   core.log().last(),
                    core.log().stable(), core.commit(), core.applied_index()};
@@ -407,8 +408,8 @@ void GroupLife::is_read() {
 
 // --- versions ---
 
-/// U1: a leader raises the version only if every member has run the newer release since the leader
-/// started. One may have been downgraded a moment ago, which the leader cannot know.
+/// U1: a leader raises the version only if every member has run a release that allows it since the
+/// leader started. One may have been downgraded a moment ago, which the leader cannot know.
 void GroupLife::check_raise() {
   const core::Core& core = replica()->core();
   const auto& [index, membership] = core.membership();
@@ -417,6 +418,7 @@ void GroupLife::check_raise() {
   for (const Member& member : membership->members) {
     const std::optional<Duration>& old_since = world_.node(member.id).old_since;
     if (!old_since || *old_since > started_at_) continue;
+    if (world_.release_of(world_.node(member.id)).covers(version_)) continue;
     checkers_.violated("U1", "node " + to_string(node_.id) + " raises the version to " +
                                  to_string(version_) + ", which node " + to_string(member.id) +
                                  " cannot run");

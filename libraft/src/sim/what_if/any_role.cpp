@@ -187,6 +187,7 @@ void hears_of_removal(const Copy& copy) {
 
 // A leader of the term of the erasure may count on what was erased.
 void keeps_tombstone(const Copy& copy) {
+  if (copy->is_leader()) return;
   const Erasure erased = copy->hard_state().erased;
   const Index lacking = copy->log().last_index().next();
   const NodeId leader = copy->leader() ? copy->leader() : copy.others().front();

@@ -29,7 +29,8 @@ std::optional<core::NoteKind> wrong_note(const Facts& before, const core::Core& 
              return is_so(peer.second, is_gone ? std::nullopt : std::optional(now->second.state));
            });
   };
-  const bool has_voted = after.vote && (after.term != before.term || after.vote != before.vote);
+  const bool is_same_term = after.term == before.term;
+  const bool has_voted = after.vote && (!is_same_term || after.vote != before.vote);
   const bool is_installed = ready.persist && ready.persist->base;
   const bool is_cut = !is_installed && !core.log().matches(before.last) &&
                       before.last.index >= core.log().base().last.index;
@@ -51,8 +52,8 @@ std::optional<core::NoteKind> wrong_note(const Facts& before, const core::Core& 
       {leader_lost, !before.leader_lost && after.leader_lost, true},
       {leader_found,
        before.leader_lost && !after.leader_lost && after.leader && after.leader == before.leader &&
-           after.term == before.term,
-       true},
+           is_same_term,
+       is_same_term},
       {log_truncated, is_cut},
       {commit_advanced, after.commit > before.commit && !is_installed},
       {membership_appended, in_force != before.membership.index},
