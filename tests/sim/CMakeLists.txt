@@ -49,6 +49,7 @@ if(NOT LIBRAFT_SANITIZE)
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/attempt.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/reach.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/record.cpp
+      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/subject.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/summary_text.cpp
     USES raft_sim)
   target_include_directories(sim_command_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)

@@ -71,8 +71,9 @@ void check_timer(Ghost& ghost, WatchedNode& node, const Sight& now) {
       now.term == Term{1} && now.vote == node.id && before.commit == Index{};
   const bool may_hurry = has_just_founded || now.leader_lost || before.leader_lost || !now.leader;
   const Instant earliest = before.clock + (may_hurry ? std::min(hurry_min, timeout) : timeout);
-  const bool is_only_candidate =
-      has_just_founded && now.commit == Index{} && core.log().last_index() == Index{1};
+  const bool is_only_candidate = has_just_founded && now.commit == Index{} &&
+                                 core.log().last_index() == Index{1} &&
+                                 core.membership().index == Index{1};
   const Instant latest = std::max(now.clock + (is_only_candidate ? 3 * hurry_min : 2 * timeout),
                                   core.promised_until());
   if (now.deadline < earliest || now.deadline > latest) {
