@@ -262,6 +262,8 @@ void GroupLife::stepped() {
   check_raise();
   check_damage();
   check_is_frozen();
+  // The core of a failed leader keeps its role and gets no answers, which V8 must not count.
+  if (replica()->failure()) checkers_.is_receiving(node_.id);
   follow_phases();
 }
 
@@ -319,10 +321,9 @@ bool GroupLife::is_undisturbed() const {
          node_.machine_faults.is_calm(world_.now());
 }
 
-/// D5.
+/// D5: a failed replica changes neither its term, its role nor its log.
 void GroupLife::check_is_frozen() {
   if (!replica()->failure()) return;
-  checkers_.is_receiving(node_.id);  // V8: its core keeps the role that it had, and hears nobody.
   const core::Core& core = replica()->core();
   const Frozen now{core.term(),         core.role(),   core.log().last(),
                    core.log().stable(), core.commit(), core.applied_index()};

@@ -192,6 +192,7 @@ void catches_up(Drill& drill) {
   const std::uint64_t sent = drill.status(leader).counters.snapshots_sent;
   const std::uint64_t bytes = world.checkers().chunk_bytes(leader, absent);
   drill.its_operator.start(absent);
+  // P7, in the runs whose nodes most often serve several events in one turn.
   if (world.profile().late_turns > 300 && world.works(absent)) {
     return world.node(absent).process->group({})->delay_end_of_transfer();
   }
