@@ -1,6 +1,7 @@
 // Requests to a group: from the caller to the strand, to the replica, and back to the caller's
 // handler.
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "node/call.hpp"
@@ -54,18 +55,24 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
       });
     });
   }
+  // A call on the strand must not overtake one that its thread has made elsewhere before.
+  const bool is_on_strand = strand().running_in_this_thread();
+  const bool is_next = is_on_strand && calls_in_transit_ == 0;
   // The usual case needs none of the functions below, into which the request would be moved.
-  if (!ticket && strand().running_in_this_thread() && !alive_.expired() && replica()) {
+  if (is_next && !ticket && !alive_.expired() && replica()) {
     start(std::move(call), ticket);
     return;
   }
-  boost::asio::dispatch(node_.strand(), [this, alive = alive_, call = std::move(call), ticket,
-                                         deadline, start = std::move(start)]() mutable {
+  ++calls_in_transit_;
+  auto arrive = [this, alive = alive_, call = std::move(call), ticket, deadline,
+                 start = std::move(start)]() mutable {
     if (alive.expired()) return call.complete_later(Errc::stopped, Args{}...);
-    if (const auto refusal = reason_to_refuse()) return call.complete_later(*refusal, Args{}...);
+    const std::optional<Errc> refusal = reason_to_refuse();
+    --calls_in_transit_;  // Only now: to find the reason may have run a callback of the user.
+    if (refusal) return call.complete_later(*refusal, Args{}...);
     auto go_on = [call = std::move(call), ticket,
-                  start = std::move(start)](std::optional<Errc> refusal) mutable {
-      if (refusal) return call.complete(*refusal, Args{}...);
+                  start = std::move(start)](std::optional<Errc> error) mutable {
+      if (error) return call.complete(*error, Args{}...);
       const std::uint64_t number = start(std::move(call), ticket);
       if (ticket) *ticket = number;
     };
@@ -73,7 +80,14 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
     const std::uint64_t number = --last_ticket_;
     if (ticket) *ticket = number;
     early_.emplace(number, Early{deadline, std::move(go_on)});
-  });
+  };
+  to_strand(std::move(arrive), is_on_strand && !is_next);
+}
+
+/// One function for all kinds of calls: each would else compile its own copy of Asio's queueing.
+void Group::Impl::to_strand(util::UniqueFunction<void()> function, bool must_queue) {
+  if (must_queue) return boost::asio::post(strand(), std::move(function));
+  boost::asio::dispatch(strand(), std::move(function));
 }
 
 void Group::Impl::cancel(std::uint64_t ticket) {

@@ -1,6 +1,8 @@
 // One group on a node as its callers see it: their handlers, and a copy of its status.
 #pragma once
 
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -15,7 +17,7 @@
 namespace raft {
 
 /// Lives from the group's first start until the end of the node, through all of its runs. Only the
-/// strand uses it, except for the copy of the status.
+/// strand uses it, except for the copy of the status and the count of calls in transit.
 class Group::Impl final {
  public:
   Impl(Node::Impl& node, GroupId id);
@@ -76,6 +78,7 @@ class Group::Impl final {
     util::UniqueFunction<void(std::optional<Errc>)> go_on;
   };
 
+  void to_strand(util::UniqueFunction<void()> function, bool must_queue);
   std::optional<Errc> reason_to_refuse();
   void end_calls();
   void cancel(std::uint64_t ticket);
@@ -86,6 +89,7 @@ class Group::Impl final {
   Group handle_;
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   const node::Alive alive_{life_};  ///< Never changes, so that any thread may copy it.
+  std::atomic<std::size_t> calls_in_transit_{0};  ///< Made, and not yet on the strand.
 
   std::unique_ptr<node::GroupRun> run_;  ///< Null: the group is stopped.
   replica::Replica* opened_ = nullptr;   ///< Lives until the jobs of its run have ended.
