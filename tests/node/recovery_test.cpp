@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <set>
 
+#include <libraft/offline.hpp>
 #include "node/group_nodes.hpp"
 
 namespace recovery_test {
@@ -33,6 +34,56 @@ struct TwoGroups : test::GroupNodes {
     return leader;
   }
 };
+
+// Survivors learn the current term from each other, so it does not tell whose log is newer.
+TEST_CASE("the survivor with the highest last term has the acknowledged commands",
+          "[node][recovery]") {
+  const std::set<std::uint64_t> five{1, 2, 3, 4, 5};
+  test::GroupNodes nodes;
+  for (const std::uint64_t id : five) nodes.open(id);
+  for (const std::uint64_t id : five) nodes.start(id, 1, nodes.list(five));
+  nodes.propose(1, 1, "first");
+  const auto status = [&](std::uint64_t id) { return nodes.group(id, 1).status(); };
+  std::uint64_t stale = 0;
+  nodes.run_until([&] {
+    const auto all_have_it = [&](std::uint64_t id) { return nodes.words(id, 1).size() == 1; };
+    return (stale = status(1).leader.value) != 0 && std::ranges::all_of(five, all_have_it);
+  });
+  std::set<std::uint64_t> others = five;
+  others.erase(stale);
+  const raft::Index before = status(stale).last_index;
+  for (int times = 0; times < 50; ++times) {
+    nodes.group(stale, 1).async_propose("never committed", [](error_code, const raft::Applied&) {});
+  }
+  for (const std::uint64_t id : others) nodes.stop(id);
+  nodes.run_until([&] { return status(stale).last_index.value >= before.value + 50; });
+  nodes.stop(stale);
+
+  for (const std::uint64_t id : others) nodes.open(id);
+  for (const std::uint64_t id : others) nodes.start(id, 1);
+  const std::uint64_t fresh = *others.begin();
+  nodes.propose(fresh, 1, "acknowledged");
+  others.erase(fresh);
+  for (const std::uint64_t id : others) nodes.stop(id);
+  nodes.run_until([&] { return status(fresh).role != raft::RoleNow::leader; });
+  nodes.open(stale);
+  nodes.start(stale, 1);
+  nodes.run_until([&] { return status(stale).term == status(fresh).term; });
+  REQUIRE(status(stale).last_index > status(fresh).last_index);
+  CHECK(status(stale).last_term < status(fresh).last_term);
+
+  for (const std::uint64_t id : {stale, fresh}) {
+    const raft::Status last = status(id);
+    nodes.stop(id);
+    const auto found = raft::inspect(nodes.directory(id), raft::MachineKind::is_volatile).value();
+    CHECK(found.groups.at({1}).last_term == last.last_term);
+    CHECK_THAT(to_string(found), Catch::Contains("last entry: term " + to_string(last.last_term) +
+                                                 ", index " + to_string(last.last_index)));
+  }
+  test::Words machine(false);
+  REQUIRE(nodes.open(fresh).recover_group({1}, {2}, machine));
+  CHECK(machine.words() == std::vector<std::string>{"first", "acknowledged"});
+}
 
 TEST_CASE("a group without a majority is recovered while another one serves", "[node][recovery]") {
   TwoGroups nodes;

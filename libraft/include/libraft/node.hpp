@@ -417,11 +417,12 @@ class Node {
 
   /// For a group that has lost its majority for good: founds the group `fresh`, of this node alone,
   /// on all that this node's replica of `lost` has, the end of its log included, which may never
-  /// have been committed. Choose the survivor with the highest Status::term and last_index. Indexes
-  /// and terms go on far above any that `lost` can have given out, and its other replicas can never
-  /// enter the new group. `lost` must be stopped, and `machine` be a new one on its store, if it
-  /// has one. Afterwards `lost` cannot start here any more: erase it, start `fresh` on the same
-  /// store or an empty one, and add members. Blocks. After a crash or an error, call it again.
+  /// have been committed. Choose the survivor with the highest Status::last_term, and of those the
+  /// one with the highest last_index; Status::term says nothing about the log. Indexes and terms go
+  /// on far above any that `lost` can have given out, and its other replicas can never enter the
+  /// new group. `lost` must be stopped, and `machine` be a new one on its store, if it has one.
+  /// Afterwards `lost` cannot start here any more: erase it, start `fresh` on the same store or an
+  /// empty one, and add members. Blocks. After a crash or an error, call it again.
   /// Errors: as erase_group(); conflict (`fresh` has or had data here), data_missing, and those of
   /// the machine.
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);

@@ -38,6 +38,7 @@ struct GroupFiles {
   /// As they were set, the newest last. Those before the log's beginning are forgotten but for one.
   std::vector<LoggedMembership> memberships{};
   std::vector<SnapshotFile> snapshots{};
+  Term last_term{};  ///< Of the entry at `last`; see recover().
 };
 
 struct LIBRAFT_STD_ABI Inspection {
@@ -60,7 +61,8 @@ std::string to_string(const Inspection&);
 /// join it with empty directories; members of the old cluster are refused.
 ///
 /// Entries that the node has but does not know to be committed are kept: some may have been
-/// acknowledged to clients. What was acknowledged and has not reached this node is lost.
+/// acknowledged to clients. What was acknowledged and has not reached this node is lost. So
+/// choose the survivor with the highest GroupFiles::last_term, and of those the highest `last`.
 ///
 /// One write decides: after a crash the node belongs to the old cluster or to the new one, and the
 /// call may be repeated. A lost identity is made anew from the log, which must name `node`. Errors:

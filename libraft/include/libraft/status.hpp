@@ -161,6 +161,8 @@ struct Status {
   std::optional<Error> damage{};
   /// The group is idle, and its timers and the times since contacts stand still.
   bool is_asleep = false;
+  /// Of the entry at `last_index`. Of two logs, that with the higher one is the more up to date.
+  Term last_term{};
 };
 
 /// The identity of a node, from its data directory.

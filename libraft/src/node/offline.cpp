@@ -88,6 +88,7 @@ class Examination {
     files.commit = log.hard_state.commit;
     files.first = log.base.last.index.next();
     files.last = log.last;
+    files.last_term = log.term_at(log.last).value_or(Term{});
     files.memberships = log.memberships;
     const LoggedMembership& first = log.base.membership;
     if (!first.membership->members.empty()) {
@@ -149,6 +150,8 @@ std::string describe(GroupId id, const GroupFiles& group) {
               ? ", no entries behind " + to_string(group.last)
               : ", entries " + to_string(group.first) + " to " + to_string(group.last);
   text += ", committed at least up to " + to_string(group.commit) + "\n";
+  text += "  last entry: term " + to_string(group.last_term) + ", index " + to_string(group.last) +
+          "\n";
   // The last one that is known to be committed, and those that may follow it.
   Index settled;
   for (const LoggedMembership& logged : group.memberships) {

@@ -83,6 +83,7 @@ Status Replica::status() const {
   status.applied = reached_;
   status.first_index = core_.log().first_index();
   status.last_index = core_.log().last_index();
+  status.last_term = core_.log().last().term;
   status.membership = core_.membership();
   status.is_member =
       !core_.hard_state().erased && status.membership.membership->names(self_.id, self_.instance);

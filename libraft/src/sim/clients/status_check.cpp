@@ -59,6 +59,7 @@ struct StatusJudge {
     }
     if (status.first_index != core.log().base().last.index.next()) return "first_index";
     if (status.last_index != core.log().last_index()) return "last_index";
+    if (status.last_term != core.log().term_at(status.last_index)) return "last_term";
     if (status.receiving_bytes > status.receiving_bytes_total) return "receiving_bytes";
     return nullptr;
   }
