@@ -1,4 +1,5 @@
 // Nodes and links that are slow rather than dead, and who leads then.
+#include <algorithm>
 #include <catch2/catch.hpp>
 
 #include "replica/texts.hpp"
@@ -41,6 +42,36 @@ TEST_CASE("a leader whose state machine hangs hands over", "[slow]") {
   t.group.run_for(700ms);
   CHECK(t.group.leader() != t.leader);
   CHECK(t.write_through(t.follower, "served"));
+}
+
+// Each next leader would capture as long and hand over too, and the peer would never be served.
+TEST_CASE("a leader stays while it captures for a peer, but not if an apply hangs", "[slow]") {
+  Texts t(true, checked(), 5);
+  const Term term = t.status(t.leader).term;
+  t.take_down(t.third);
+  t.group.run_for(11s);
+  t.fill();
+  t.group.hold_jobs(t.leader);
+  const bool apply_hangs = GENERATE(false, true);
+  if (apply_hangs) {
+    send_write(t, t.follower);
+    t.group.run_for(20ms);
+  }
+  t.group.reconnect();
+  REQUIRE(t.group.run_until([&] {
+    return std::ranges::any_of(t.status(t.leader).peers, &PeerStatus::receiving_snapshot);
+  }));
+  const auto write_for = [&](Duration duration) {
+    for (Duration passed{0}; passed < duration; passed += 100ms) {
+      send_write(t, t.follower);
+      t.group.run_for(100ms);
+    }
+  };
+  write_for(10s);
+  t.group.release_jobs();
+  write_for(5s);
+  CHECK(t.status(t.follower).term == (apply_hangs ? term.next() : term));
+  CHECK(t.status(t.third).counters.snapshots_installed == 1);
 }
 
 TEST_CASE("a command that is slow on all nodes moves no leader", "[slow]") {

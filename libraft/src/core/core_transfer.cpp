@@ -107,6 +107,10 @@ std::optional<Instant> Core::applying_since() const {
   return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
 }
 
+void Core::captures_for_peer(Instant now) {
+  for (Unapplied& entry : unapplied_) entry.since = now;
+}
+
 Outlook Core::outlook() const {
   const Leader& leader = *leader_state();
   return {leader.peers,

@@ -218,6 +218,7 @@ void Replica::tick() try {
   if (failure_) return;
   const Instant now = this->now();
   core_.disk_is_full(shortage().has_value(), now);
+  if (sender_.has_waiting() && machine_.state().is_capturing()) core_.captures_for_peer(now);
   core_.tick(now);
   expire();
   machine_.go_on();

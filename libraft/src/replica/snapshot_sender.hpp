@@ -47,6 +47,8 @@ class SnapshotSender {
 
   /// The oldest file still needed; absent: none.
   std::optional<Index> oldest_needed() const;
+  /// Whether a follower of this leader waits for a file.
+  bool has_waiting() const { return !waiting_.empty(); }
   bool is_idle() const { return transfers_.empty() && waiting_.empty() && loans_.empty(); }
   /// Transfers after which the peer held what was offered.
   std::uint64_t delivered() const { return delivered_; }
