@@ -8,12 +8,13 @@ namespace test {
 
 using boost::system::error_code;
 
-raft::Node& GroupNodes::open(std::uint64_t id) {
+raft::Node& GroupNodes::open(std::uint64_t id, const std::string& advertise) {
   auto host = std::make_unique<Host>();
   raft::NodeOptions own;
   own.id = {id};
   own.data_dir = directory(id);
   own.log = log;
+  own.advertise = advertise;
   own.listen = listening_.contains(id) ? listening_[id] : "127.0.0.1:0";
   own.on_failure = [failures = &host->failures](raft::GroupId group, const raft::Error& why) {
     failures->emplace(group.value, why.code);
@@ -26,7 +27,7 @@ raft::Node& GroupNodes::open(std::uint64_t id) {
   auto node = raft::Node::open(context_, own);
   if (!node) FAIL("node " << id << ": " << node.error().detail);
   host->node = *std::move(node);
-  listening_[id] = host->node->address();
+  listening_.emplace(id, host->node->address());
   raft::Node& opened = *host->node;
   hosts_[id] = std::move(host);
   return opened;

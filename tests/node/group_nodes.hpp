@@ -47,7 +47,7 @@ class Gate {
 class GroupNodes {
  public:
   /// A node without groups, on the folder that it had.
-  raft::Node& open(std::uint64_t id);
+  raft::Node& open(std::uint64_t id, const std::string& advertise = {});
   void start(std::uint64_t id, std::uint64_t group, raft::Founding how = {}, bool blocks = false);
   void stop(std::uint64_t id);
   void stop_group(std::uint64_t id, std::uint64_t group);

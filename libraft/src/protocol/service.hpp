@@ -263,7 +263,8 @@ struct HealReply {
   }
 };
 
-/// Between two nodes, for all their groups that sleep. Since version 2.
+/// Between two nodes. It stands in for the heartbeats of groups that sleep, and tells a peer that
+/// none of them is held up behind other messages. Since version 2.
 struct NodeHeartbeat {
   Duration clock{0};  ///< The sender's, as in Message.
 

@@ -210,7 +210,6 @@ void Host::let_go(GroupId group) {
   groups_.extract(group).mapped()->close();
   failed_.erase(group);
   stopped_.insert(group);
-  if (!shares_heartbeats()) for_each_replica([](Replica& last) { last.wake_up(); });
   peers_changed_ = true;
   driver_.wake();
 }
@@ -301,7 +300,7 @@ void Host::tick() {
   if (heartbeats_.has_peer_fallen_silent(now)) {
     for_each_replica([](Replica& replica) { replica.wake_up(); });
   }
-  if (shares_heartbeats() && heartbeats_.is_due(now)) send_heartbeats(now);
+  if (heartbeats_.is_due(now)) send_heartbeats(now);
   const bool ticks_sleepers = now >= tick_sleepers_at_;
   if (ticks_sleepers) tick_sleepers_at_ = now + std::chrono::seconds(1);
   // A visit touches much cold memory. So of many groups each is visited only at every few ticks,

@@ -86,7 +86,7 @@ class Driver {
   virtual void wake(GroupId group) = 0;
   /// Whether a leader is to flush its messages before it writes, and not at the end of the turn.
   virtual bool flushes_early() { return true; }
-  /// Whether this node sends heartbeats of its own, so that its groups may sleep.
+  /// Whether several groups share the node's heartbeats, so that it pays to let them sleep.
   virtual bool shares_heartbeats() const { return false; }
   virtual std::optional<LastHeartbeat> last_heartbeat(NodeId) { return std::nullopt; }
   /// The membership in force changed: connections may have to follow.

@@ -93,7 +93,6 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
   }
   if (std::holds_alternative<NodeHeartbeat>(body)) {
     keeps_pace(group, "heartbeat", message.to, heartbeat);
-    if (world_.groups().size() == 1) require(false, group, "V29", "has heartbeats for one group");
   } else if (std::holds_alternative<DigestRequest>(body)) {
     // Comparisons that are asked for may follow each other closely.
     const std::string kind = "digest " + to_string(std::get<DigestRequest>(body).index);
@@ -268,10 +267,6 @@ void Conduct::turn_ended() {
     if (!replica->core().lacks_machine()) group.healing_pause = {};
     const bool was_asleep = std::exchange(group.is_asleep, replica->is_asleep());
     if (group.is_asleep && !was_asleep) check_sleep(id, *replica);
-    if (group.is_asleep && replica->core().is_leader() &&
-        !node_.process->host().shares_heartbeats()) {
-      require(false, id, "V31", "sleeps without heartbeats of its node");
-    }
   }
 }
 
