@@ -20,7 +20,7 @@ set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_fo
 
 find_package(RocksDB REQUIRED)
 find_package(Threads REQUIRED)
-raft_layer(rocks
+raft_layer(rocks TOGETHER
   SOURCES
     directory_lock.cpp
     disk_map.cpp
@@ -36,3 +36,5 @@ raft_layer(rocks
     wal_files.cpp
     wal_tail.cpp
   USES raft_storage raft_util RocksDB::rocksdb-shared Threads::Threads)
+# g++ takes a file that is read with others for a header, whose classes must not keep local types.
+set_source_files_properties(rocks_engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
