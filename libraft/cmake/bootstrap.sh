@@ -35,19 +35,22 @@ met_by() {
   return 1
 }
 
+# needs_of PURPOSE...: what libraft/cmake/debian-packages lists for them.
+needs_of() {
+  local purpose
+  for purpose in "$@"; do sed -n "s/^$purpose: //p" libraft/cmake/debian-packages; done
+}
+
 # install_packages PURPOSE...: installs what libraft/cmake/debian-packages lists and is missing.
 # Nothing is touched, and no right is needed, when nothing is missing.
 install_packages() {
-  local purpose need needs missing=() packages=() root=()
+  local need missing=() packages=() root=()
   if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
     say "not a Debian system: trusting that the packages are there"
     return 0
   fi
-  for purpose in "$@"; do
-    needs=$(sed -n "s/^$purpose: //p" libraft/cmake/debian-packages)
-    for need in $needs; do
-      met_by version_of_installed "$need" >/dev/null || missing+=("$need")
-    done
+  for need in $(needs_of "$@"); do
+    met_by version_of_installed "$need" >/dev/null || missing+=("$need")
   done
   [ ${#missing[@]} -gt 0 ] || return 0
 
@@ -78,6 +81,8 @@ build_tree() {
   mkdir -p "$folder"
   cmake -G Ninja -S . -B "$folder" "$@" >"$folder/configure.log" 2>&1 ||
     die "$(cat "$folder/configure.log")"
-  ninja -C "$folder" "${quiet[@]}" "${targets[@]}" || die "building $folder failed"
+  # With huge pages the compilers fault in fewer of them.
+  GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C "$folder" "${quiet[@]}" "${targets[@]}" ||
+    die "building $folder failed"
   say "built $folder in $((SECONDS - start)) s"
 }

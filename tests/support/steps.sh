@@ -2,6 +2,10 @@
 # `set -euo pipefail`, after libraft/cmake/bootstrap.sh.
 # shellcheck shell=bash
 
+# The packages of the quick tier, as libraft/cmake/debian-packages names them.
+# shellcheck disable=SC2034
+quick_purposes=(build test)
+
 # begin_steps TITLE skips_pass|skips_fail: the script now ends with a summary, however it ends.
 begin_steps() {
   title=$1 skips=$2 background=''

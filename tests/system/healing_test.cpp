@@ -145,14 +145,25 @@ TEST_CASE("a node whose store does not open waits for its peers, and heals", "[s
     CHECK(read.status == 503);
     CHECK(read.json().at("code") == "healing");
   }
+  for (const int id : {1, 2}) cluster.restart(id);
+  require_healed(cluster, 3);
+  CHECK_FALSE(files_in(cluster.data(3) / "kv.damaged", "MANIFEST").empty());
+}
+
+TEST_CASE("the dashboard tells that its node heals, and what it waits for", "[system][ui]") {
+  Cluster cluster("rocksdb", small_log);
+  cluster.found();
+  fill(cluster);
+  for (const int id : {3, 2, 1}) REQUIRE(cluster.stop(id) == Ended{0, 0});
+  fs::remove(cluster.data(3) / "kv/CURRENT");
+  cluster.restart(3);
+  wait_for("it answers", [&] { return cluster.client(3).get("/ui").status == 200; });
   Browser browser;
   browser.open("http://" + cluster.http(3) + "/ui");
   browser.wait_text("#health", "It is healing.");
   browser.wait_text("#reason", "waiting for the snapshot of a sound member");
   for (const int id : {1, 2}) cluster.restart(id);
-  require_healed(cluster, 3);
   browser.wait_text("#health", "Healthy.");
-  CHECK_FALSE(files_in(cluster.data(3) / "kv.damaged", "MANIFEST").empty());
 }
 
 // With node 3 away, no comparison can confirm the only other copy.
