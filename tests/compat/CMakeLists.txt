@@ -80,6 +80,16 @@ foreach(release aa8bf2e b8cf9d4)
 endforeach()
 set_property(TEST ${test_prefix}compat.surface.b8cf9d4
   APPEND PROPERTY RESOURCE_LOCK compat.stored.b8cf9d4)
+
+# The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
+set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
+configure_file(${clients}/cache.hpp copied/cache.hpp COPYONLY)
+compat_program(9ee54bd_cache_user examples/9ee54bd/clients/cache_user.cpp
+  Boost::headers Threads::Threads)
+target_include_directories(9ee54bd_cache_user PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/copied)
+compat_test(clients.9ee54bd surface
+  clients.py ${server} ${clients} 9ee54bd $<TARGET_FILE:9ee54bd_cache_user>)
+
 foreach(part damage offline)
   compat_test(converts.${part} stored.aa8bf2e converts.py ${part} ${server})
 endforeach()

@@ -71,6 +71,12 @@ def is_free(port):
     return True
 
 
+def free_ports():
+    """The first of eight free ports in a row, for nodes whose addresses no fixture has stored."""
+    blocks = [24700 + 10 * ((os.getpid() + step) % 19) for step in range(19)]
+    return next((first for first in blocks if all(is_free(first + n) for n in range(8))), None)
+
+
 def environment(**more):
     return {**{k: v for k, v in os.environ.items() if not k.startswith("KVSERVER_")}, **more}
 

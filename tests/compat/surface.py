@@ -19,8 +19,8 @@ import tempfile
 import threading
 import time
 
-from nodes import (FIXTURES, RELEASES, Node, Wrong, bearer, environment, expect, is_free, path_of,
-                   since, unpack, wait_for, wait_ready, wait_voters)
+from nodes import (FIXTURES, RELEASES, Node, Wrong, bearer, environment, expect, free_ports,
+                   path_of, since, unpack, wait_for, wait_ready, wait_voters)
 
 # The releases that a check applies to. V1 and V2 are those that run that cluster version.
 OLD, V1, V2 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4")
@@ -892,8 +892,7 @@ class Surface:
 def main(binary, release):
     if release not in RELEASES or not os.access(binary, os.X_OK):
         return 2, f"not checked: the releases are {' '.join(RELEASES)}, and the binary must exist"
-    blocks = [24700 + 10 * ((os.getpid() + step) % 19) for step in range(19)]
-    port = next((first for first in blocks if all(is_free(first + n) for n in range(8))), None)
+    port = free_ports()
     if port is None:
         return 2, "not checked: no free ports"
     with tempfile.TemporaryDirectory() as folder:
