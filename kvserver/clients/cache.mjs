@@ -10,6 +10,26 @@ function isAnswer(method, status) {
   return (status >= 200 && status < 300) || status === 410 || status === 412;
 }
 
+// Takes bytes and whatever has a text of its own, such as a number, but no plain object or array.
+async function toBytes(value) {
+  if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+  if (value instanceof ArrayBuffer) return Buffer.from(value);
+  if (value instanceof Blob) return Buffer.from(await value.arrayBuffer());
+  const kind = Object.prototype.toString.call(value);
+  if (!value?.toString || Array.isArray(value) || typeof value === "function" || `${value}` === kind) {
+    throw new TypeError(`a key or value must be text, bytes or a number, not ${kind}`);
+  }
+  if (/\p{Surrogate}/u.test(value)) throw new TypeError("the text has half of a surrogate pair");
+  return Buffer.from(`${value}`);
+}
+
+function checked(options, ...names) {
+  if (typeof options !== "object" || Object.keys(options).some((name) => !names.includes(name))) {
+    throw new TypeError(`the options are { ${names.join(", ")} }`);
+  }
+  return options;
+}
+
 async function attempt(url, options) {
   try {
     const response = await fetch(url, { ...options, signal: AbortSignal.timeout(3000) });
@@ -35,7 +55,7 @@ export class Cache {
   // Resolves to { status, value, index }, or throws.
   async send(method, key, parameters = {}, body = undefined) {
     const query = Object.entries(parameters).filter(([, value]) => value !== undefined);
-    const path = `/v1/kv/${encodeURIComponent(key)}?${new URLSearchParams(query)}`;
+    const path = `/v1/kv/${encodeURIComponent(await toBytes(key))}?${new URLSearchParams(query)}`;
     const headers = {};
     let name = null;
     if (method !== "GET") {
@@ -67,21 +87,22 @@ export class Cache {
   }
 
   async set(key, value, ttl = undefined) {
-    await this.send("PUT", key, { ttl }, value);
+    await this.send("PUT", key, { ttl }, await toBytes(value));
   }
 
   async delete(key) {
     await this.send("DELETE", key);
   }
 
-  async incr(key, { by, ttl } = {}) {
+  async incr(key, options = {}) {
+    const { by, ttl } = checked(options, "by", "ttl");
     const { status, value } = await this.send("POST", key, { op: "incr", by, ttl });
     if (status !== 200) throw new Error(value);
     return Number(value);
   }
 
   async fill_once(key, compute, ttl = 300) {
-    const lock = `fill/${key}`;
+    const lock = `fill/${await toBytes(key)}`;
     while (true) {
       const { status, value, index } = await this.send("GET", key);
       if (status === 200) return value;
@@ -92,8 +113,7 @@ export class Cache {
     try {
       let value = await this.get(key);  // The previous holder of the lock may have just set it.
       if (value === null) {
-        const computed = await compute();
-        value = Buffer.from(typeof computed === "number" ? String(computed) : computed);
+        value = await toBytes(await compute());
         await this.set(key, value, ttl);
       }
       return value;

@@ -2,9 +2,10 @@
 from __future__ import annotations
 
 import http.client
+import os
 import time
 import uuid
-from typing import Callable, NamedTuple
+from typing import Any, Callable, Iterator, NamedTuple
 from urllib.parse import quote, urlencode
 
 ANSWERS = (404, 410, 412)  # The caller handles these like a success.
@@ -17,8 +18,17 @@ class Response(NamedTuple):
     value: bytes
 
 
-def as_bytes(value: str | bytes) -> bytes:
-    return value.encode() if isinstance(value, str) else value
+def as_bytes(value: Any) -> bytes:
+    """Takes text, bytes, an open file or chunks of bytes, and raises TypeError for the rest."""
+    if hasattr(value, "read"):
+        value = value.read()
+    if isinstance(value, str):
+        return value.encode()
+    is_chunks = isinstance(value, Iterator) or (isinstance(value, (list, tuple)) and len(value) > 0)
+    try:
+        return b"".join(value) if is_chunks else bytes(memoryview(value))
+    except TypeError:
+        raise TypeError(f"a value must be str or bytes, not {type(value).__name__}") from None
 
 
 class Cache:
@@ -29,6 +39,7 @@ class Cache:
         self.patience = patience  # For how many seconds a request is retried.
         self.connection: http.client.HTTPConnection | None = None
         self.name_expires = 0.0
+        self.pid = os.getpid()
 
     def connect(self, node: str, timeout: float = 3) -> http.client.HTTPConnection:
         return http.client.HTTPConnection(node, timeout=timeout)
@@ -58,6 +69,9 @@ class Cache:
     def send(self, method: str, path: str, body: str | bytes = b"",
              **parameters: object) -> Response:
         """Returns the response, with its body in `value`, or raises OSError."""
+        content = as_bytes(body)
+        if self.pid != os.getpid():  # The connection and the name belong to the parent process.
+            self.connection, self.name_expires, self.pid = None, 0, os.getpid()
         query = {name: value for name, value in parameters.items() if value is not None}
         target = f"/v1/{quote(path)}?{urlencode(query)}"
         headers = dict(self.headers)
@@ -66,7 +80,7 @@ class Cache:
         deadline = time.monotonic() + self.patience
         while True:
             try:
-                response = self.attempt(method, target, as_bytes(body), headers)
+                response = self.attempt(method, target, content, headers)
                 if response.status < 300 or response.status in ANSWERS:
                     return response
                 problem = response.value.decode()

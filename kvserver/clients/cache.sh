@@ -4,14 +4,16 @@ nodes="http://localhost:6000 http://localhost:6001 http://localhost:6002"
 
 # send METHOD KEY QUERY [CURL OPTION...] sets the variables status, value and index.
 send() {
-  local method=$1 path="$2?$3" idempotency_key deadline node output trailer
+  local method=$1 key=$2 path idempotency_key deadline node output trailer
+  key=${key//'#'/%23} key=${key//'?'/%3F}
+  path="${key// /%20}?$3"
   shift 3
   idempotency_key=$(cat /proc/sys/kernel/random/uuid):1
   deadline=$((SECONDS + 10))
   while true; do
     for node in $nodes; do
       # The output is the body, followed by a line with the status and the index.
-      if ! output=$(curl -s --path-as-is -m 3 -X "$method" -H "Idempotency-Key: $idempotency_key" "$@" \
+      if ! output=$(curl -s --globoff --path-as-is -m 3 -X "$method" -H "Idempotency-Key: $idempotency_key" "$@" \
         -w '\n%{http_code} %header{x-raft-index}' "$node/v1/kv/$path"); then
         output=$'\n000 '  # There was no response, or only a part of one.
       fi
@@ -32,6 +34,23 @@ send() {
   return 1
 }
 
+cache_usage() {
+  echo "usage: $1" >&2
+  return 2
+}
+
+# cache_output COMMAND [ARGUMENT...] fails if the command does, or if it prints a zero byte.
+cache_output() {
+  local text
+  "$@" | if IFS= LC_ALL=C read -r -d '' text; then
+    echo "$1 prints a zero byte, which no shell variable can hold" >&2
+    false
+  else
+    printf %s "$text"
+  fi
+  [ "${PIPESTATUS[*]}" = "0 0" ]
+}
+
 # cache_get KEY fails if the key is absent.
 cache_get() {
   send GET "$1" "" && [ "$status" = 200 ] && printf '%s\n' "$value"
@@ -39,6 +58,7 @@ cache_get() {
 
 # cache_set KEY VALUE [TTL]
 cache_set() {
+  (($# == 2 || $# == 3)) || cache_usage "cache_set KEY VALUE [TTL]" || return
   send PUT "$1" "${3:+ttl=$3}" --data-raw "$2"
 }
 
@@ -49,11 +69,13 @@ cache_delete() {
 
 # cache_incr KEY [BY] [TTL]
 cache_incr() {
+  (($# >= 1 && $# <= 3)) || cache_usage "cache_incr KEY [BY] [TTL]" || return
   send POST "$1" "op=incr&by=${2:-1}${3:+&ttl=$3}" && [ "$status" = 200 ] && printf '%s\n' "$value"
 }
 
 # cache_fill_once KEY TTL COMMAND [ARGUMENT...]
 cache_fill_once() {
+  (($# >= 3)) || cache_usage "cache_fill_once KEY TTL COMMAND [ARGUMENT...]" || return
   local key=$1 ttl=$2 result failed=0
   shift 2
   while true; do
@@ -64,7 +86,7 @@ cache_fill_once() {
     send GET "$key" "index=$index&wait=2s" || return 1
   done
   if ! result=$(cache_get "$key"); then  # The previous holder of the lock may have just set it.
-    result=$("$@") && cache_set "$key" "$result" "$ttl" || failed=1
+    result=$(cache_output "$@") && cache_set "$key" "$result" "$ttl" || failed=1
   fi
   cache_delete "fill/$key"
   [ "$failed" = 0 ] && printf '%s\n' "$result"

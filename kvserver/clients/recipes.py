@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import http.client
 import json
+import os
 import threading
 import time
 from urllib.parse import quote
@@ -28,12 +29,14 @@ class Lock:
             response = self.cache.send("PUT", path, cas=0, ttl=self.ttl)
             if response.status == 201:
                 self.number = int(response.headers["ETag"].strip('"'))
+                self.pid = os.getpid()
                 return self
             # Another client holds the lock. Wait until the key changes.
             self.cache.send("GET", path, index=response.headers["X-Raft-Index"], wait="2s")
 
     def __exit__(self, *error: object) -> None:
-        self.cache.send("DELETE", "kv/" + self.key, cas=self.number)
+        if self.pid == os.getpid():  # A forked child does not release its parent's lock.
+            self.cache.send("DELETE", "kv/" + self.key, cas=self.number)
 
     def set(self, key: str, value: str) -> None:
         """Renews the lock and writes in one transaction, or raises RuntimeError."""
@@ -48,16 +51,27 @@ class NearCache:
 
     def __init__(self, prefix: str, *nodes: str, age: float = 60) -> None:
         self.cache = Cache(*nodes)
-        self.cache_lock = threading.Lock()  # A Cache is for one thread at a time.
+        self.prefix = prefix
         self.nodes = nodes
         self.age = age
+        self.start_locks: dict[int, threading.Lock] = {}  # By process id.
+        self.start()
+
+    def start(self) -> None:
+        """Runs once in each process, because a fork copies held locks but no threads."""
+        self.cache_lock = threading.Lock()  # A Cache is for one thread at a time.
         self.values: dict[str, tuple[bytes | None, float]] = {}  # With their times of expiry.
         self.reading: str | None = None  # The key being read, unless it has changed meanwhile.
         self.values_lock = threading.Lock()
         self.last_id = ""  # Where the watch resumes.
-        threading.Thread(target=self.watch, args=(prefix,), daemon=True).start()
+        threading.Thread(target=self.watch, args=(self.prefix,), daemon=True).start()
+        self.pid = os.getpid()
 
     def get(self, key: str) -> bytes | None:
+        if self.pid != os.getpid():
+            with self.start_locks.setdefault(os.getpid(), threading.Lock()):
+                if self.pid != os.getpid():
+                    self.start()
         value, expires = self.values.get(key, (None, 0))
         if time.monotonic() < expires:
             return value
