@@ -65,6 +65,11 @@ def is_transient(reply):
     return reply is None or reply.status >= 500
 
 
+def is_delayed(reply):
+    """Whether an election or a busy machine can cause this reply."""
+    return reply is None or reply.status in (503, 504)
+
+
 def is_reply_gone(reply):
     """Whether a repeated write was applied, but a value that it had read is no longer known."""
     return reply.status == 410 and reply.headers["X-KV-Applied"] == "yes"

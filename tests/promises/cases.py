@@ -1,20 +1,24 @@
 """Runs cases that each need a cluster of their own, and has the steps that they share."""
 import argparse
+import contextlib
 import os
+import shutil
 import signal
 import subprocess
 import tempfile
 import time
 
-from api import new_key
+from api import is_delayed, new_key
 from cluster import PATIENCE, Cluster
 from compat import HOST, Wrong, expect
+from promises import Inconclusive
+from trial import reach_verdict
 
 
 def put(node, key, value):
     """Repeats the write while the cluster has no leader or the node cannot serve."""
     until, once = time.monotonic() + PATIENCE, {"Idempotency-Key": new_key()}
-    while (reply := node.ask("PUT", f"/v1/kv/{key}?timeout=30s", value, once)).status >= 500:
+    while is_delayed(reply := node.ask("PUT", f"/v1/kv/{key}?timeout=30s", value, once)):
         expect(time.monotonic() < until, f"{node} does not take {key}: {reply.body}")
         time.sleep(0.05)
     expect(reply.status < 300, f"{node} refuses {key}: {reply.body}")
@@ -42,21 +46,34 @@ def tls_flags(folder):
     return [f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}"]
 
 
-def run_once(options, case, flags):
-    """Returns whether the case has passed."""
-    with tempfile.TemporaryDirectory(prefix="case-") as folder:
-        flags = [f"--store={options.store}", *flags, *(tls_flags(folder) if options.tls else ())]
-        with Cluster(options.kvserver, folder, flags, options.shim) as cluster:
+@contextlib.contextmanager
+def own_cluster(kvserver, flags, shims=(), tls=False):
+    """A cluster in a new folder, which stays only as evidence of a failure."""
+    folder = tempfile.mkdtemp(prefix="case-")
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(shutil.rmtree, folder)
+        flags = [*flags, *(tls_flags(folder) if tls else ())]
+        with Cluster(kvserver, folder, flags, shims) as cluster:
             try:
-                case(cluster)
-            except Wrong as wrong:
-                print(f"{case.__name__}: FAILED: {wrong}\n{''.join(cluster.last_lines(15))}")
-                return False
-    print(f"{case.__name__}: passed", flush=True)
-    return True
+                yield cluster
+            except Inconclusive:
+                raise
+            except Exception:
+                cleanup.pop_all()
+                print(*cluster.last_lines(15), f"logs and data are in {folder}", sep="", flush=True)
+                raise
 
 
-def run(description, cases, tries=1):
+def run_case(options, case, flags):
+    def once():
+        store = f"--store={options.store}"
+        with own_cluster(options.kvserver, [store, *flags], options.shim, options.tls) as cluster:
+            case(cluster)
+
+    expect(reach_verdict(once, print), "the machine is too busy for a verdict")
+
+
+def run(description, cases):
     """`cases` has the flags of the nodes for each function. Returns the exit status."""
     parser = argparse.ArgumentParser(description=description)
     parser.add_argument("kvserver")
@@ -66,7 +83,11 @@ def run(description, cases, tries=1):
     parser.add_argument("--only", nargs="+", choices=[case.__name__ for case in cases])
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    chosen = [case for case in cases if not options.only or case.__name__ in options.only]
-    failed = [case.__name__ for case in chosen
-              if not any(run_once(options, case, cases[case]) for _ in range(tries))]
-    return f"failed: {', '.join(failed)}" if failed else 0
+    for case, flags in cases.items():
+        if not options.only or case.__name__ in options.only:
+            try:
+                run_case(options, case, flags)
+            except Wrong as wrong:
+                return f"{case.__name__}: FAILED: {wrong}"
+            print(f"{case.__name__}: passed", flush=True)
+    return 0

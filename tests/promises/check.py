@@ -27,7 +27,7 @@ from cluster import Cluster
 from compat import Wrong, expect, skip
 from load import Load
 from network import in_background
-from trial import TRIES, check_replicas_agree, promises_of
+from trial import check_replicas_agree, promises_of, reach_verdict
 
 TRIALS = [*trials_of_writes.ALL, *trials_of_time.ALL, *trials_of_space.ALL, *trials_of_watches.ALL]
 EPISODES = {each.__name__: each for each in (*faults.ALL, *TRIALS, *trials_of_writes.LAST)}
@@ -131,15 +131,14 @@ class Run:
         time.sleep(self.order.uniform(0, 0.6))
 
     def try_out(self, trial):
-        for _ in range(TRIES):
+        def once():
+            self.cluster.wait_ready()
             self.say(trial.__name__)
-            try:
-                return trial(self.api)
-            except promises.Inconclusive as reason:
-                self.say(f"  no verdict: {reason}")
-            finally:
-                self.cluster.wait_ready()
-        self.unjudged.add(trial)
+            trial(self.api)
+
+        if not reach_verdict(once, self.say):
+            self.unjudged.add(trial)
+        self.cluster.wait_ready()
 
     def audit(self):
         """Every node has exactly the model's keys, so no entry was skipped or applied twice."""

@@ -169,7 +169,13 @@ class Cluster:
 
     def hand_over(self, successor):
         request = ("POST", "/v1/cluster/leader", json.dumps({"to": successor.number}))
-        self.wait(lambda: successor.ask(*request).status == 204, f"{successor} takes over")
+
+        def has_taken_over():
+            reply = successor.ask(*request)
+            expect(reply.status in (204, 409, 503, 504), f"a transfer to {successor} gets {reply}")
+            return reply.status == 204
+
+        self.wait(has_taken_over, f"{successor} takes over")
 
     def last_lines(self, count):
         for node in self.nodes:

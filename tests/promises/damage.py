@@ -12,11 +12,11 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 
 import backup
 from api import COMPARISON, Api, Leaders, is_transient, items_of, on_key, request
-from cluster import PATIENCE, Cluster
+from cases import own_cluster
+from cluster import PATIENCE
 from compat import Wrong, expect
 from stocked import LARGE_FLAGS, SMALL_FLAGS, stock_large, stock_small
 
@@ -111,6 +111,8 @@ class Case:
     def is_found_equal(self):
         reply = self.ask(COMPARISON)
         expect(reply is None or reply.status == 200, f"a comparison gets {reply}")
+        differing = set(reply.json()["differing"] if reply else ())
+        expect(differing <= {self.victim.number}, f"sound nodes differ: {reply}")
         return reply and reply.json()["verdict"] == "equal" and not reply.json()["absent"]
 
     def judge_refusal(self):
@@ -142,7 +144,6 @@ def run_cases(options, cluster, folder):
     cluster.found()
     items, files = (stock_large if options.large else stock_small)(new_api(cluster))
     copy_data(folder, folder / "sound", cluster)
-    failures = 0
     for file in files:
         for place, fraction in PLACES.items():
             if not re.search(options.only, f"{file}, {place}"):
@@ -153,17 +154,12 @@ def run_cases(options, cluster, folder):
             path.touch()
             is_empty = path.stat().st_size == 0
             change_byte(path, fraction)
-            try:
-                outcome = Case(cluster, items, file).run()
-            except Wrong as wrong:
-                outcome = f"FAILED: {wrong}\n{''.join(cluster.last_lines(10))}"
-                failures += 1
-            print(f"{file}, {place}: {outcome}", flush=True)
+            print(f"{file}, {place}: ", end="", flush=True)
+            print(Case(cluster, items, file).run(), flush=True)
             for node in cluster.nodes:
                 node.stop(kill=True)
             if is_empty:
                 break
-    return failures
 
 
 def main():
@@ -176,10 +172,12 @@ def main():
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     flags = [f"--store={options.store}", *(LARGE_FLAGS if options.large else SMALL_FLAGS)]
-    with tempfile.TemporaryDirectory(prefix="damage-") as folder:
-        with Cluster(options.kvserver, folder, flags) as cluster:
-            failures = run_cases(options, cluster, pathlib.Path(folder))
-    return f"{failures} cases failed" if failures else 0
+    try:
+        with own_cluster(options.kvserver, flags) as cluster:
+            run_cases(options, cluster, pathlib.Path(cluster.folder))
+    except Wrong as wrong:
+        return f"FAILED: {wrong}"
+    return 0
 
 
 if __name__ == "__main__":

@@ -5,11 +5,12 @@ import signal
 import time
 
 import promises
-from api import COMPARISON, describe, on_key, request, unique
+from api import COMPARISON, describe, is_transient, on_key, request, unique
 from cluster import PATIENCE
 from compat import expect, wait_voters
 
 ID_TAKEN, DISK_FAILED = 78, 74
+ROTTEN, ROTTEN_AT = b"rotten", 20
 
 
 def choose_victim(api):
@@ -38,7 +39,8 @@ def unnoticed_by_clients(api, victim):
         # On a busy machine the follower may have won an election and lost the next one.
         api.fence(cluster.others(victim))
         elections = cluster.leadership(cluster.others(victim))[1] - term
-        promises.AVAILABLE.check(elections > 1, f"{follower} answers {describe(reply)}")
+        is_excused = is_transient(reply) and elections > 1
+        promises.AVAILABLE.check(is_excused, f"{follower} answers {describe(reply)}")
     go_on_without(api, victim)
 
 
@@ -153,6 +155,11 @@ def stalled_majority(api):
         promises.DURABLE.check(reply and reply.status >= 500, f"one sync gives {describe(reply)}")
 
 
+def has_rotten_table(node):
+    tables = node.data.glob("kv/*.sst")
+    return any(table.read_bytes().startswith(ROTTEN, ROTTEN_AT) for table in tables)
+
+
 def rot(api):
     """Bytes of a node's store change on its disk, until it notices that and heals."""
     cluster, victim = api.cluster, choose_victim(api)
@@ -161,22 +168,32 @@ def rot(api):
     healings = victim.metric("raft_healings_total") if is_on_disk else 0
 
     def has_healed():
+        return victim.metric("raft_healings_total") > healings
+
+    def damage():
+        """Returns whether it was noticed. There may be no file yet, or none that stays in use."""
         if not is_on_disk:
             api.must(on_key("PUT", "rot", "x" * (128 << 10)))  # Enough for a snapshot.
             api.clear("rot")
             victim.stop(kill=True)
         for path in victim.data.glob("kv/*.sst" if is_on_disk else "snapshots/*.snap"):
             with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
-                file.seek(20)
-                file.write(b"rotten")
+                file.seek(ROTTEN_AT)
+                file.write(ROTTEN)
         if not is_on_disk:
             victim.start()
         go_on_without(api, victim)
         cluster.wait_ready()
-        api.insist(COMPARISON, [victim])
-        return victim.metric("raft_healings_total") > healings
+        index = api.fence()
+        result = api.must(COMPARISON, [victim]).json()
+        promises.COMPARED.check(set(result["differing"]) <= {victim.number}, f"it finds {result}")
+        is_passed = result["index"] > index and victim.number not in result["absent"]
+        if is_on_disk and is_passed and not has_healed():
+            cluster.wait(lambda: has_healed() or not has_rotten_table(victim), "old tables go")
+            promises.VERIFIED.check(not has_healed(), f"{victim} is corrupt, and passes {result}")
+        return has_healed()
 
-    cluster.wait(has_healed, f"{victim} heals")
+    cluster.wait(damage, f"{victim} heals")
     promises.VERIFIED.count()
     kept = list(victim.data.glob("kv.damaged/*.sst" if is_on_disk else "snapshots/*.damaged"))
     promises.HEALS.check(kept, f"{victim} has not kept its damaged files")
@@ -201,10 +218,13 @@ def lost_disk(api):
     code = victim.exit_code_of_start(*cluster.join_flags(victim))
     promises.WIPED.check(code == ID_TAKEN, f"{victim} exits with {code}: {victim.last_words()}")
     removal = request("DELETE", f"/v1/cluster/members/{victim.number}")
-    cluster.wait(
-        lambda: api.insist(removal, cluster.others(victim)).status in (204, 404),
-        f"{victim} is removed",
-    )
+
+    def is_removed():
+        reply = api.insist(removal, cluster.others(victim))
+        expect(reply.status in (204, 404, 409), f"a removal gets {describe(reply)}")
+        return reply.status != 409
+
+    cluster.wait(is_removed, f"{victim} is removed")
     go_on_without(api, victim)
     shutil.rmtree(victim.data)
     victim.start(*cluster.join_flags(victim))

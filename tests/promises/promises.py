@@ -1,4 +1,7 @@
-"""The rows of docs/guarantees.md, in their order, each named by words that only it contains."""
+"""The rows of docs/guarantees.md, in their order, each named by words that only it contains.
+
+Only a promise that is marked `OfTime` can be excused. Every other failed check ends the run.
+"""
 from compat import Wrong
 
 ALL = []
@@ -9,14 +12,19 @@ class Broken(Wrong):
 
 
 class Inconclusive(Exception):
-    """An unplanned election or a stall of the machine leaves a trial without a verdict."""
+    """An election or a stall of the machine has kept a trial from setting up its situation."""
+
+
+class Missed(Inconclusive):
+    """A promise about time was missed, and a measured stall or an election can explain that."""
 
 
 class Promise:
-    def __init__(self, words, unreachable=None):
+    def __init__(self, words, unreachable=None, is_row=True):
         """`unreachable` says why no client of kvserver can check this promise."""
         self.words, self.unreachable, self.checks = words, unreachable, 0
-        ALL.append(self)
+        if is_row:
+            ALL.append(self)
 
     def count(self):
         """Notes a wait that would have failed the run if the promise were broken."""
@@ -30,6 +38,16 @@ class Promise:
     def check_equal(self, found, expected, what):
         holds = found == expected
         self.check(holds, holds or f"{what}\n  found    {found}\n  expected {expected}")
+
+
+class OfTime(Promise):
+    """A promise that holds only while the machine keeps up."""
+
+    def check_timing(self, holds, evidence, excuse):
+        """`excuse` is asked after a miss. It names the stall or the election, if there was one."""
+        if not holds and (reason := excuse()):
+            raise Missed(f"{evidence}, but {reason}")
+        self.check(holds, evidence)
 
 
 def never_checked(required):
@@ -56,8 +74,8 @@ ONE_STATE = Promise("each see one consistent state")
 
 # Expiry and eviction
 GONE = Promise("All nodes drop the same keys")
-PUNCTUAL = Promise("A key never expires early")
-HANDOVER = Promise("delays no expiry")
+PUNCTUAL = OfTime("A key never expires early")
+HANDOVER = OfTime("delays no expiry")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
 PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
@@ -77,6 +95,10 @@ ONE_LEADER = Promise("two leaders can never both commit")
 WIPED = Promise("A node that has lost its data cannot return")
 RESUMES = Promise("resumes when it is restarted")
 NEW_INDEXES = Promise("no index is given out again")
+
+# Slow members
+SLOW_LINK = OfTime("A slow link deposes no leader", is_row=False)
+SLOW_DISK = OfTime("does not set the group's speed", is_row=False)
 
 # Damaged data
 COMPARED = Promise("A comparison finds a node whose keys")

@@ -1,21 +1,29 @@
 #!/usr/bin/env -S python3 -B
 """Tests of the checker itself: it knows every promise, and its clients notice wrong answers."""
+import contextlib
+import io
+import itertools
 import pathlib
 import random
+import shutil
 import threading
 import unittest
 from types import SimpleNamespace
+from unittest import mock
 
+import cases
 import promises
 import trials_of_space
 import upgrade
 from api import on_key
-from check import required_promises
+from check import Run, required_promises
+from compat import Wrong
 from model import Item, Refusal, Result, Timeline, execute
 from observers import Watcher, check_among
 from owner import Owner
 from pipelines import Register, Response
-from promises import Broken
+from promises import Broken, Inconclusive
+from trial import TRIES, need, reach_verdict
 
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST, SECOND = {"a": Item("1", 5, 5, 1)}, {"a": Item("2", 5, 7, 2)}
@@ -61,6 +69,58 @@ class RequiredPromises(unittest.TestCase):
 
     def test_an_unchecked_one_is_reported(self):
         self.assertEqual(promises.never_checked({promises.WIPED}), [promises.WIPED.words])
+
+
+class Verdicts(unittest.TestCase):
+    def verdict(self, *tries):
+        """Each try raises its exception, or passes if that is None."""
+        return reach_verdict(mock.Mock(side_effect=tries), lambda _: None)
+
+    def miss(self, excuse):
+        with self.assertRaises((Broken, Inconclusive)) as caught:
+            promises.OfTime("in time", is_row=False).check_timing(False, "late", lambda: excuse)
+        return caught.exception
+
+    def test_replicas_that_differ_once_fail_the_scan_also_after_an_election(self):
+        nodes = [mock.Mock(number=number) for number in (1, 2, 3)]
+        api = mock.Mock(random=random.Random(1))
+        api.cluster.nodes, api.cluster.others.return_value = nodes, nodes[1:]
+        api.cluster.leadership.side_effect = [(nodes[0], term) for term in range(99)]
+        reply = mock.Mock(status=200, json=lambda: {"bytes": 0, "count": 1})
+        api.send.return_value = api.must.return_value = reply
+        keys = dict.fromkeys(("permanent", "brief", "read", "rewritten"), "value")
+        # The keys that are left, and then the lists of the three nodes. The second one is wrong.
+        api.listing.side_effect = itertools.chain([keys, keys, {}], itertools.repeat(keys))
+        run = SimpleNamespace(api=api, cluster=api.cluster, say=lambda _: None, unjudged=set())
+        with mock.patch("trials_of_space.read_and_wait_for_mark"):
+            self.assertRaisesRegex(Broken, "differ in", Run.try_out, run, trials_of_space.scan)
+        api.clear.assert_not_called()
+
+    def test_only_a_trial_without_a_verdict_is_repeated(self):
+        self.assertRaises(Broken, self.verdict, Broken(), None)
+        self.assertTrue(self.verdict(Inconclusive(), None))
+        self.assertFalse(self.verdict(*[Inconclusive()] * TRIES))
+
+    def test_a_late_result_needs_an_excuse_and_may_not_be_the_rule(self):
+        self.assertRaises(Broken, self.verdict, self.miss(None), None)
+        self.assertTrue(self.verdict(self.miss("a stall"), None))
+        self.assertRaises(Broken, self.verdict, *[self.miss("a stall")] * TRIES)
+
+    def test_a_wrong_status_is_no_delay(self):
+        for status in (404, 500, 507):
+            self.assertRaises(Wrong, need, Response(status, {}, b""), (201,), "a write")
+        for reply in (None, Response(503, {}, b""), Response(504, {}, b"")):
+            self.assertRaises(Inconclusive, need, reply, (201,), "a write")
+
+    def test_a_case_that_fails_once_fails_and_keeps_its_folder(self):
+        options = SimpleNamespace(kvserver="kvserver", store="memory", shim=[], tls=False)
+        case = mock.Mock(side_effect=[Inconclusive(), Wrong(), None])
+        with contextlib.redirect_stdout(io.StringIO()), mock.patch("cases.Cluster") as cluster:
+            cluster.return_value.__exit__.return_value = False
+            self.assertRaises(Wrong, cases.run_case, options, case, [])
+        unjudged, failed = (pathlib.Path(call.args[1]) for call in cluster.call_args_list)
+        self.assertEqual((unjudged.exists(), failed.exists()), (False, True))
+        shutil.rmtree(failed)
 
 
 class Model(unittest.TestCase):

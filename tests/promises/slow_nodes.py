@@ -1,29 +1,38 @@
 #!/usr/bin/env -S python3 -B
 """Slow links depose no leader and carry a snapshot once, and a leader with a slow disk hands over.
 
-A stall of the machine can cause an election too, so a case fails only if it fails three times.
+A stall of the machine can cause an election too. A case has no verdict if it has measured one.
 """
 import json
 import os
-import pathlib
 import sys
+import time
 
+import promises
+from api import describe, is_delayed
 from cases import member_of, put, run, wait_compacted
 from compat import expect
+from promises import Inconclusive
+from stalls import Stalls, log_of
+from trial import OneLeader, stall_of
 
 MBIT = 125_000  # Bytes a second.
+CRAWL_US = 200_000  # What a sync takes on the slow disk.
 
 
 def large_value(cluster):
     """The value takes twice the election timeout to reach a follower."""
     cluster.found()
-    leader, term = cluster.leadership()
-    with cluster.network.throttling(8 * MBIT):
-        put(leader, "large", os.urandom(1_000_000))
+    value = os.urandom(1_000_000)
+    with Stalls(cluster) as stalls, cluster.network.throttling(8 * MBIT):
+        leader = OneLeader(cluster)
+        put(leader.node, "large", value)
         for node in cluster.nodes:
             reply = node.ask("GET", "/v1/kv/large?timeout=50s")
-            expect(len(reply.body) == 1_000_000, f"{node} answers {reply.status}")
-    expect(cluster.leadership() == (leader, term), "there was an election")
+            evidence = f"{node} answers {describe(reply)}"
+            promises.SLOW_LINK.check_timing(not is_delayed(reply), evidence, stalls.excuse)
+            expect((reply.status, reply.body) == (200, value), evidence)
+        promises.SLOW_LINK.check_timing(not leader.election(), "it is deposed", stalls.excuse)
 
 
 def slow_snapshot(cluster):
@@ -38,47 +47,90 @@ def slow_snapshot(cluster):
     wait_compacted(cluster, leader, leader.status()["last_index"])
     allowed = 1.5 * size  # Some of the log after the snapshot is sent too.
     before = cluster.network.carried
-    with cluster.network.throttling(1.6 * MBIT):
+
+    def is_deposed():
+        status = leader.status()
+        return (status["leader"], status["term"]) != (leader.number, term)
+
+    with Stalls(cluster) as stalls, cluster.network.throttling(1.6 * MBIT):
+        if is_deposed():
+            raise Inconclusive("there was an election before the links were slow")
         follower.start()
-        cluster.wait(lambda: cluster.network.carried - before > allowed
+        cluster.wait(lambda: cluster.network.carried - before > allowed or is_deposed()
                      or follower.metric("raft_snapshots_installed_total"), "it has the snapshot")
         carried = cluster.network.carried - before
-    expect(carried <= allowed, f"{carried} bytes were sent for a snapshot of {size}")
-    expect(cluster.leadership() == (leader, term), "there was an election")
+        promises.SLOW_LINK.check_timing(not is_deposed(), "it is deposed", stalls.excuse)
+        # The receiver rightly asks again for a chunk whose sender has stalled.
+        evidence = f"{carried} bytes were sent for a snapshot of {size}"
+        promises.SLOW_LINK.check_timing(carried <= allowed, evidence, stalls.excuse)
 
 
 def slow_disk(cluster):
     """Syncs of 200 ms cause no election timeout, so only the leader itself can end its term."""
     cluster.found()
-    slow = cluster.leader()
-    other = cluster.others(slow)[0]
+    with Stalls(cluster) as stalls:
+        slow = cluster.leader()
+        other = cluster.others(slow)[0]
 
-    def while_writing(condition, what):
-        cluster.wait(lambda: put(other, "key", "value") and condition(), what)
+        def while_writing(condition, what):
+            cluster.wait(lambda: put(other, "key", "value") and condition(), what)
 
-    with slow.disk("crawl"):
-        while_writing(lambda: other.status()["leader"] not in (0, slow.number), "another one leads")
-        lines = pathlib.Path(slow.log).read_text().splitlines()
-        expect(any(" warn" in line and "this node's disk takes" in line for line in lines),
-               "no warning names the disk")
-        for node in cluster.nodes:
-            while_writing(lambda node=node: member_of(node, slow).get("health") == "slow",
-                          f"{node} names the slow member")
-        refused = other.ask("POST", "/v1/cluster/leader", json.dumps({"to": slow.number}))
-        expect(refused.status == 409, f"a transfer to the slow member gets {refused}")
+        with slow.disk("crawl"):
+            while_writing(lambda: other.status()["leader"] not in (0, slow.number), "another leads")
+            lines = log_of(slow).splitlines()
+            is_named = any(" warn" in line and "this node's disk takes" in line for line in lines)
+            promises.SLOW_DISK.check_timing(is_named, "no warning names the disk", stalls.excuse)
+            for node in cluster.nodes:
+                while_writing(lambda node=node: member_of(node, slow).get("health") == "slow",
+                              f"{node} names the slow member")
+            refuse_slow_member(cluster, other, slow)
     while_writing(lambda: member_of(other, slow).get("health") == "ok", "it is well again")
+    refuse_dead_member(cluster, slow)
 
-    slow.stop(kill=True)
-    for node in cluster.others(slow):
-        cluster.wait(lambda node=node: member_of(node, slow).get("health") == "silent",
-                     f"{node} misses the dead member")
-    for node in cluster.others(slow):
-        refused = node.ask("POST", "/v1/cluster/leader", json.dumps({"to": slow.number}))
-        expect(refused.status == 504 and b"does not answer" in refused.body,
-               f"a transfer to the dead member gets {refused}")
+
+def transfer(asked, target):
+    return asked.ask("POST", "/v1/cluster/leader", json.dumps({"to": target.number}))
+
+
+def refuse_slow_member(cluster, asked, slow):
+    """The leader compares the member with its own last write, which must be quick and recent."""
+    begun = 0
+
+    def is_leader_quick():
+        nonlocal begun
+        leader, begun = cluster.leader(), time.monotonic()
+        put(leader, "key", "value")
+        own = member_of(leader, leader)
+        is_quick = 0 < own["sync_us"] + own["apply_delay_us"] < CRAWL_US / 5
+        return is_quick and member_of(leader, slow).get("sync_us", 0) >= CRAWL_US
+
+    with Stalls(cluster) as stalls:
+        cluster.wait(is_leader_quick, "the leader is much quicker")
+        waited = time.monotonic() - begun
+        reply = transfer(asked, slow)
+        evidence = f"a transfer to the slow member gets {describe(reply)}"
+        expect(reply.status in (204, 409) or is_delayed(reply), evidence)
+        promises.SLOW_DISK.check_timing(reply.status == 409, evidence,
+                                        lambda: stall_of(waited) or stalls.excuse(since=begun))
+
+
+def refuse_dead_member(cluster, dead):
+    dead.stop(kill=True)
+    others = cluster.others(dead)
+    with Stalls(cluster) as stalls:
+        cluster.leadership(others)
+        for node in others:
+            cluster.wait(lambda node=node: member_of(node, dead).get("health") == "silent",
+                         f"{node} misses the dead member")
+        for node in others:
+            reply = transfer(node, dead)
+            evidence = f"a transfer to the dead member gets {describe(reply)}"
+            expect(is_delayed(reply), evidence)
+            is_refused = reply.status == 504 and b"does not answer" in reply.body
+            promises.SLOW_DISK.check_timing(is_refused, evidence, stalls.excuse)
 
 
 CASES = {large_value: [], slow_snapshot: ["--snapshot-log-bytes=64KiB"], slow_disk: []}
 
 if __name__ == "__main__":
-    sys.exit(run(__doc__, CASES, tries=3))
+    sys.exit(run(__doc__, CASES))

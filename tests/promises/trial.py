@@ -1,17 +1,15 @@
 """What trials share. A trial sets up one situation while the other clients pause.
 
-A trial must not blame the cluster for a busy machine. It measures what the machine took, and raises
-Inconclusive where that, or an election that it did not ask for, could explain the outcome.
+A trial must not blame the cluster for a busy machine. It raises Inconclusive where an election or a
+timeout keeps it from setting up its situation, but never after it has seen something wrong.
 """
-import contextlib
-import functools
-
 import promises
-from api import describe, is_transient
+from api import describe, is_delayed
 from compat import expect
-from promises import Broken, Inconclusive
+from promises import Broken, Inconclusive, Missed
 
 TRIES = 3
+STALL = 0.2  # Seconds. A shorter pause explains neither an election nor a late expiry.
 
 
 def checks(*its_promises):
@@ -28,42 +26,52 @@ def promises_of(trials):
     return {promise for trial in trials for promise in getattr(trial, "promises", ())}
 
 
-def timed(trial):
-    """For a promise about time, which a stall can break unseen: it must break every time."""
-
-    @functools.wraps(trial)
-    def repeat(api):
-        for _ in range(TRIES - 1):
-            try:
-                return trial(api)
-            except Broken as broken:
-                print(f"  trying again, since {broken}", flush=True)
-                api.cluster.wait_ready()
-        return trial(api)
-
-    return repeat
-
-
-@contextlib.contextmanager
-def one_leader(api):
-    """Gives the leader. A promise that is broken in the block counts only if it still leads."""
-    leader, term = api.cluster.leadership()
-    try:
-        yield leader
-    except Broken as broken:
-        api.fence()
-        if api.cluster.leadership() != (leader, term):
-            raise Inconclusive("the leader has changed") from broken
-        raise
+def reach_verdict(trial, say):
+    """Repeats the trial while it is inconclusive. Returns whether it has passed."""
+    reasons = []
+    while len(reasons) < TRIES:
+        try:
+            trial()
+            return True
+        except Inconclusive as reason:
+            say(f"  no verdict: {reason}")
+            reasons.append(reason)
+    if all(isinstance(reason, Missed) for reason in reasons):
+        raise Broken(f"a promise about time is missed every time: {reasons[-1]}")
+    return False
 
 
-def attempt(api, request, node):
-    """Sends a request once, and needs it to succeed."""
-    reply = api.send(request, node)
-    if is_transient(reply):
-        raise Inconclusive(f"{request.target} got {describe(reply)}")
-    expect(reply.status < 300, f"{request.method} {request.target}: {describe(reply)}")
+def stall_of(seconds):
+    """The excuse that a pause of this length gives, or None."""
+    return f"the machine stalled for {seconds:.2f} s" if seconds > STALL else None
+
+
+class OneLeader:
+    """The leader and the term with which a trial begins."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.node, self.term = cluster.leadership()
+
+    def election(self):
+        """The excuse that an election since then gives, or None."""
+        has_changed = self.cluster.leadership() != (self.node, self.term)
+        return "the leader has changed" if has_changed else None
+
+
+def need(reply, statuses, what):
+    """The trial needs one of these statuses. Any other is wrong, unless a delay can cause it."""
+    if reply is None or reply.status not in statuses:
+        evidence = f"{what} gets {describe(reply)}"
+        # For a second after a disk has room again, a node may still refuse writes.
+        expect(is_delayed(reply) or b'"code":"storage_full"' in reply.body, evidence)
+        raise Inconclusive(evidence)
     return reply
+
+
+def attempt(api, request, node, statuses=range(200, 300)):
+    """Sends a request once, and needs it to succeed."""
+    return need(api.send(request, node), statuses, f"{request.method} {request.target}")
 
 
 def check_replicas_agree(api, prefix="", promise=promises.SAME_STATE):

@@ -4,11 +4,10 @@ import time
 import promises
 from api import new_key, on_key, unique
 from promises import Inconclusive
-from trial import attempt, checks, one_leader, timed
+from trial import STALL, OneLeader, attempt, checks, need, stall_of
 
 IDLE = 0.6  # Before each handover. A cluster that loses the time since its last entry loses this.
 LATE_MAX = 0.5  # As docs/guarantees.md allows with slow disks.
-STALL = 0.2
 
 
 def sleep_until(moment):
@@ -24,23 +23,26 @@ def check_ttl_across(api, handovers, ttl):
     cluster, key = api.cluster, f"lock/{unique()}"
     leader, term = cluster.leadership()
     attempt(api, on_key("PUT", key, "held", ttl=ttl), leader)
-    written, allowed = time.monotonic(), 0
+    written, taken = time.monotonic(), []
     for handover in handovers:
         time.sleep(IDLE)
-        allowed += handover(leader)
-        leader = cluster.leader()
-    sleep_until(written + ttl + allowed)
+        taken.append(handover(cluster.leader()))
+    sleep_until(written + ttl + sum(taken))
     age = time.monotonic() - written
     reply = api.insist(on_key("PUT", key, "taken", cas=0, once=new_key()))
+    need(reply, (201, 412), "a write that asks for an absent key")
+
+    def excuse():
+        if cluster.leadership()[1] != term + len(handovers):
+            return "there was an election beside the handovers"
+        return stall_of(max(taken))  # A handover that times out ends in an ordinary election.
+
+    evidence = f"a key with ttl={ttl} is there after {age:.2f} s; handovers took {sum(taken):.2f} s"
+    promises.HANDOVER.check_timing(reply.status == 201, evidence, excuse)
     api.clear("lock/")
-    if cluster.leadership()[1] != term + len(handovers):
-        raise Inconclusive("there was an election beside the handovers")
-    evidence = f"a key with ttl={ttl} is there after {age:.2f} s; handovers took {allowed:.2f} s"
-    promises.HANDOVER.check(reply.status == 201, evidence)
 
 
 @checks(promises.HANDOVER)
-@timed
 def handovers(api):
     def transfer(leader):
         begun = time.monotonic()
@@ -51,7 +53,6 @@ def handovers(api):
 
 
 @checks(promises.HANDOVER)
-@timed
 def rolling_restart(api):
     def restart(leader):
         begun = time.monotonic()
@@ -68,26 +69,25 @@ def rolling_restart(api):
 
 
 @checks(promises.PUNCTUAL)
-@timed
 def idle_expiry(api):
     """Only repetitions of one write reach the log. Their round trips show that nothing stalls."""
     ttl, key = 0.3, f"idle/{unique()}"
     repeated = on_key("DELETE", "fence", once=new_key())
-    with one_leader(api) as leader:
-        attempt(api, repeated, leader)
-        attempt(api, on_key("PUT", key, "soon gone", ttl=ttl), leader)
-        written = last = time.monotonic()
-        while last < written + ttl + LATE_MAX + 2 * STALL:
-            time.sleep(0.05)
-            attempt(api, repeated, leader)
-            before, last = last, time.monotonic()
-            if last - before > STALL:
-                api.clear("idle/")
-                raise Inconclusive(f"the machine stalled for {last - before:.2f} s")
-        status = api.insist(on_key("GET", key)).status
-        api.clear("idle/")
-        evidence = f"a key with ttl={ttl} is there after {last - written:.2f} s"
-        promises.PUNCTUAL.check(status == 404, evidence)
+    leader = OneLeader(api.cluster)
+    attempt(api, repeated, leader.node)
+    attempt(api, on_key("PUT", key, "soon gone", ttl=ttl), leader.node)
+    written = last = time.monotonic()
+    while last < written + ttl + LATE_MAX + 2 * STALL:
+        time.sleep(0.05)
+        attempt(api, repeated, leader.node)
+        before, last = last, time.monotonic()
+        if stall := stall_of(last - before):
+            api.clear("idle/")
+            raise Inconclusive(stall)
+    status = need(api.insist(on_key("GET", key)), (200, 404), "a read").status
+    evidence = f"a key with ttl={ttl} is there after {last - written:.2f} s"
+    promises.PUNCTUAL.check_timing(status == 404, evidence, leader.election)
+    api.clear("idle/")
 
 
 ALL = [handovers, rolling_restart, idle_expiry]

@@ -5,8 +5,9 @@ import threading
 import time
 
 import promises
-from api import BROKEN_CONNECTION, describe, entries_of, new_key, on_key, unique
+from api import BROKEN_CONNECTION, describe, entries_of, is_delayed, new_key, on_key, unique
 from cluster import PATIENCE
+from compat import expect
 from promises import Inconclusive
 from trial import attempt, checks
 
@@ -21,6 +22,7 @@ def long_polls(api):
     index = api.must(on_key("PUT", key, "old", once=new_key())).headers["ETag"].strip('"')
     poll = on_key("GET", key, index=index, wait=PATIENCE, timeout=POLL_TIMEOUT)
     api.cluster.wait(lambda: node.metric("kv_watchers") == 0, f"earlier watches on {node} end")
+    snapshots = node.metric("raft_snapshots_installed_total")
 
     def send():
         return api.send(poll, node), time.monotonic()
@@ -31,18 +33,26 @@ def long_polls(api):
             lambda: any(each.done() for each in polls) or node.metric("kv_watchers") == POLLS,
             "the polls wait",
         )
+        have_begun = not any(each.done() for each in polls)
         time.sleep(POLL_TIMEOUT + 0.1)
-        have_waited, changed = not any(each.done() for each in polls), time.monotonic()
+        early, changed = [each for each in polls if each.done()], time.monotonic()
         api.must(on_key("PUT", key, "new", once=new_key()))
-    api.clear("polled/")
-    if not have_waited:
-        raise Inconclusive("a poll ended before the change")
-    for reply, ended in (each.result() for each in polls):
-        # The read after the wait has a timeout of its own, and a snapshot ends a poll early.
-        is_excused = reply and reply.status == 504 and ended - changed >= POLL_TIMEOUT
-        is_answered = reply and reply.status == 200 and ended - changed < PATIENCE / 2
+    api.must(on_key("GET", key), [node])
+    has_restored = node.metric("raft_snapshots_installed_total") > snapshots
+    for each in polls:
+        reply, ended = each.result()
+        if reply and reply.status == 200:  # A snapshot ends a poll early.
+            is_right = reply.body == b"new" or (has_restored and reply.body == b"old")
+            holds = is_right and ended - changed < PATIENCE / 2
+        elif reply and reply.status == 504:  # The reads before and after the wait can time out.
+            holds = has_restored or not have_begun or ended - changed >= POLL_TIMEOUT
+        else:
+            holds = each in early and is_delayed(reply)
         evidence = f"{ended - changed:.2f} s after the change, a poll gets {describe(reply)}"
-        promises.LONG_POLL.check(is_answered or is_excused, evidence)
+        promises.LONG_POLL.check(holds, evidence)
+    api.clear("polled/")
+    if early:
+        raise Inconclusive("a poll ended before the change")
 
 
 def watches_of_the_present(api):
@@ -87,6 +97,7 @@ def slow_watcher(api):
     versions, is_told = [], False
     with contextlib.suppress(*BROKEN_CONNECTION), api.watch(leader, key, None, PATIENCE) as watch:
         if watch.status != 200:
+            expect(is_delayed(watch), f"the watch gets {watch.status}")
             raise Inconclusive(f"the watch got {watch.status}")
         try:
             for _ in range(writes):

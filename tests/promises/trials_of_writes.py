@@ -3,11 +3,11 @@ import pathlib
 import tempfile
 
 import promises
-from api import COMPARISON, Api, Leaders, batch, describe, new_key, on_key, request, unique
+from api import COMPARISON, Api, Leaders, batch, new_key, on_key, request, unique
 from cluster import PATIENCE
 from compat import expect, wait_ready
 from promises import Inconclusive
-from trial import attempt, checks
+from trial import OneLeader, attempt, checks, need
 
 REMEMBERED_BYTES = 256 << 20
 LARGE_VALUE = 4 << 20
@@ -17,14 +17,16 @@ LARGE_VALUE = 4 << 20
 def late_forward(api):
     """A follower's write is held up on its way to the leader until a later write is answered."""
     cluster, key = api.cluster, f"late/{unique()}"
-    leader = cluster.leader()
-    follower = api.random.choice(cluster.others(leader))
+    leader = OneLeader(cluster)
+    follower = api.random.choice(cluster.others(leader.node))
     once = api.random.choice((None, new_key()))
-    with cluster.network.holding([(follower.number, leader.number)]):
+    with cluster.network.holding([(follower.number, leader.node.number)]):
         reply = api.send(on_key("PUT", key, "old", once=once, timeout=0.2), follower)
-        if reply is None or reply.status != 504:
-            raise Inconclusive(f"the held write got {describe(reply)}")
-        api.must(on_key("PUT", key, "new", once=new_key()), cluster.others(follower))
+        if need(reply, (201, 504), "the held write").status == 504:
+            api.must(on_key("PUT", key, "new", once=new_key()), cluster.others(follower))
+    if reply.status == 201:
+        expect(leader.election(), "a write that has not reached the leader is acknowledged")
+        raise Inconclusive("the held write has reached another leader")
     api.fence([follower])  # This follows the held write on its connection.
     found = api.must(on_key("GET", key)).body
     promises.DEADLINE.check_equal(found, b"new", "a write that had timed out came after the next")
