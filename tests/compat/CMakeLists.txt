@@ -1,6 +1,6 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1 b8cf9d4)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -30,7 +30,9 @@ endfunction()
 add_custom_target(compat_programs)
 add_dependencies(raft_tests compat_programs)
 
-raft_test(compat_test SOURCES interface_test.cpp interface_b8cf9d4_test.cpp USES libraft::raft)
+raft_test(compat_test USES libraft::raft
+  SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp)
+raft_test(compat_core_test SOURCES core_9ee54bd_test.cpp USES libraft::core)
 
 find_package(RocksDB REQUIRED)
 compat_program(library_user library_user.cpp libraft::raft)
@@ -48,13 +50,19 @@ compat_program(b8cf9d4_shards examples/b8cf9d4/shards.cpp libraft::raft)
 compat_program(b8cf9d4_simulate_an_upgrade examples/b8cf9d4/simulate_an_upgrade.cpp libraft::sim)
 compat_program(b8cf9d4_simulate_rocksdb examples/b8cf9d4/simulate_rocksdb.cpp
   libraft::sim RocksDB::rocksdb-shared)
+compat_program(9ee54bd_change_feed examples/9ee54bd/change_feed.cpp libraft::raft)
+compat_program(9ee54bd_simulate_rocksdb examples/9ee54bd/simulate_rocksdb.cpp
+  libraft::sim RocksDB::rocksdb-shared)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
-compat_test(groups.b8cf9d4 library.b8cf9d4
-  opens_library.py $<TARGET_FILE:groups_user> b8cf9d4 groups)
+foreach(release b8cf9d4 9ee54bd)
+  compat_test(groups.${release} library.${release}
+    opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
+endforeach()
+compat_test(marks.9ee54bd library.9ee54bd opens_library.py $<TARGET_FILE:groups_user> 9ee54bd marks)
 
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
@@ -74,11 +82,11 @@ set(server $<TARGET_FILE:kvserver>)
 foreach(release ${releases})
   compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of b8cf9d4 include all those of c412ef1, and one of them starts a stored node.
-foreach(release aa8bf2e b8cf9d4)
+# The checks of 9ee54bd include all those from c412ef1 on, and one of them starts a stored node.
+foreach(release aa8bf2e 9ee54bd)
   compat_test(surface.${release} surface surface.py ${server} ${release})
 endforeach()
-set_property(TEST ${test_prefix}compat.surface.b8cf9d4
+set_property(TEST ${test_prefix}compat.surface.9ee54bd
   APPEND PROPERTY RESOURCE_LOCK compat.stored.b8cf9d4)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
@@ -101,7 +109,7 @@ if(TARGET fault_shim)
 endif()
 
 # With the real servers of the releases that can share a cluster with this one.
-foreach(release c412ef1 b8cf9d4)
+foreach(release c412ef1 b8cf9d4 9ee54bd)
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/${release})
   raft_register(compat.build.${release}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${folder}

@@ -28,6 +28,11 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    if release == "9ee54bd":
+        check(start("change_feed", "first"), "first\n")
+        check(start("change_feed", "second"), "first\nsecond\n")
+        expect(output(start("simulate_rocksdb", "1..2")), "the simulation printed nothing")
+        return
     if release == "b8cf9d4":
         counters, shards = (tempfile.mkdtemp(dir=folder) for _ in range(2))
         for run in (1, 2):

@@ -1,4 +1,5 @@
-// A user of what the library stores from release b8cf9d4 on: versions and erased groups.
+// A user of what the library stores from release b8cf9d4 on: versions and erased groups. From
+// 9ee54bd on it also stores marks and skipped commands.
 //
 //   groups_user write FOLDER PORT   stores a cluster; built with a release, it makes its fixture
 //   groups_user check FOLDER PORT   starts that cluster, and fails unless it behaves as written
@@ -6,6 +7,8 @@
 // Node N listens on PORT + N, and all three nodes vote in all groups. Group 0 has entries of two
 // versions of its machine, and prefers node 1. The last entry of group 1 is only on node 1: node 2
 // has acknowledged it and then erased its replica. All nodes have erased group 2.
+//
+// write-marks and check-marks do the same with four other groups, which write_marks() describes.
 #include <array>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -13,6 +16,7 @@
 #include <boost/asio/use_future.hpp>
 #include <iostream>
 #include <libraft/raft.hpp>
+#include <map>
 #include <thread>
 
 namespace {
@@ -20,10 +24,16 @@ namespace {
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
 using asio::use_future;
+using Verdict = raft::StateComparison::Verdict;
 
 constexpr raft::GroupId versioned{0};
 constexpr raft::GroupId half_erased{1};
 constexpr raft::GroupId dropped{2};
+constexpr raft::GroupId logged{3};
+constexpr raft::GroupId disputed{4};
+constexpr raft::GroupId outvoted{5};
+constexpr raft::GroupId lost{6};
+constexpr raft::GroupId fresh{7};
 constexpr auto election_timeout = 300ms;
 
 void expect(bool holds, const std::string& what) {
@@ -88,8 +98,11 @@ class Process {
     options.group = id;
     options.founding = founding;
     options.machine_version = machine_version;
-    options.timing.election_timeout = election_timeout;
+    // An election would interrupt a comparison.
+    options.timing.election_timeout = id == disputed ? 2s : election_timeout;
     options.priority = id == versioned && node->identity().id == raft::NodeId{1} ? 2 : 1;
+    options.integrity = {.compare = id == disputed || id == outvoted, .heal = id == disputed};
+    if (id == disputed) options.retention = {.trailing_entries = 0, .log_hold_bytes_max = 1};
     journals_.at(id.value).text.clear();
     return node->start_group(options, journals_.at(id.value));
   }
@@ -105,34 +118,57 @@ class Process {
     const raft::ProposeOptions once({command, 1}, 120s);
     return node->group(id)->async_propose(command, once, use_future).get().reply;
   }
-  void expect_journal(raft::GroupId id, const raft::Bytes& wanted) const {
-    const auto copy = [&] { return journals_.at(id.value).text; };
-    const raft::Bytes text =
-        node->group(id)->async_read(raft::ReadLevel::linearizable, 120s, copy, use_future).get();
+  /// With `mistake`, this replica's state differs from then on.
+  raft::Bytes journal(raft::GroupId id, const raft::Bytes& mistake = "") {
+    const auto copy = [&] { return journals_.at(id.value).text += mistake; };
+    return node->group(id)->async_read(raft::ReadLevel::linearizable, 120s, copy, use_future).get();
+  }
+  void expect_journal(raft::GroupId id, const raft::Bytes& wanted) {
+    const raft::Bytes text = journal(id);
     expect(text == wanted, node->address() + " has " + text);
+  }
+  void take_snapshot(raft::GroupId id) {
+    journal(id);  // All that is committed is then applied.
+    node->group(id)->async_take_snapshot(use_future).get();
+  }
+
+  /// The first comparison for which the digests of all members have come in time.
+  raft::StateComparison expect_split(raft::GroupId id) const {
+    raft::StateComparison result;
+    wait_until("a whole comparison", [&] {
+      result = node->group(id)->async_compare(use_future).get();
+      expect(result.verdict == Verdict::split,
+             std::string("the verdict is ") + to_string(result.verdict));
+      return result.absent.empty();
+    });
+    return result;
   }
 
   std::unique_ptr<raft::Node> node;
 
  private:
   asio::io_context context_{1};
-  std::array<Journal, 3> journals_;
+  std::array<Journal, 8> journals_;
   std::jthread thread_;
 };
+
+raft::Founding of_all(const Place& place) {
+  raft::Founding founding;
+  for (const std::uint64_t id : {1U, 2U, 3U}) {
+    founding.initial_members.push_back({raft::NodeId{id}, place.address(id)});
+  }
+  return founding;
+}
 
 void write_cluster(const Place& place) {
   std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
   Process& one = all[0];
   Process& two = all[1];
   Process& three = all[2];
-  raft::Founding founding;
-  for (const std::uint64_t id : {1U, 2U, 3U}) {
-    founding.initial_members.push_back({raft::NodeId{id}, place.address(id)});
-  }
   for (const raft::GroupId id : {versioned, half_erased, dropped}) {
-    for (Process& process : all) process.start(id, founding, 1).value();
+    for (Process& process : all) process.start(id, of_all(place), 1).value();
     one.propose(id, "first");
-    for (const Process& process : all) process.expect_journal(id, "first@1;");
+    for (Process& process : all) process.expect_journal(id, "first@1;");
   }
   for (Process& process : all) {
     process.stop(versioned);
@@ -181,7 +217,7 @@ void check_cluster(const Place& place) {
   expect_no_election(two, three);
   one.start(versioned).value();
   one.start(half_erased, {}, 1).value();
-  for (const Process& process : all) {
+  for (Process& process : all) {
     for (const raft::GroupId id : {versioned, half_erased}) {
       const raft::Bytes reply = process.propose(id, "second");
       expect(reply == "remembered second", "a repeated command is answered " + reply);
@@ -192,12 +228,124 @@ void check_cluster(const Place& place) {
   wait_until("node 1 leads", [&] { return one.status(versioned).role == raft::RoleNow::leader; });
 }
 
+void write_marks(const Place& place) {
+  std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
+  Process& one = all[0];
+  Process& two = all[1];
+  Process& three = all[2];
+  for (const raft::GroupId id : {logged, disputed, outvoted, lost}) {
+    for (Process& process : all) process.start(id, of_all(place)).value();
+    one.propose(id, "first");
+    for (Process& process : all) process.expect_journal(id, "first@2;");
+  }
+
+  // The log has each command twice. One repetition is before the snapshot, and one after it.
+  one.propose(logged, "first");
+  one.propose(logged, "second");
+  for (Process& process : all) process.take_snapshot(logged);
+  one.propose(logged, "second");
+
+  // Node 1 is wrong, and its snapshot replaces the state of node 3 during the split.
+  one.journal(disputed, "wrong;");
+  three.journal(disputed, "other;");
+  for (const Process& process : all) process.expect_split(disputed);
+  wait_until("node 1 leads", [&] { return one.status(disputed).role == raft::RoleNow::leader; });
+  three.stop(disputed);
+  one.propose(disputed, "second");
+  for (Process* process : {&one, &two}) process->take_snapshot(disputed);
+  wait_until("the log is compacted",
+             [&] { return one.status(disputed).first_index > one.status(disputed).last_index; });
+  three.start(disputed).value();
+  wait_until("node 3 has the snapshot", [&] {
+    const raft::Status status = three.status(disputed);
+    return !status.damage && status.applied >= one.status(disputed).applied;
+  });
+  three.expect_journal(disputed, "first@2;wrong;second@2;");
+  two.expect_split(disputed);
+
+  // Node 1 is trusted, so the log has an entry that names it, and the others are found wrong.
+  two.journal(outvoted, "wrong;");
+  three.journal(outvoted, "other;");
+  one.expect_split(outvoted);
+  one.node->group(outvoted)->async_trust_state({1}, [](boost::system::error_code) {});
+  for (const Process* process : {&two, &three}) {
+    wait_until("it fails", [&] { return process->status(outvoted).failure.has_value(); });
+  }
+
+  for (const Process& process : all) process.stop(lost);
+  Journal journal;
+  one.node->recover_group(lost, fresh, journal).value();
+}
+
+void expect_log(const Process& process, const raft::Bytes& wanted, raft::Index upto) {
+  raft::Group& group = *process.node->group(logged);
+  group.async_await_applied(upto, use_future).get();
+  raft::Bytes commands;
+  for (raft::Index from{1}; from <= upto;) {
+    const raft::LogPage page = group.async_read_log(from, 1000, use_future).get();
+    for (const raft::LoggedCommand& each : page.commands) commands.append(each.command).append(";");
+    from = page.next;
+  }
+  expect(commands == wanted, "the log has " + commands);
+}
+
+void expect_refused(Process& process, raft::GroupId id, raft::Errc wanted) {
+  const auto started = process.start(id);
+  expect(!started && started.code() == wanted, "the mark of group " + to_string(id) + " is lost");
+}
+
+void check_split(std::array<Process, 3>& all) {
+  Process& two = all[1];
+  two.start(disputed).value();
+  wait_until("a split is remembered", [&] { return two.status(disputed).comparison.has_value(); });
+  all[0].start(disputed).value();
+  all[2].start(disputed).value();
+  const std::vector<raft::NodeId> copies = two.expect_split(disputed).copies;
+  expect(copies == std::vector{raft::NodeId{3}}, "the mark of the copy is lost");
+  raft::Group& group = *two.node->group(disputed);
+  try {
+    group.async_trust_state({3}, use_future).get();
+    throw std::runtime_error("a state that was replaced is trusted");
+  } catch (const boost::system::system_error& failure) {
+    expect(failure.code() == raft::Errc::conflict, failure.what());
+  }
+  group.async_trust_state({2}, use_future).get();
+  for (Process* process : {&all.front(), &all.back()}) {
+    wait_until("it heals", [&] {
+      const raft::Status status = process->status(disputed);
+      return status.counters.healings > 0 && !status.damage;
+    });
+    process->expect_journal(disputed, "first@2;second@2;");
+  }
+}
+
+void check_marks(const Place& place) {
+  std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
+  Process& one = all[0];
+  for (Process& process : all) process.start(logged).value();
+  const raft::ProposeOptions once({"third", 1}, 120s);
+  const raft::EntryId last =
+      one.node->group(logged)->async_propose("third", once, use_future).get().id;
+  for (const Process& process : all) expect_log(process, "first;second;third;", last.index);
+
+  one.start(outvoted).value();
+  expect_refused(all[1], outvoted, raft::Errc::corrupt);
+  expect_refused(one, lost, raft::Errc::conflict);
+  one.start(fresh).value();
+  one.expect_journal(fresh, "first@2;");
+  check_split(all);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) try {
-  const std::string command = argc == 4 ? argv[1] : "";
-  expect(command == "write" || command == "check", "usage: groups_user write|check FOLDER PORT");
-  (command == "write" ? write_cluster : check_cluster)({argv[2], std::stoul(argv[3])});
+  const std::map<std::string, void (*)(const Place&)> commands{{"write", write_cluster},
+                                                               {"check", check_cluster},
+                                                               {"write-marks", write_marks},
+                                                               {"check-marks", check_marks}};
+  expect(argc == 4 && commands.contains(argv[1]),
+         "usage: groups_user write|check|write-marks|check-marks FOLDER PORT");
+  commands.at(argv[1])({argv[2], std::stoul(argv[3])});
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';
   return 1;

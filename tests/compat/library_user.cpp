@@ -7,6 +7,7 @@
 // Node N listens on PORT + N. Group 0 has a volatile machine with a snapshot, group 1 a durable
 // one, group 2 a volatile one with all of its log. Nodes 1 and 2 vote. Node 3 is a learner of the
 // first two groups, and has installed their snapshots and no entry. Node 4 has begun to join.
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
@@ -41,7 +42,15 @@ T value_of(Result<T> result) {
   return *std::move(result);
 }
 
-/// A request that fails counts as false: aa8bf2e does not wait for a leader.
+/// Whether the error is about time or an election. aa8bf2e does not wait for a leader.
+bool is_transient(const boost::system::error_code& error) {
+  using enum raft::Errc;
+  return std::ranges::any_of(
+      std::array{not_leader, no_leader, transferring, dropped, unknown_outcome, timed_out},
+      [&](raft::Errc code) { return error == code; });
+}
+
+/// A request that fails for a transient reason counts as false.
 void wait_until(const std::string& what, const std::function<bool()>& holds) {
   asio::io_context context;
   std::string error;
@@ -50,6 +59,7 @@ void wait_until(const std::string& what, const std::function<bool()>& holds) {
     try {
       if (holds()) return;
     } catch (const boost::system::system_error& failure) {
+      if (!is_transient(failure.code())) throw;
       error = failure.what();
     }
   }

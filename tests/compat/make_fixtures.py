@@ -6,8 +6,13 @@ For each store there are these clusters:
 
 plain      has no snapshot file and a log with table files, and was stopped in order
 compacted  has snapshots, a shortened log and a member that began with a snapshot, and was killed
-edges      has a member with a snapshot and no entry, and a node that has begun to join
+edges      has a node that has begun to join, and a member with a snapshot and no entry; from
+           9ee54bd on that member may have the entry of the comparison that confirms its copy
 cache      is one node with tokens and an eviction order, raised from version 1; from b8cf9d4 on
+
+From 9ee54bd on there is also one cluster of both stores:
+
+disputed   was founded by --members, and has a split in which a copy sides with the wrong node
 """
 import base64
 import concurrent.futures
@@ -24,6 +29,10 @@ import time
 
 from nodes import (FIXTURES, HOST, RELEASES, VERSIONS, Node, bearer, expect, library_port, path_of,
                    wait_for, wait_ready, wait_voters)
+
+sys.path.append(str(FIXTURES.parents[1] / "promises"))
+
+from repairs import masked_crc  # noqa: E402
 
 ADMIN, CI, WEB, READER = (name.ljust(32, "0") for name in ("admin", "ci", "web", "reader"))
 TOKENS = f"""# These tokens protect nothing but this fixture.
@@ -297,7 +306,7 @@ def pack(folder, archive):
             tar.add(data, data.name, filter=plain)
 
 
-def make(binary, release, store, shape, port, out):
+def make(binary, release, store, shape, port, backup_port, out):
     is_cache, compacted = release != "aa8bf2e", shape == "compacted"
     is_versioned = VERSIONS[release] >= 2
     flags = [f"--store={store}", "--election-timeout=2s"] + ["--max-data=64MiB"] * is_cache
@@ -346,8 +355,10 @@ def make(binary, release, store, shape, port, out):
                     for n, f in zip(nodes, first)
                 ],
             }
+            if VERSIONS[release] >= 3:
+                facts["knows_synced_end"] = True
             if is_cache and compacted:
-                facts["backup"] = store + ".backup"
+                facts.update(backup=store + ".backup", backup_port=backup_port)
                 with open(os.path.join(out, facts["backup"]), "wb") as file:
                     file.write(writer.ask("GET", "/v1/snapshot").body)
         finally:
@@ -388,9 +399,9 @@ def make_edges(binary, release, store, port, out):
                 time.sleep(2)
             last = one.status()["applied"]
             wait_for(
-                [three.start(*flags)], lambda: three.status()["applied"] == last, "a snapshot", 30
+                [three.start(*flags)], lambda: three.status()["applied"] >= last, "a snapshot", 30
             )
-            expect(three.status()["first_index"] == last + 1, "node 3 has entries")
+            expect(three.status()["first_index"] == last + 1, "node 3 has earlier entries")
             three.stop(kill=True)
             writer.misleading_delete()
             status, contact = one.status(), one.ask("POST", "/v1/cluster/join").body
@@ -413,16 +424,16 @@ def make_edges(binary, release, store, port, out):
     writer.save(facts, os.path.join(out, name + ".json"))
 
 
-def write_eviction_order(writer, early):
+def write_eviction_order(writer, early, raise_version):
     """Fills the cache. Returns the keys that it must evict next, in the documented order."""
     # From half of the limit on, keys enter the queues.
     writer.put_permanent(b"ballast", MAX_DATA // 2 + COST - writer.stored_bytes())
     used, unused = ["touched", "read", "rewritten"], [f"new-{n}" for n in (3, 1, 4, 2, 6, 5, 8, 7)]
     writer.put_evictable([*reversed(used), *unused[:2]])
-    writer.ask("POST", path_of(b"order/touched") + "?op=touch&ttl=7000h")
-    commit = writer.node.status()["commit"]
-    writer.ask("GET", path_of(b"order/read"))
-    wait_for([writer.node], lambda: writer.node.status()["commit"] > commit, "a read mark", 20)
+    raise_version()
+    for request in ("POST /v1/kv/order/touched?op=touch&ttl=7000h", "GET /v1/kv/order/read"):
+        index = int(writer.ask(*request.split()).headers["X-Raft-Index"])
+        wait_for([writer.node], lambda: writer.node.status()["commit"] > index, "a read mark", 20)
     writer.put_evictable(["rewritten", *unused[2:]])
     # Keys in no queue go by their deadlines. New keys are a scan, so they go before the used ones.
     order = [b"order/" + name.encode() for name in (*reversed(early), *unused, *used)]
@@ -440,19 +451,31 @@ def make_cache(binary, release, store, port, out):
     with tempfile.TemporaryDirectory() as folder:
         node = Node(binary, folder, 1, port)
         writer, flags = Writer(node), [f"--store={store}", limit, node.use_tokens(out / "tokens")]
+
+        def run_version(version):
+            node.stop()
+            wait_ready([node.start(f"--hold-version={version}", *flags)])
+            wait_for([node], lambda: node.status()["cluster_version"] == version, "a raise", 20)
+
+        def write_sessions(*names):
+            # Tokens with other prefixes do not share an Idempotency-Key.
+            for token, key in ((CI, b"ci/job"), (WEB, b"web/page"), (ADMIN, b"plain")):
+                for once in names:
+                    index = writer.remembered(once, "PUT", key, once.encode(), token=token)
+                    writer.note(key, once.encode(), index)
+
+        def raise_version():
+            """Keys that are queued and sessions that are scoped by version 2 stay as they are."""
+            run_version(VERSIONS[release])
+            write_sessions("client:2", "c07e4b")
+
         try:
             wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
             early = ["early-b", "early-c", "early-a", "early-d"]
             writer.put_evictable(early)
-            node.stop()
-            wait_ready([node.start(*flags)])
-            wait_for([node], lambda: node.status()["cluster_version"] > 1, "a new version", 20)
-            # Tokens with other prefixes do not share an Idempotency-Key.
-            for token, key in ((CI, b"ci/job"), (WEB, b"web/page"), (ADMIN, b"plain")):
-                for once in ("client:1", "f3a9c1"):
-                    index = writer.remembered(once, "PUT", key, once.encode(), token=token)
-                    writer.note(key, once.encode(), index)
-            order = write_eviction_order(writer, early)
+            run_version(2)
+            write_sessions("client:1", "f3a9c1")
+            order = write_eviction_order(writer, early, raise_version)
             (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
             status = node.status()
         finally:
@@ -473,6 +496,62 @@ def make_cache(binary, release, store, port, out):
         "token_file": "tokens",
         "rights": [dict(zip(("token", "request", "status"), row)) for row in RIGHTS],
         "eviction": {"prefix": "order/", "cost_of_each": COST, "order": order},
+    }
+    writer.save(facts, out / f"{name}.json")
+
+
+def make_disputed(binary, release, port, out):
+    name, right, wrong = "mixed-disputed", b"the right value", b"the wrong value"
+    with tempfile.TemporaryDirectory() as folder:
+        nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3)]
+        one, two, three = nodes
+        members = "--members=" + ",".join(f"{node.number}={node.raft}" for node in nodes)
+        kept = [members, "--election-timeout=2s"]
+        flags, writer = [*kept, "--snapshot-log-bytes=64KiB"], Writer(two)
+
+        def compare(verdict, copies):
+            result = writer.ask("POST", "/v1/cluster/compare").json()
+            expect((result["verdict"], result.get("copies")) == (verdict, copies), f"{result}")
+
+        try:
+            for node, store in zip(nodes, ("memory", "rocksdb", "memory")):
+                node.start(f"--store={store}", *flags)
+            wait_voters(nodes)
+            three.stop()
+            writer.every_kind(b"early/", True)
+            writer.put(b"disputed", right)
+            written = two.status()["last_index"]
+            while one.status()["first_index"] <= written:
+                writer.fill(1200)
+            one.stop()
+            for path in pathlib.Path(folder, "node-1/snapshots").glob("*.snap"):
+                body = path.read_bytes()[:-4].replace(right, wrong)
+                path.write_bytes(body + masked_crc(body))
+            wait_ready([one.start(*flags), two])
+            writer.ask("POST", "/v1/cluster/leader", '{"to":1}')
+            compare("split", None)
+            wait_ready([three.start(*flags)])
+            compare("split", [3])
+            writer.fingerprints()
+            status = two.status()
+        finally:
+            for node in nodes:
+                node.stop(kill=True)
+        pack(folder, out / f"{name}.tar.xz")
+    facts = {
+        "release": release,
+        "archive": name + ".tar.xz",
+        "cluster": status["cluster"],
+        "stopped_by": "SIGKILL",
+        "last_index_at_least": status["applied"],
+        "nodes": [{"id": n.number, "http_port": n.port, "raft_port": n.port + 1} for n in nodes],
+        "flags": kept,
+        "split": {
+            "key": "disputed",
+            "values": [value.decode() for value in (wrong, right, wrong)],
+            "copies": [3],
+            "trusted": 2,
+        },
     }
     writer.save(facts, out / f"{name}.json")
 
@@ -499,18 +578,25 @@ def main(binary, library_user, groups_user, release):
     out.mkdir(exist_ok=True)
     number = RELEASES.index(release)
     for at, store in enumerate(("memory", "rocksdb")):
+        edges_port = 24900 + 20 * number + 10 * at
         for offset, shape in ((0, "plain"), (10, "compacted")):
             if not (out / f"{store}-{shape}.json").exists():
-                make(binary, release, store, shape, 24500 + 40 * number + 20 * at + offset, out)
+                port = 24500 + 40 * number + 20 * at + offset
+                make(binary, release, store, shape, port, edges_port + 8, out)
         if not (out / f"{store}-edges.json").exists():
-            make_edges(binary, release, store, 24900 + 20 * number + 10 * at, out)
+            make_edges(binary, release, store, edges_port, out)
         if VERSIONS[release] >= 2 and not (out / f"{store}-cache.json").exists():
             make_cache(binary, release, store, 24506 + 40 * number + 20 * at, out)
-    programs = [("library", library_user)] + [("groups", groups_user)] * (VERSIONS[release] >= 2)
-    for name, program in programs:
-        if not (out / f"{name}.tar.xz").exists():
+    if VERSIONS[release] >= 3 and not (out / "mixed-disputed.json").exists():
+        make_disputed(binary, release, 24980, out)
+    for name, version, command in (
+        ("library", 0, [library_user, "write"]),
+        ("groups", 2, [groups_user, "write"]),
+        ("marks", 3, [groups_user, "write-marks"]),
+    ):
+        if VERSIONS[release] >= version and not (out / f"{name}.tar.xz").exists():
             with tempfile.TemporaryDirectory() as folder:
-                subprocess.run([program, "write", folder, str(library_port(release))], check=True)
+                subprocess.run([*command, folder, str(library_port(release))], check=True)
                 pack(folder, out / f"{name}.tar.xz")
 
 

@@ -13,7 +13,7 @@ import urllib.parse
 
 HOST = "127.0.0.1"
 # The releases, the oldest first, and the newest cluster version that each can run.
-VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2}
+VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3}
 RELEASES = list(VERSIONS)
 FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
 SKIPPED = 77  # The exit code of a test that cannot run.
@@ -180,6 +180,20 @@ def wait_ready(nodes, seconds=120):
         "all nodes are ready",
         seconds,
     )
+
+
+def ask_when_calm(node, target, body=None, unfit=None):
+    """POSTs until the answer is not about time: an election, a deadline or a member that lags.
+
+    `unfit` is a text by which a 409 of this route says that the named member lags.
+    """
+    until = time.monotonic() + 120
+    while True:
+        reply = node.ask("POST", target, body)
+        is_unfit = reply.status == 409 and unfit and unfit in reply.body
+        if not (reply.status in (503, 504) or is_unfit) or time.monotonic() > until:
+            return reply
+        time.sleep(0.02)
 
 
 def wait_voters(nodes, seconds=120):

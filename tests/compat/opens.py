@@ -3,7 +3,8 @@
 
 Each fixture of the release is unpacked to a temporary folder and its nodes are started. Every node
 must show exactly the expected keys, values, ETags and versions, remember the sessions, and take one
-more write. Where the fixture has tokens or an eviction order, those must act as the writer expects.
+more write. Tokens, an eviction order, a split and the synced end of a log, where the fixture has
+them, must act as the writer expects.
 Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
@@ -15,12 +16,13 @@ import glob
 import hashlib
 import json
 import os
+import pathlib
 import signal
 import sys
 import tempfile
 
-from nodes import (FIXTURES, VERSIONS, Node, Wrong, bearer, expect, is_free, path_of, unpack,
-                   wait_for, wait_ready)
+from nodes import (FIXTURES, VERSIONS, Node, Wrong, ask_when_calm, bearer, expect, is_free, path_of,
+                   unpack, wait_for, wait_ready)
 
 SECONDS_MAX = 400
 started = []
@@ -103,6 +105,48 @@ def check_eviction(node, prefix, cost_of_each, order):
     node.ask("DELETE", "/v1/kv?prefix=pushing/&timeout=50s")
 
 
+def check_lost_end(node, flags):
+    """Only log/synced shows that a write-ahead log was cut short. The file is put back."""
+    wal = max(pathlib.Path(node.folder, f"node-{node.number}", "log").glob("*.log"))
+    whole = wal.read_bytes()
+    wal.write_bytes(whole[: len(whole.rstrip(b"\0")) // 2])
+
+    def has_ended():
+        expect(node.process.poll() is not None or not node.status().get("term"), "a cut log opens")
+        return node.process.poll() is not None
+
+    node.start(*flags)
+    wait_for([], has_ended, "a cut log is refused", 120)
+    expect(node.process.returncode == 66, f"a cut log is refused thus: {node.last_words()}")
+    wal.write_bytes(whole)
+
+
+def settle_split(nodes, flags, key, values, copies, trusted):
+    """Without the mark of the copy, the two wrong nodes would outvote the right one."""
+    right = nodes[trusted - 1].start(*flags)
+    wait_for([right], lambda: right.status().get("comparison"), "a split is remembered", 120)
+    expect(right.status()["comparison"]["verdict"] == "split", "another verdict is remembered")
+    wait_ready([node if node is right else node.start(*flags) for node in nodes])
+
+    def is_compared():
+        result = ask_when_calm(right, "/v1/cluster/compare").json()
+        expect(result.get("verdict") == "split", f"the comparison gives {result}")
+        expect(result["absent"] or result.get("copies") == copies, f"the copies are {result}")
+        return not result["absent"]
+
+    def has_healed(node):
+        reply = node.ask("GET", path_of(key) + "?consistency=stale")
+        expect(reply.status == 503 or reply.body.decode() in values, f"it reads {reply.body}")
+        return reply.body.decode() == values[trusted - 1]
+
+    wait_for(nodes, is_compared, "all nodes give a digest", 120)
+    found = [node.ask("GET", path_of(key) + "?timeout=50s").body.decode() for node in nodes]
+    expect(found == values, f"during the split the values are {found}")
+    reply = ask_when_calm(right, "/v1/cluster/trust?timeout=50s", json.dumps({"id": trusted}))
+    expect(reply.status == 200, f"the trust is answered with {reply.body}")
+    wait_for(nodes, lambda: all(map(has_healed, nodes)), "the wrong nodes heal", 120)
+
+
 def check(nodes, expected):
     wait_ready(nodes)
     if "eviction" in expected:
@@ -151,7 +195,14 @@ def run(binary, top, path, is_backup):
         flags.append(nodes[0].use_tokens(FIXTURES / expected["release"] / expected["token_file"]))
     started.extend(nodes)
     try:
-        check([node.start(*flags) for node in nodes], expected)
+        if expected.get("knows_synced_end") and not is_backup:
+            check_lost_end(nodes[0], flags)
+        if "split" in expected:
+            settle_split(nodes, flags, **expected["split"])
+        else:
+            for node in nodes:
+                node.start(*flags)
+        check(nodes, expected)
         expect(
             is_backup or all(n.status()["cluster"] == expected["cluster"] for n in nodes),
             "another cluster id",
@@ -173,7 +224,9 @@ def main(binary, release):
     for path in paths:
         with open(path) as file:
             expected = json.load(file)
-        for port in range(expected["nodes"][0]["http_port"], backup_port(expected) + 2):
+        firsts = [node["http_port"] for node in expected["nodes"]]
+        firsts += [backup_port(expected)] * ("backup" in expected)
+        for port in (first + step for first in firsts for step in (0, 1)):
             if not is_free(port):
                 return 2, f"not checked: port {port} is in use"
         jobs += [(path, False)] + [(path, True)] * ("backup" in expected)

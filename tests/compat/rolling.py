@@ -2,7 +2,8 @@
 """rolling.py KVSERVER RELEASE ITS_KVSERVER STORE: upgrades and downgrades three nodes under load.
 
 Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
-new request shortly before it is stopped. No client repeats a request, and none may fail.
+new request shortly before it is stopped. No client repeats a request, and none may fail. In the end
+the release must be refused if KVSERVER has raised the cluster version, and else must still work.
 """
 import collections
 import contextlib
@@ -13,7 +14,7 @@ import sys
 import tempfile
 import threading
 
-from nodes import VERSIONS, Node, expect, skip, wait_for, wait_ready, wait_voters
+from nodes import VERSIONS, Node, ask_when_calm, expect, skip, wait_for, wait_ready, wait_voters
 
 PATIENCE = 120
 CLIENTS = 3
@@ -89,6 +90,11 @@ def content(node):
     return page["index"], [[item[name] for name in fields] for item in page["items"]]
 
 
+def lasting(items):
+    """Each node hides a key that is due by its own clock, before the log removes it."""
+    return [item for item in items if not item[0].startswith("expires/")]
+
+
 def removed_keys(node):
     page = node.ask("GET", "/metrics").body.decode()
     return [
@@ -118,12 +124,14 @@ class Rolling:
             node.binary = binary
             wait_ready([node.start(*self.flags, *flags)], PATIENCE)
         self.load.go_on(20)
-        request = ("POST", "/v1/cluster/leader", f'{{"to":{node.number}}}')
         if PREFERRED in flags:
             with self.load.without(*self.nodes):  # It takes four election timeouts.
                 wait_for([node], lambda: node.status()["role"] == "leader", "it leads", PATIENCE)
         else:
-            wait_for(self.nodes, lambda: node.ask(*request).status == 204, "a transfer", PATIENCE)
+            # A transfer has no other conflict than a target that is slow or restores a snapshot.
+            body = f'{{"to":{node.number}}}'
+            reply = ask_when_calm(node, "/v1/cluster/leader", body, unfit=b"conflict")
+            expect(reply.status == 204, f"a transfer is answered with {reply.body}")
         self.load.go_on(30)
 
     def versions(self):
@@ -144,10 +152,11 @@ class Rolling:
 
         def is_quiet():
             seen[:] = [(*content(node), removed_keys(node)) for node in self.nodes]
+            for (index, items, _), (its_index, its_items, _) in itertools.combinations(seen, 2):
+                is_same = lasting(items) == lasting(its_items)
+                expect(is_same or index != its_index, f"the nodes differ at index {index}")
             indexes = {index for index, _, _ in seen} | {content(node)[0] for node in self.nodes}
-            return len(indexes) == 1 and not any(
-                item[0].startswith("expires/") for item in seen[0][1]
-            )
+            return len(indexes) == 1 and lasting(seen[0][1]) == seen[0][1]
 
         with self.load.without(*self.nodes):
             wait_for(self.nodes, is_quiet, "all nodes are at the same index", PATIENCE)
@@ -165,6 +174,34 @@ class Rolling:
         expect(code == wanted, f"the old binary ends with {code}: {node.last_words()}")
         print("refused:", node.last_words())
 
+    def check_way_back_is_closed(self):
+        one, two, _ = self.nodes
+        with self.load.without(two):
+            two.stop()
+            self.expect_refused(two, TOO_NEW)
+            two.binary = self.new
+            wait_ready([two.start(*self.flags)], PATIENCE)
+        # No answer to a request to join makes c412ef1 exit with 76, but it prints the reason.
+        code = TOO_NEW if self.old_version > 1 else 1
+        self.expect_refused(self.spare, code, f"--join={one.http}")
+        said = self.spare.last_words()
+        for version in (self.old_version, self.new_version):
+            expect(re.search(rf"version {version}\b", said), said)
+        expect(
+            len(one.ask("GET", "/v1/cluster").json()["members"]) == 3, "the old binary has joined"
+        )
+
+    def check_way_back_is_open(self):
+        """Without a hold too, the release runs on today's data and joins today's cluster."""
+        one, two, _ = self.nodes
+        self.replace(two, self.old)
+        self.replace(two, self.new)
+        with self.load.without(*self.nodes):
+            wait_voters([*self.nodes, self.spare.start(f"--join={one.http}", *self.flags)])
+            count = self.spare.ask("GET", "/v1/kv/count?timeout=60s").body
+            expect(count == b"%d" % len(self.load.sums), f"the joined node has counted {count}")
+        self.spare.stop()
+
     def check_backup(self):
         one, spare = self.nodes[0], self.spare
         backup = os.path.join(self.folder, "backup")
@@ -174,9 +211,10 @@ class Rolling:
         spare.folder = tempfile.mkdtemp(dir=self.folder)
         restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
         spare.binary = self.old
-        code = spare.start(*restore).process.wait(PATIENCE)
-        expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
-        spare.binary = self.new
+        if self.new_version > self.old_version:
+            code = spare.start(*restore).process.wait(PATIENCE)
+            expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
+            spare.binary = self.new
         wait_ready([spare.start(*restore)], PATIENCE)
         version = spare.status()["cluster_version"]
         expect(version == self.new_version, f"the backup is restored as version {version}")
@@ -194,7 +232,7 @@ class Rolling:
         # Held by one node, the version stays, and all nodes can go back.
         self.roll((one, new, f"--hold-version={self.old_version}"), (two, new), (three, new))
         self.new_version = two.status()["max_version"]
-        expect(self.new_version > self.old_version, f"max_version is {self.new_version}")
+        expect(self.new_version >= self.old_version, f"max_version is {self.new_version}")
         self.roll((three, old), (two, old), (one, old))
 
         # By its priority, each release takes the leadership from the other. One store is enough.
@@ -205,20 +243,10 @@ class Rolling:
         self.load.go_on(100)
         self.expect_same()
 
-        with self.load.without(two):
-            two.stop()
-            self.expect_refused(two, TOO_NEW)
-            two.binary = new
-            wait_ready([two.start(*self.flags)], PATIENCE)
-        # No answer to a request to join makes c412ef1 exit with 76, but it prints the reason.
-        code = TOO_NEW if self.old_version > 1 else 1
-        self.expect_refused(self.spare, code, f"--join={one.http}")
-        said = self.spare.last_words()
-        for version in (self.old_version, self.new_version):
-            expect(re.search(rf"version {version}\b", said), said)
-        expect(
-            len(one.ask("GET", "/v1/cluster").json()["members"]) == 3, "the old binary has joined"
-        )
+        if self.new_version > self.old_version:
+            self.check_way_back_is_closed()
+        else:
+            self.check_way_back_is_open()
         self.expect_same()
         self.check_backup()
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))

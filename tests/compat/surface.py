@@ -13,17 +13,18 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 
-from nodes import (FIXTURES, RELEASES, Node, Wrong, bearer, environment, expect, free_ports,
+from nodes import (FIXTURES, HOST, RELEASES, Node, Wrong, bearer, environment, expect, free_ports,
                    path_of, since, unpack, wait_for, wait_ready, wait_voters)
 
-# The releases that a check applies to. V1 and V2 are those that run that cluster version.
-OLD, V1, V2 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4")
+# The releases that a check applies to. V1 to V3 are those that run that cluster version.
+OLD, V1, V2, V3 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4"), since("9ee54bd")
 ALL = OLD + V1
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
@@ -83,6 +84,10 @@ FLAGS = {
         "hold-version": ("", "2"),
         "priority": ("1", "1000"),
     },
+    V3: {
+        "members": ("", "1=127.0.0.1:7000, 2=127.0.0.1:24899"),
+        "io-threads": ("", "64"),
+    },
 }
 
 # Other ways to write the values of flags.
@@ -95,6 +100,7 @@ SPELLINGS = {
         "--store=RocksDB",
         "--priority=0",
     ],
+    V3: ["--io-threads=0", "--hold-version=3", "--compare-every=1s", "--election-timeout=1m"],
 }
 
 METRICS = {
@@ -124,6 +130,11 @@ METRICS = {
             kv_max_version kv_member_max_version{peer} raft_healing raft_comparison_age_seconds
             raft_comparison_verdict{verdict}""",
         "counter": "raft_comparisons_total raft_healings_total",
+    },
+    V3: {
+        "gauge": """raft_comparison_absent{peer} raft_member_health{peer,state}
+            raft_member_applied_index{peer} raft_member_sync_seconds{peer}
+            raft_member_apply_delay_seconds{peer}""",
     },
 }
 
@@ -163,6 +174,12 @@ FIELDS = {
             components.schemas.Cluster components.schemas.Leader components.schemas.Transfer
             components.schemas.Member components.schemas.Members components.schemas.Comparison
             components.securitySchemes""",
+    },
+    V3: {
+        "GET /v1/cluster": "members.health members.applied members.sync_us members.apply_delay_us",
+        "GET /v1/kv?delimiter=/&prefix=lis": "count items prefixes.prefix",
+        "GET /openapi.json": """components.schemas.Trust components.schemas.List.properties.prefixes
+            components.schemas.Comparison.properties.copies""",
     },
 }
 
@@ -345,6 +362,17 @@ REQUESTS = {
             dict(with_={"Idempotency-Key": "5d2c9e81-7b63"}, has=b'"key_reused"'),
         ),
         ("POST /v1/cluster/compare?timeout=50s", 200, dict(has=b'"verdict":"equal"')),
+    ],
+    V3: [
+        ("GET /v1/kv?prefix=lis&delimiter=/", 200, dict(has=b'"prefixes":[{"prefix":"list/"}]')),
+        ("GET /v1/kv?prefix=list/&delimiter=/&keys=true", 200, dict(has=b'"count":3')),
+        ("PUT /v1/kv/%FE::a", 201, {}),
+        ("GET /v1/kv?prefix=%FE&delimiter=::", 200, dict(has=b'"prefix_base64":"/jo6"')),
+        ("POST /v1/cluster/trust?timeout=50s", 404, dict(send=b'{"id":99}')),
+        ("POST /v1/cluster/trust", 409, dict(send=b'{"id":2}', has=b'"conflict"')),
+        ("POST /v1/batch", 400, dict(send=b'[{"op":"get","key":"a","key":"b"}]')),
+        ("DELETE /v1/kv?prefix=none/", 400, dict(with_={"Idempotency-Key": "all"})),
+        ("GET /v1/kv?" + "&".join(["key=a"] * 129), 400, {}),
     ],
 }
 
@@ -545,6 +573,11 @@ class Surface:
             self.follower.ask("GET", f"/v1/kv/list/1?index={gone + 1000}&wait=1s")
             expect(time.monotonic() - begun > 0.9, "it is answered at once")
 
+        def without_values():
+            event = json.loads(self.events(f"prefix=w/&from={put}&format=ndjson&keys=true", 2)[1])
+            expect(event["key"] == "w/1" and "value" not in event, f"the event is {event}")
+
+        self.check("watch with keys=true", without_values, releases=V3)
         self.check("watch, ndjson: put", ndjson, 1, wanted[0])
         self.check("watch, ndjson: delete", ndjson, 2, wanted[1])
         self.check(
@@ -607,6 +640,15 @@ class Surface:
             tag = self.follower.ask("PUT", "/v1/kv/weak").headers["ETag"]
             self.request("PUT /v1/kv/weak", 200, with_={"If-Match": f'"1", W/{tag}'})
 
+        def pipelined():
+            write = b"POST /v1/kv/piped?op=incr&timeout=50s HTTP/1.1\r\nHost: localhost\r\n\r\n"
+            read = b"GET /v1/kv/piped?timeout=50s HTTP/1.0\r\n\r\n"
+            with socket.create_connection((HOST, self.follower.port), 60) as connection:
+                connection.sendall(write * 3 + read)
+                bodies = re.findall(rb"\r\n\r\n(\d+)", connection.makefile("rb").read())
+            expect(bodies == [b"1", b"2", b"3", b"3"], f"the answers are {bodies}")
+
+        self.check("pipelined requests keep their order", pipelined, releases=V3)
         self.check("a list of ETags with a weak one", weak_etags, releases=V2)
         self.check("bytes and kv_stored_bytes are keys and values", stored_bytes, 0, releases=OLD)
         self.check(
@@ -742,6 +784,27 @@ class Surface:
         check("GET /v1/status", 200, has=b'"full":true')
         node.stop(kill=True)
 
+    def listed(self):
+        """Two nodes with --members restore a backup, and let clients read without a token."""
+        folder = tempfile.mkdtemp(dir=self.folder)
+        one, two = nodes = [Node(self.binary, folder, n.number, n.port) for n in self.nodes[:2]]
+        self.nodes += nodes
+        self.write_file("anonymous", f"admin {'a' * 32}\nanonymous read prefix=late/\n")
+        flags = [f"--members=1={one.raft},2={two.raft}", "--io-threads=2", *CALM]
+        two.start(*flags, "--token-file=../anonymous")
+        one.start(*flags, f"--restore={FIXTURES / '9ee54bd' / 'memory.backup'}")
+        try:
+            wait_ready(nodes)
+            self.request("GET /v1/kv/late/text?timeout=50s", 200, body=b"hello", to=two)
+            self.request("GET /v1/kv/late/text", 401, with_=bearer("b" * 32), to=two)
+            self.request("PUT /v1/kv/late/text", 401, to=two)
+            two.stop(kill=True)
+            shutil.rmtree(os.path.join(folder, "node-2"))
+            code = two.start(*flags).process.wait(120)
+            expect(code == 78, f"a listed node that has lost its disk ends with {code}")
+        finally:
+            one.stop(kill=True), two.stop(kill=True)
+
     def healing(self):
         """A stored node with a compacted log has lost its store, and its peers are down."""
         stored = json.loads((FIXTURES / "b8cf9d4" / "rocksdb-compacted.json").read_text())
@@ -752,6 +815,8 @@ class Surface:
         try:
             wait_for([node.start()], lambda: node.status()["storage"] == "healing", "it heals", 120)
             self.request("GET /v1/kv/n?consistency=stale", 503, has=b'"healing"', to=node)
+            if self.release in V3:
+                self.request("GET /v1/status", 200, has=b'"healing":"', to=node)
         finally:
             node.stop(kill=True)
 
@@ -829,6 +894,7 @@ class Surface:
         self.check("kvserver inspect", self.command, "inspect", "--data=node-1", releases=V1)
         self.follower.stop(kill=True)
         self.check("503 healing", self.healing, releases=V2)
+        self.check("--members, --io-threads, anonymous readers", self.listed, releases=V3)
         self.check(
             "exit code 69 for replace without a majority",
             self.command,

@@ -33,9 +33,12 @@ class Upgrade:
         second.flags.remove(hold)
         self.switch(second, self.new)
         newest = second.status()["max_version"]
-        promises.VERSION.check(newest > self.old_version, f"both releases end at version {newest}")
+        promises.VERSION.check(newest >= self.old_version, f"the new release ends at {newest}")
         self.cluster.wait(lambda: self.versions() == {newest}, "the cluster version rises")
-        self.check_refused(third)
+        if newest > self.old_version:
+            self.check_refused(third)
+        else:
+            self.check_not_refused(third)
 
     def switch(self, node, binary):
         node.stop(kill=self.api.random.random() < 0.3)
@@ -55,4 +58,11 @@ class Upgrade:
         node.binary = self.old
         code = node.exit_code_of_start()
         promises.TOO_OLD.check(code == TOO_NEW, f"exit code {code}: {node.last_words()}")
+        self.switch(node, self.new)
+
+    def check_not_refused(self, node):
+        """A release that can run the newest version is not too old, also without a hold."""
+        self.switch(node, self.old)
+        self.api.fence()
+        promises.TOO_OLD.check_equal(version_of(node), self.old_version, "the version that it runs")
         self.switch(node, self.new)

@@ -1,0 +1,204 @@
+// Named counters in RocksDB, as a durable state machine. Its snapshots are checkpoints.
+//
+//   FOLDER/db         the database: the counters, and libraft's records under a prefix
+//   FOLDER/scratch    checkpoints that are being sent, and a database that is being restored
+#pragma once
+
+#include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
+#include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/utilities/write_batch_with_index.h>
+#include <rocksdb/version.h>
+
+#include <atomic>
+#include <filesystem>
+#include <future>
+#include <libraft/file_snapshot.hpp>
+#include <sstream>
+#include <string>
+
+class Counters final : public raft::DurableStateMachine {
+ public:
+  explicit Counters(const std::string& folder)
+      : live_(folder + "/db"), scratch_(folder + "/scratch") {
+    std::filesystem::remove_all(scratch_);
+    std::filesystem::create_directories(scratch_);
+    db_ = open(live_);
+    // RocksDB syncs what it recovers, so all that it has found is durable.
+    durable_ = number(applied_key);
+  }
+
+  /// "add NAME AMOUNT" replies with the new value, and "del NAME" with the last one.
+  std::string apply(const raft::AppliedEntry& entry) override {
+    std::istringstream words{std::string(entry.command)};
+    std::string verb;
+    std::string name;
+    words >> verb >> name;
+    if (verb != "add" && verb != "del") throw raft::NewerFormat("the command " + verb);
+    std::uint64_t amount = 0;
+    if (name < first_name || (verb == "add" && !(words >> amount))) return "bad arguments";
+    std::string value = std::to_string(number(name) + amount);
+    check(verb == "add" ? staged_.Put(name, value) : staged_.Delete(name));
+    return value;
+  }
+
+  /// One batch holds the counters, the records and the index, so a crash keeps all or none.
+  raft::Result<void> commit(raft::Index applied, std::span<const raft::MetaRecord> meta) override {
+    stage(staged_, applied, meta);
+    check(db_->Write({}, staged_.GetWriteBatch()));
+    staged_.Clear();
+    return {};
+  }
+
+  raft::Result<std::vector<raft::MetaRecord>> load_meta() override {
+    std::vector<raft::MetaRecord> records;
+    scan(meta_prefix, first_name, [&](const std::string& key, const std::string& value) {
+      records.push_back({key.substr(meta_prefix.size()), value});
+      return true;
+    });
+    return records;
+  }
+
+  raft::Index durable_index() const override { return {durable_}; }
+
+  void request_durable(raft::Index upto) override {
+    finish_sync();
+    sync_ = std::async(std::launch::async, [this, upto] {
+      check(db_->SyncWAL());
+      if (upto.value > durable_) durable_ = upto.value;
+    });
+  }
+
+  /// A checkpoint consists of hard links, so it copies next to nothing.
+  std::unique_ptr<raft::SnapshotReader> capture() override {
+    const std::string path = scratch_ + "/checkpoint-" + std::to_string(++checkpoints_);
+    rocksdb::Checkpoint* made = nullptr;
+    check(rocksdb::Checkpoint::Create(db_.get(), &made));
+    const rocksdb::Status status =
+        std::unique_ptr<rocksdb::Checkpoint>(made)->CreateCheckpoint(path);
+    if (!status.ok()) return raft::failed_snapshot(raft::storage_error(status.ToString()));
+    return raft::snapshot_of_folder(path, raft::AfterReading::remove);
+  }
+
+  /// Checkpoints of equal states differ, so replicas are compared by their counters.
+  std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
+    return raft::snapshot_of(list());
+  }
+
+  /// Prepares the new database beside the old one, and exchanges them in one step.
+  raft::Result<void> restore(raft::SnapshotReader& snapshot, raft::Index applied,
+                             std::span<const raft::MetaRecord> meta) override {
+    const std::string incoming = scratch_ + "/incoming";
+    if (auto written = raft::restore_folder(snapshot, incoming); !written) return written;
+    rocksdb::WriteBatch batch;
+    check(batch.DeleteRange(meta_prefix, first_name));  // The sender's records.
+    stage(batch, applied, meta);
+    check(open(incoming)->Write({}, &batch));
+
+    finish_sync();
+    db_.reset();
+    raft::replace_path(incoming, live_).value();
+    db_ = open(live_);
+    staged_.Clear();
+    durable_ = applied.value;
+    return {};
+  }
+
+  bool has_prior_state() const override {
+    bool has_foreign_keys = false;
+    scan({}, {}, [&](const std::string& first_key, const std::string&) {
+      has_foreign_keys = first_key != applied_key;
+      return false;
+    });
+    return has_foreign_keys;
+  }
+
+  /// The value of a key, with the changes that are staged; 0 if it has none.
+  std::uint64_t number(const std::string& key) {
+    std::string value = "0";
+    const rocksdb::Status status = staged_.GetFromBatchAndDB(db_.get(), {}, key, &value);
+    if (status.IsNotFound()) return 0;
+    check(status);
+    return std::stoull(value);
+  }
+
+  /// "a=1 b=2 "
+  std::string list() const {
+    std::string text;
+    scan(first_name, {}, [&](const std::string& name, const std::string& value) {
+      text.append(name).append("=").append(value).append(" ");
+      return true;
+    });
+    return text;
+  }
+
+  static std::unique_ptr<rocksdb::DB> open(const std::string& path) {
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.max_file_opening_threads = 1;
+#if ROCKSDB_MAJOR >= 10
+    std::unique_ptr<rocksdb::DB> db;
+    check(rocksdb::DB::Open(options, path, &db));
+    return db;
+#else
+    rocksdb::DB* db = nullptr;
+    check(rocksdb::DB::Open(options, path, &db));
+    return std::unique_ptr<rocksdb::DB>(db);
+#endif
+  }
+
+ private:
+  // In the order of the keys: the index, libraft's records, and the counters.
+  static inline const std::string applied_key = "\x01";
+  static inline const std::string meta_prefix = "\x02";
+  static inline const std::string first_name = "\x03";
+
+  /// An exception stops this replica, and the others go on.
+  static void check(const rocksdb::Status& status) {
+    if (!status.ok()) throw std::runtime_error(status.ToString());
+  }
+
+  static void stage(rocksdb::WriteBatchBase& batch, raft::Index applied,
+                    std::span<const raft::MetaRecord> meta) {
+    for (const auto& [key, value] : meta) {
+      check(value ? batch.Put(meta_prefix + key, *value) : batch.Delete(meta_prefix + key));
+    }
+    check(batch.Put(applied_key, std::to_string(applied.value)));
+  }
+
+  /// Visits the keys from `first` up to `end`, until `visit` returns false; an empty `end` means
+  /// all. Before RocksDB 8.6.3, an iterator that applies range tombstones may end early with a good
+  /// status if it cannot read a table. So this one ignores them, and Get() confirms each key.
+  template <class Visit>
+  void scan(const std::string& first, const std::string& end, Visit visit) const {
+    rocksdb::ManagedSnapshot moment(db_.get());
+    rocksdb::ReadOptions exact;
+    exact.snapshot = moment.snapshot();
+    rocksdb::ReadOptions all_keys = exact;
+#if ROCKSDB_MAJOR < 9
+    all_keys.ignore_range_deletions = true;
+#endif
+    const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(all_keys));
+    for (at->Seek(first); at->Valid() && (end.empty() || at->key().compare(end) < 0); at->Next()) {
+      std::string value;
+      const rocksdb::Status found = db_->Get(exact, at->key(), &value);
+      if (found.IsNotFound()) continue;
+      check(found);
+      if (!visit(at->key().ToString(), value)) break;
+    }
+    check(at->status());
+  }
+
+  /// Waits for the last sync, and throws if that has failed.
+  void finish_sync() {
+    if (sync_.valid()) sync_.get();
+  }
+
+  const std::string live_;
+  const std::string scratch_;
+  std::unique_ptr<rocksdb::DB> db_;
+  rocksdb::WriteBatchWithIndex staged_{rocksdb::BytewiseComparator(), 0, /*overwrite_key=*/true};
+  std::uint64_t checkpoints_ = 0;
+  std::atomic<std::uint64_t> durable_ = 0;
+  std::future<void> sync_;  ///< Last, so that its destructor waits while the database is open.
+};
