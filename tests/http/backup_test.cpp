@@ -115,7 +115,9 @@ TEST_CASE("a store in memory gives one backup at a time", "[http][backup]") {
     CHECK(readers.back().ask(get("/v1/snapshot")).status == (i == 0 ? 200 : 503));
   }
   readers.front().close();
-  CHECK(f.run_until([&] { return f.client().ask(get("/v1/snapshot")).status == 200; }));
+  int status = 0;
+  CHECK(f.run_until([&] { return (status = f.client().ask(get("/v1/snapshot")).status) != 503; }));
+  CHECK(status == 200);
 }
 
 }  // namespace http_test::backup_cases

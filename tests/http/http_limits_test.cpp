@@ -153,11 +153,16 @@ TEST_CASE("what clients do not read is bounded over all of them", "[http][limits
   silent.clear();
   // A busy machine may keep this client from reading for as long as the silent ones: then it is cut
   // off, too, and asks again.
-  std::size_t received = 0;
-  for (int i = 0; i < 100 && received == 0; ++i) {
-    received = f.client().ask(get("/v1/kv/k")).body.size();
-  }
-  CHECK(received == std::size_t{1} << 20);
+  RawReply reply;
+  REQUIRE(f.run_until([&] {
+    RawClient reader = f.client();
+    const std::uint64_t slow_before = f.counters.connections_slow;
+    reply = reader.ask(get("/v1/kv/k"));
+    const bool is_cut_off = reader.ended() && f.counters.connections_slow > slow_before;
+    return !is_cut_off || !reply.body.empty();
+  }));
+  CHECK(reply.status == 200);
+  CHECK(reply.body.size() == std::size_t{1} << 20);
 }
 
 TEST_CASE("a slow reader gets all of a long pipeline", "[http][limits][H03]") {
@@ -238,7 +243,12 @@ TEST_CASE("a new connection takes the place of the one that has been idle longes
   const auto until = std::chrono::steady_clock::now() + 2 * limits.sweep;
   REQUIRE(f.run_until([&] { return std::chrono::steady_clock::now() > until; }));
   const std::string request = get("/get?key=none&consistency=stale");
-  CHECK(f.run_until([&] { return f.client().ask(request).status == 404; }));
+  int status = 0;
+  CHECK(f.run_until([&] {
+    status = f.client().ask(request).status;
+    return status != 503 && status != 0;  // Until there is room, it is refused or closed.
+  }));
+  CHECK(status == 404);
   CHECK(idle.is_closed_by_server());
   f.backend.release_one();
   CHECK(other.receive().status == 201);

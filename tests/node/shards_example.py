@@ -83,7 +83,7 @@ class Writer(threading.Thread):
 
             def is_read():
                 replies.append(node.ask(f"get {self.shard} {key}"))
-                return replies[-1].startswith("=")
+                return not replies[-1].startswith(("error: ", "ask "))
 
             wait_for(f"{self.shard} is read", is_read)
             assert replies[-1] == f"= v{key}", f"{self.shard} has lost key {key}: {replies[-1]}"

@@ -56,8 +56,8 @@ void start_again_if_told(Cluster& cluster, int id, const std::string& how) {
 
 void remove_and_forget(Cluster& cluster, int id) {
   wait_for("node " + std::to_string(id) + " is removed", [&] {
-    const int status = cluster.client(1).erase("/v1/cluster/members/" + std::to_string(id)).status;
-    return status == 204 || status == 404;
+    const HttpReply reply = cluster.client(1).erase("/v1/cluster/members/" + std::to_string(id));
+    return has_status(reply, {204, 404}, {409});
   });
   REQUIRE(cluster.wait_end(id) == Ended{identity, 0});
   cluster.forget_data(id);

@@ -44,6 +44,18 @@ std::chrono::seconds patience() {
   return std::chrono::seconds(seconds == nullptr ? 10 : std::atoi(seconds));
 }
 
+bool is_delayed(const HttpReply& reply) {
+  return reply.status == 0 || reply.status == 503 || reply.status == 504;
+}
+
+bool has_status(const HttpReply& reply, Statuses wanted, Statuses meanwhile) {
+  if (std::ranges::count(wanted, reply.status) != 0) return true;
+  if (!is_delayed(reply) && std::ranges::count(meanwhile, reply.status) == 0) {
+    FAIL("a wrong status during a wait: " << reply.status << " " << end_of(reply.body, 400));
+  }
+  return false;
+}
+
 TemporaryFolder::TemporaryFolder() : TemporaryFolder(fs::temp_directory_path()) {}
 
 TemporaryFolder::TemporaryFolder(const fs::path& parent) {

@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <filesystem>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,6 +30,15 @@ void wait_for(const std::string& what, Condition condition,
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
 }
+
+using Statuses = std::initializer_list<int>;
+
+/// Whether an election or a busy machine can cause this reply: none at all, 503 or 504.
+bool is_delayed(const HttpReply& reply);
+
+/// For a condition of wait_for(): whether the reply has a `wanted` status. Fails the test at any
+/// other, unless that is right `meanwhile` or the reply is delayed.
+bool has_status(const HttpReply& reply, Statuses wanted, Statuses meanwhile = {});
 
 /// Removed with all that is in it.
 class TemporaryFolder {

@@ -60,7 +60,9 @@ TEST_CASE("nodes that lost the end of their logs hear it from the one that has i
   for (const int id : {1, 2, 3}) cluster.kill(id);
   for (const int id : {1, 2}) lose_half_the_log(cluster, id);
   for (const int id : {1, 2}) cluster.restart(id);
-  wait_for("the two go on", [&] { return cluster.client(1).put("/v1/kv/a", "b").status == 201; });
+  wait_for("the two go on", [&] {
+    return has_status(cluster.client(1).put("/v1/kv/a", "b"), {200, 201});
+  });
   cluster.restart(3);
   for (const int id : {1, 2}) {
     REQUIRE(cluster.wait_end(id) == Ended{74, 0});
@@ -73,8 +75,9 @@ TEST_CASE("without a majority nothing is acknowledged and stale reads go on", "[
   Cluster cluster(any_store());
   cluster.found();
   REQUIRE(cluster.client(1).put("/v1/kv/before", "x").status == 201);
-  wait_for("node 1 has applied it",
-           [&] { return cluster.client(1).get("/v1/kv/before?consistency=stale").status == 200; });
+  wait_for("node 1 has applied it", [&] {
+    return has_status(cluster.client(1).get("/v1/kv/before?consistency=stale"), {200}, {404});
+  });
   cluster.kill(2);
   cluster.kill(3);
   const HttpReply write = cluster.client(1).put("/v1/kv/after?timeout=1s", "x");

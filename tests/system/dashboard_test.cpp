@@ -14,6 +14,16 @@ std::string page_of(const Cluster& cluster, int id) { return "http://" + cluster
 std::string row_of(int id) { return "#members tr:nth-child(" + std::to_string(id) + ")"; }
 std::string role_of(int id) { return row_of(id) + " td:nth-child(2)"; }
 
+// The first value that follows the former one.
+std::string value_after(HttpClient& client, const std::string& key, const std::string& former) {
+  HttpReply reply;
+  wait_for("the key is saved", [&] {
+    reply = client.get("/v1/kv/" + key);
+    return has_status(reply, {200}) && reply.body != former;
+  });
+  return reply.body;
+}
+
 }  // namespace
 
 TEST_CASE("the dashboard shows the next leader, and goes on when its own node dies",
@@ -78,7 +88,7 @@ TEST_CASE("the dashboard finds, edits and deletes keys", "[system][ui]") {
   browser.wait_text("#meanwhile", "changed meanwhile");
   CHECK(client.get("/v1/kv/user/1").body == "theirs");
   browser.click("#insist");
-  wait_for("the key is saved", [&] { return client.get("/v1/kv/user/1").body == "mine"; });
+  CHECK(value_after(client, "user/1", "theirs") == "mine");
 
   for (int key = 2; key < 300; ++key) client.put("/v1/kv/user/" + std::to_string(key), "");
   browser.click("#clear");
@@ -101,7 +111,7 @@ TEST_CASE("saving a key in the dashboard leaves the life that others gave it", "
   client.post("/v1/kv/session?op=touch&ttl=1000", "");
   browser.type("#value", "bob");
   browser.click("#save");
-  wait_for("the key is saved", [&] { return client.get("/v1/kv/session").body == "bob"; });
+  CHECK(value_after(client, "session", "ann") == "bob");
   CHECK(std::stoi(client.get("/v1/kv/session").headers.at("x-kv-ttl")) > 100);
 }
 
@@ -115,7 +125,7 @@ TEST_CASE("saving a permanent key in the dashboard gives it no default life", "[
   browser.wait_text("#value", "ann");
   browser.type("#value", "bob");
   browser.click("#save");
-  wait_for("the key is saved", [&] { return client.get("/v1/kv/name").body == "bob"; });
+  CHECK(value_after(client, "name", "ann") == "bob");
   CHECK_FALSE(client.get("/v1/kv/name").headers.contains("x-kv-ttl"));
 }
 

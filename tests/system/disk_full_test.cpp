@@ -24,7 +24,7 @@ void wait_refusal(Cluster& cluster, int id) {
   HttpReply refused;
   wait_for("a write is refused for want of room", [&] {
     refused = cluster.client(id).put("/v1/kv/refused?timeout=1s", "x");
-    return refused.status == 507;
+    return has_status(refused, {507});
   });
   INFO(refused.body);
   CHECK(refused.body.find(R"("code":"storage_full")") != std::string::npos);
@@ -69,8 +69,9 @@ TEST_CASE("a leader whose disk is full hands over, passes writes on and loses no
   // The others have room, and are a majority. Here nothing new can be applied meanwhile.
   load.wait_more(some_writes);
   wait_for("another node leads", [&] { return cluster.wait_leader() != full; });
-  wait_for("a write is passed on",
-           [&] { return cluster.client(full).put("/v1/kv/passed", "x").status / 100 == 2; });
+  wait_for("a write is passed on", [&] {
+    return has_status(cluster.client(full).put("/v1/kv/passed", "x"), {200, 201}, {507});
+  });
   CHECK(cluster.client(full).get("/v1/kv/before?consistency=stale").body == "x");
   CHECK(cluster.client(full).get("/v1/kv/before?timeout=500ms").status == 507);
   for (const int id : cluster.running()) {
@@ -128,8 +129,9 @@ TEST_CASE("where all disks are full writes are refused, and go on by themselves"
   for (const int id : {1, 2, 3}) cluster.switch_disk(id, "full", false);
   for (const int id : {1, 2, 3}) {
     cluster.wait_ready(id);
-    wait_for("a write succeeds",
-             [&] { return cluster.client(id).put("/v1/kv/after", "x").status / 100 == 2; });
+    wait_for("a write succeeds", [&] {
+      return has_status(cluster.client(id).put("/v1/kv/after", "x"), {200, 201}, {507});
+    });
   }
 }
 
@@ -146,7 +148,7 @@ TEST_CASE("a cluster of one whose disk is full answers reads and goes on", "[sys
   cluster.wait_ready(1);
   // The replica looks at the disk with every tick.
   wait_for("a write succeeds",
-           [&] { return cluster.client(1).put("/v1/kv/after", "x").status == 201; });
+           [&] { return has_status(cluster.client(1).put("/v1/kv/after", "x"), {201}, {507}); });
   CHECK(cluster.client(1).get("/v1/kv/before").body == "x");
 }
 

@@ -46,7 +46,7 @@ void remove_member(Cluster& cluster, int id) {
     const HttpReply reply =
         cluster.client(asked).erase("/v1/cluster/members/" + std::to_string(id));
     // A leader that removes itself may be gone before its answer: then the next try finds nobody.
-    return reply.status == 200 || reply.status == 204 || reply.status == 404;
+    return has_status(reply, {204, 404}, {409});
   });
   REQUIRE(cluster.role_of(id, asked).empty());
 }
@@ -112,10 +112,8 @@ TEST_CASE("a wiped node is refused until it was removed", "[DU-07][bug-43][syste
   const std::string advice = "/v1/cluster/members/" + std::to_string(wiped);
   REQUIRE(cluster.log(wiped).find(advice) != std::string::npos);
 
-  wait_for("the old member is removed", [&] {
-    const HttpReply reply = cluster.client(other).erase(advice);
-    return reply.status == 200 || reply.status == 204;
-  });
+  wait_for("the old member is removed",
+           [&] { return has_status(cluster.client(other).erase(advice), {204}, {409}); });
   cluster.forget_data(wiped);
   cluster.start_new(wiped, "--join=" + cluster.http(other));
   cluster.wait_voter(wiped);
@@ -146,7 +144,7 @@ TEST_CASE("a waiting node is added by a call", "[system][membership]") {
   const std::string member =
       R"({"id":4,"raft":")" + cluster.raft(4) + R"(","http":")" + cluster.http(4) + R"("})";
   wait_for("the call succeeds", [&] {
-    return cluster.client(asked).post("/v1/cluster/members", member).status / 100 == 2;
+    return has_status(cluster.client(asked).post("/v1/cluster/members", member), {201}, {409});
   });
   cluster.wait_voter(4);
   cluster.wait_ready(4);

@@ -82,7 +82,8 @@ TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
   fs::copy(cluster.data(1), earlier.path(), fs::copy_options::recursive);
   cluster.bring_back(1);
   wait_for("the log is compacted", [&] {
-    cluster.client(1).put("/v1/kv/key", std::string(20'000, 'v'));
+    const HttpReply reply = cluster.client(1).put("/v1/kv/key", std::string(20'000, 'v'));
+    if (!has_status(reply, {200, 201})) return false;
     const std::string status = cluster.client(1).get("/v1/status").body;
     const std::string field = R"("first_index":)";
     return std::stoi(status.substr(status.find(field) + field.size())) > 10;

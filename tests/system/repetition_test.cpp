@@ -44,8 +44,8 @@ TEST_CASE("a used Idempotency-Key refuses other requests on all nodes, also afte
   };
   check(1);
   wait_for("the log is compacted", [&] {
-    cluster.client(1).put("/v1/kv/filler", std::string(5000, 'v'));
-    return cluster.client(1).get("/v1/status").json().at("first_index").as_int64() > 15;
+    return has_status(cluster.client(1).put("/v1/kv/filler", std::string(5000, 'v')), {200, 201}) &&
+           cluster.client(1).get("/v1/status").json().at("first_index").as_int64() > 15;
   });
   cluster.kill(1);
   cluster.bring_back(1);
@@ -77,8 +77,9 @@ TEST_CASE("an Idempotency-Key that a joining node has used refuses other request
   std::this_thread::sleep_for(std::chrono::milliseconds(500));  // Lets the write arrive first.
   const std::string member =
       R"({"id":2,"raft":")" + cluster.raft(2) + R"(","http":")" + cluster.http(2) + R"("})";
-  wait_for("node 2 is added",
-           [&] { return cluster.client(1).post("/v1/cluster/members", member).status / 100 == 2; });
+  wait_for("node 2 is added", [&] {
+    return has_status(cluster.client(1).post("/v1/cluster/members", member), {201}, {409});
+  });
   REQUIRE(first.get().status == 201);
   CHECK(post_once(cluster, 1, "client:1", "/v1/kv/other", "1").status == 422);
 }

@@ -217,8 +217,9 @@ TEST_CASE("a replaced learner stays a learner", "[system][replace]") {
   cluster.start_new(2, "--join=wait");
   const std::string member = R"({"id":2,"role":"learner","raft":")" + cluster.raft(2) +
                              R"(","http":")" + cluster.http(2) + R"("})";
-  wait_for("node 2 is added",
-           [&] { return cluster.client(1).post("/v1/cluster/members", member).status == 201; });
+  wait_for("node 2 is added", [&] {
+    return has_status(cluster.client(1).post("/v1/cluster/members", member), {201}, {409});
+  });
   cluster.wait_ready(2);
   cluster.kill(2);
   // Only the cluster knows the role, or only the files that an interrupted attempt has moved.

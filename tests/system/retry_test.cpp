@@ -28,7 +28,7 @@ HttpReply put_until_known(Cluster& cluster, const std::string& value, int sequen
   wait_for("write " + std::to_string(sequence) + " is answered", [&] {
     id = id % 3 + 1;
     reply = put_once(cluster, id, value, sequence);
-    return reply.status == 200 || reply.status == 201;
+    return has_status(reply, {200, 201});
   });
   return reply;
 }
@@ -122,7 +122,7 @@ TEST_CASE("a write that is repeated on another node after the leader died is exe
     HttpReply again;
     wait_for("the repetition is answered", [&] {
       again = put_once(cluster, id, "mine", 1);
-      return again.status < 500 && again.status != 0;
+      return !is_delayed(again);
     });
     CHECK(again.status == first.status);
     CHECK(again.headers.at("etag") == first.headers.at("etag"));
@@ -138,11 +138,16 @@ TEST_CASE("writes that are repeated until they are answered are executed once ea
   Cluster cluster(any_store());
   cluster.found();
   std::atomic<int> written{0};
+  std::atomic<int> wrong_status{0};
   std::jthread writer([&](const std::stop_token& stop) {
     for (int id = 1; !stop.stop_requested();) {
       const int sequence = written + 1;
       const HttpReply reply = put_once(cluster, id, std::to_string(sequence), sequence);
-      if (reply.status == 200 || reply.status == 201) written = sequence;
+      if (reply.status == 200 || reply.status == 201) {
+        written = sequence;
+      } else if (!is_delayed(reply)) {
+        wrong_status = reply.status;
+      }
       id = id % 3 + 1;
     }
   });
@@ -155,6 +160,7 @@ TEST_CASE("writes that are repeated until they are answered are executed once ea
   }
   writer.request_stop();
   writer.join();
+  REQUIRE(wrong_status == 0);
   const int next = written + 1;  // It may have been sent, but not answered.
   put_until_known(cluster, std::to_string(next), next);
   const HttpReply last = cluster.client(cluster.wait_leader()).get("/v1/kv/once");

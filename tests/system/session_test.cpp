@@ -94,9 +94,12 @@ TEST_CASE("the session of the documents works to the letter", "[system][session]
     REQUIRE(cluster.client(leader).get("/set?key=later&value=x").status == 200);
     REQUIRE(cluster.wait_leader() == leader);
     cluster.bring_back(follower);
+    HttpReply later;
     wait_for("the follower has caught up", [&] {
-      return cluster.client(follower).get("/get?key=later&consistency=stale").body == "x\n";
+      later = cluster.client(follower).get("/get?key=later&consistency=stale");
+      return has_status(later, {200}, {404});
     });
+    REQUIRE(later.body == "x\n");
     REQUIRE(cluster.wait_leader() == leader);
     require_both_keys(cluster);
   }

@@ -40,17 +40,21 @@ TEST_CASE("a short disk lets keys expire and be deleted, and then takes writes a
   HttpClient client = cluster.client(cluster.some_follower());
   const std::string value = incompressible(500'000);
   int keys = 0;
-  const auto fill = [&] { return client.put("/v1/kv/c/" + std::to_string(keys++), value).status; };
+  const auto fill = [&] { return client.put("/v1/kv/c/" + std::to_string(keys++), value); };
   wait_for(
-      "writes are refused", [&] { return fill() == 507; }, 6 * patience());
+      "writes are refused", [&] { return has_status(fill(), {507}, {201}); }, 6 * patience());
 
   // A neighbour takes what the nodes can free while their keys stay.
   for (const int id : {1, 2}) cluster.switch_disk(id, "small", false);
-  wait_for("a write succeeds", [&] { return fill() == 201; });
+  wait_for("a write succeeds", [&] { return has_status(fill(), {201}, {507}); });
   REQUIRE(client.put("/v1/kv/login?ttl=3", "ann").status == 201);
   for (const int id : {1, 2}) cluster.switch_disk(id, "tiny", true);
-  wait_for("writes are refused", [&] { return client.put("/v1/kv/a", "1").status == 507; });
-  wait_for("the key has expired", [&] { return client.get("/v1/kv/login").status == 404; });
+  wait_for("writes are refused", [&] {
+    return has_status(client.put("/v1/kv/a", "1"), {507}, {200, 201});
+  });
+  wait_for("the key has expired", [&] {
+    return has_status(client.get("/v1/kv/login"), {404}, {200, 507});
+  });
   for (const int id : {1, 2}) {
     CHECK(cluster.client(id).erase("/v1/kv/c/" + std::to_string(id)).status == 204);
   }
@@ -59,7 +63,8 @@ TEST_CASE("a short disk lets keys expire and be deleted, and then takes writes a
 
   CHECK(client.erase("/v1/kv?confirm=all").status == 200);
   wait_for(
-      "writes resume", [&] { return client.put("/v1/kv/a", "1").status == 201; }, 3 * patience());
+      "writes resume", [&] { return has_status(client.put("/v1/kv/a", "1"), {201}, {507}); },
+      3 * patience());
 }
 
 TEST_CASE("a key whose time is over is not served while no entry can be written",
@@ -78,7 +83,9 @@ TEST_CASE("a key whose time is over is not served while no entry can be written"
   }
   CHECK(client.get("/v1/kv/lasting").body == "x");
   cluster.switch_disk(1, "full", false);
-  wait_for("the key has expired", [&] { return client.get("/v1/kv/login").status == 404; });
+  wait_for("the key has expired", [&] {
+    return has_status(client.get("/v1/kv/login"), {404}, {200, 507});
+  });
 }
 
 // Catches files that shrink only if the newest writes happen to be deletions.

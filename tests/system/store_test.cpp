@@ -109,8 +109,9 @@ TEST_CASE("a limit that changes with the leader shows in the log", "[system][sta
                                 ", the leader's --max-data, but this node's is " +
                                 limit_of(follower);
     wait_for(warning, [&] {
-      cluster.client(leader).post("/v1/cluster/leader", "{\"to\":" + std::to_string(leader) + "}");
-      return cluster.log(follower).find(warning) != std::string::npos;
+      const std::string target = "{\"to\":" + std::to_string(leader) + "}";
+      return has_status(cluster.client(leader).post("/v1/cluster/leader", target), {204}, {409}) &&
+             cluster.log(follower).find(warning) != std::string::npos;
     });
     CHECK_THAT(cluster.client(follower).get("/metrics").body,
                Catch::Contains("kv_own_data_limit_bytes " + std::to_string(follower << 20) + "\n"));

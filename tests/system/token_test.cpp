@@ -39,7 +39,8 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   CHECK(first.get("/v1/kv/a").body == "1");
   write_secret(tokens, "admin second\nread $TOKEN\n");
   cluster.hang_up(2);
-  wait_for("the old token is refused", [&] { return first.get("/v1/kv/a").status == 401; });
+  wait_for("the old token is refused",
+           [&] { return has_status(first.get("/v1/kv/a"), {401}, {200}); });
   CHECK(cluster.client(2).get("/v1/kv/a").body == "1");
   CHECK_THAT(cluster.log(2), Catch::Contains("line 2 lacks its token") &&
                                  Catch::Contains("begins as a comment or a variable"));

@@ -60,7 +60,7 @@ std::uint64_t write(Cluster& cluster, int id, int number) {
   HttpReply reply;
   wait_for("a write through node " + std::to_string(id), [&] {
     reply = client.put(key, std::to_string(number));
-    return reply.status / 100 == 2;
+    return has_status(reply, {200, 201});
   });
   return std::stoull(reply.headers["x-raft-index"]);
 }

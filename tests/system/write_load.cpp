@@ -13,12 +13,16 @@ bool certainly_not_applied(const HttpReply& reply) {
   return applied != nullptr && *applied == "no";
 }
 
+bool is_fault_of_disk(const HttpReply& reply) {
+  return reply.body.find(R"("code":"storage_)") != std::string::npos;
+}
+
 // A read may hit the moment of an election; then it says so, and is asked again.
 HttpReply read_key(HttpClient& client, const std::string& key, const std::string& query = "") {
   HttpReply reply;
   wait_for("key " + key + " can be read", [&] {
     reply = client.get("/v1/kv/" + key + query);
-    return reply.status == 200 || reply.status == 404;
+    return has_status(reply, {200, 404}, {507});
   });
   return reply;
 }
@@ -45,6 +49,9 @@ void WriteLoad::write(std::size_t writer) {
       const std::lock_guard lock(mutex_);
       if (is_done) written_.acknowledged[key] = value;
       if (!is_done && certainly_not_applied(reply)) written_.refused.insert(key);
+      if (!is_done && !is_delayed(reply) && !is_fault_of_disk(reply)) {
+        written_.wrong.insert(std::to_string(reply.status) + " " + reply.body);
+      }
     }
     if (is_done) continue;
     target = (target + 1) % addresses_.size();
@@ -88,6 +95,7 @@ void Churn::write(std::size_t writer, const std::stop_token& stop) {
 }
 
 void require_all_there(Cluster& cluster, const Written& written) {
+  REQUIRE(written.wrong == std::set<std::string>{});
   REQUIRE_FALSE(written.acknowledged.empty());
   for (const int id : cluster.running()) {
     HttpClient client = cluster.client(id);

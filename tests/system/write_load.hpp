@@ -18,6 +18,7 @@ namespace system_test {
 struct Written {
   std::map<std::string, std::string> acknowledged;  ///< Key to value.
   std::set<std::string> refused;                    ///< Keys whose write was certainly not applied.
+  std::set<std::string> wrong;                      ///< Replies that no fault explains.
 };
 
 /// One thread per address, each keeping to its node while that answers.
@@ -57,7 +58,8 @@ class Churn {
   std::vector<std::jthread> writers_;
 };
 
-/// Fails the test if any node lacks an acknowledged write or has a refused one.
+/// Fails the test if any node lacks an acknowledged write or has a refused one, or if a write
+/// got a wrong reply.
 void require_all_there(Cluster& cluster, const Written& written);
 
 }  // namespace system_test
