@@ -309,7 +309,12 @@ void check_split(std::array<Process, 3>& all) {
   } catch (const boost::system::system_error& failure) {
     expect(failure.code() == raft::Errc::conflict, failure.what());
   }
-  group.async_trust_state({2}, use_future).get();
+  try {
+    group.async_trust_state({2}, use_future).get();
+  } catch (const boost::system::system_error& failure) {
+    // Digests were late. The healing below shows whether the others have followed.
+    expect(failure.code() == raft::Errc::unknown_outcome, failure.what());
+  }
   for (Process* process : {&all.front(), &all.back()}) {
     wait_until("it heals", [&] {
       const raft::Status status = process->status(disputed);

@@ -182,16 +182,12 @@ def wait_ready(nodes, seconds=120):
     )
 
 
-def ask_when_calm(node, target, body=None, unfit=None):
-    """POSTs until the answer is not about time: an election, a deadline or a member that lags.
-
-    `unfit` is a text by which a 409 of this route says that the named member lags.
-    """
+def ask_when_calm(node, target, body=None, early=(503, 504)):
+    """POSTs until the status is none of `early`, which stand for an election or a deadline."""
     until = time.monotonic() + 120
     while True:
         reply = node.ask("POST", target, body)
-        is_unfit = reply.status == 409 and unfit and unfit in reply.body
-        if not (reply.status in (503, 504) or is_unfit) or time.monotonic() > until:
+        if reply.status not in early or time.monotonic() > until:
             return reply
         time.sleep(0.02)
 

@@ -142,8 +142,11 @@ def settle_split(nodes, flags, key, values, copies, trusted):
     wait_for(nodes, is_compared, "all nodes give a digest", 120)
     found = [node.ask("GET", path_of(key) + "?timeout=50s").body.decode() for node in nodes]
     expect(found == values, f"during the split the values are {found}")
-    reply = ask_when_calm(right, "/v1/cluster/trust?timeout=50s", json.dumps({"id": trusted}))
-    expect(reply.status == 200, f"the trust is answered with {reply.body}")
+    trust = ("/v1/cluster/trust?timeout=50s", json.dumps({"id": trusted}))
+    reply, allowed = right.ask("POST", *trust), [200]
+    if reply.status in (503, 504):  # Digests were late. The others may have followed the request.
+        reply, allowed = ask_when_calm(right, *trust), [200, 409]
+    expect(reply.status in allowed, f"the trust is answered with {reply.body}")
     wait_for(nodes, lambda: all(map(has_healed, nodes)), "the wrong nodes heal", 120)
 
 

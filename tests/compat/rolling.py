@@ -130,7 +130,7 @@ class Rolling:
         else:
             # A transfer has no other conflict than a target that is slow or restores a snapshot.
             body = f'{{"to":{node.number}}}'
-            reply = ask_when_calm(node, "/v1/cluster/leader", body, unfit=b"conflict")
+            reply = ask_when_calm(node, "/v1/cluster/leader", body, early=(409, 503, 504))
             expect(reply.status == 204, f"a transfer is answered with {reply.body}")
         self.load.go_on(30)
 
@@ -200,6 +200,8 @@ class Rolling:
             wait_voters([*self.nodes, self.spare.start(f"--join={one.http}", *self.flags)])
             count = self.spare.ask("GET", "/v1/kv/count?timeout=60s").body
             expect(count == b"%d" % len(self.load.sums), f"the joined node has counted {count}")
+            status = one.ask("DELETE", "/v1/cluster/members/4?timeout=60s").status
+            expect(status == 204, f"its removal is answered with {status}")
         self.spare.stop()
 
     def check_backup(self):
