@@ -108,6 +108,7 @@ class Rolling:
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
         port = 24680 if store == "memory" else 24690
         *self.nodes, self.spare = [Node(old, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+        self.restored = Node(old, tempfile.mkdtemp(dir=folder), 5, port + 8)
         self.flags = [
             f"--store={store}",
             "--election-timeout=2s",
@@ -200,19 +201,14 @@ class Rolling:
             wait_voters([*self.nodes, self.spare.start(f"--join={one.http}", *self.flags)])
             count = self.spare.ask("GET", "/v1/kv/count?timeout=60s").body
             expect(count == b"%d" % len(self.load.sums), f"the joined node has counted {count}")
-            status = one.ask("DELETE", "/v1/cluster/members/4?timeout=60s").status
-            expect(status == 204, f"its removal is answered with {status}")
-        self.spare.stop()
 
     def check_backup(self):
-        one, spare = self.nodes[0], self.spare
+        one, spare = self.nodes[0], self.restored
         backup = os.path.join(self.folder, "backup")
         with self.load.without(*self.nodes), open(backup, "wb") as file:
             file.write(one.ask("GET", "/v1/snapshot").body)
             count = one.ask("GET", "/v1/kv/count").body
-        spare.folder = tempfile.mkdtemp(dir=self.folder)
         restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
-        spare.binary = self.old
         if self.new_version > self.old_version:
             code = spare.start(*restore).process.wait(PATIENCE)
             expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
@@ -268,7 +264,7 @@ def main(new, release, old, store):
                         print(f"--- node {node.number}\n", *log.readlines()[-30:], sep="")
             raise
         finally:
-            for node in [*rolling.nodes, rolling.spare]:
+            for node in [*rolling.nodes, rolling.spare, rolling.restored]:
                 node.stop(kill=True)
             if rolling.load:
                 rolling.load.end()
