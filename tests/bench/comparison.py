@@ -11,6 +11,7 @@ import argparse
 import json
 import math
 import os
+import shutil
 import statistics
 import tempfile
 import time
@@ -25,7 +26,11 @@ def compare(cluster: Cluster) -> str:
     """The verdict."""
     url = f"http://127.0.0.1:{cluster.http[1]}/v1/cluster/compare?timeout=5m"
     with urllib.request.urlopen(url, data=b"") as response:
-        return str(json.load(response)["verdict"])
+        result = json.load(response)
+    if result["differing"]:
+        kept = shutil.copytree(cluster.folder, f"{cluster.folder}-kept")
+        raise SystemExit(f"the replicas differ: {result}; logs and data are in {kept}")
+    return str(result["verdict"])
 
 
 def measure(store: str, cluster: Cluster, binary: str, megabytes: int) -> None:

@@ -6,8 +6,8 @@
 
 In each round every system gets a fresh cluster of three, and wrk loads its leader. The order of the
 systems alternates, so that a drift of the machine affects all. The figures are medians over the
-rounds; CPU time is that of all three nodes. A run with more than 0.1 % errors counts as 0
-requests/s. A peer that is not installed is left out.
+rounds; CPU time is that of all three nodes. More than 0.1 % errors of kvserver end the bench; such
+a run of another system counts as 0 requests/s. A peer that is not installed is left out.
 """
 import argparse
 import base64
@@ -99,7 +99,8 @@ def latency_ms(report: str, percentile: int) -> float:
 
 
 def wrk(running: peers.Running, request: Request, keys: int, connections: int,
-        seconds: int) -> Figures:
+        seconds: int, may_fail: bool = False) -> Figures:
+    """More than 0.1 % errors end the bench, unless the system `may_fail`."""
     script = running.folder / "load.lua"
     script.write_text(lua_script(request, keys))
     before = cluster.cpu_seconds(running.processes)
@@ -109,13 +110,16 @@ def wrk(running: peers.Running, request: Request, keys: int, connections: int,
     answers = int(peers.find(r"(\d+) requests in", report))
     errors = int(peers.find(r"3xx responses: (\d+)", report)) if "Non-2xx" in report else 0
     rate = float(peers.find(r"Requests/sec:\s+([\d.]+)", report))
-    return Figures(0 if errors > answers / 1000 else rate, latency_ms(report, 50),
+    has_failed = errors > answers / 1000
+    if has_failed and not may_fail:
+        raise SystemExit(f"{errors} of {answers} requests have failed:\n{report}")
+    return Figures(0 if has_failed else rate, latency_ms(report, 50),
                    latency_ms(report, 99), cpu * 1e6 / max(answers, 1), errors)
 
 
 def warm_up(running: peers.Running, write: Request, seconds: int = 3) -> None:
     """Also writes the keys that the reads ask for."""
-    wrk(running, write, READ_KEYS, 64, seconds)
+    wrk(running, write, READ_KEYS, 64, seconds, may_fail=True)
 
 
 def available_systems(args: argparse.Namespace) -> dict[str, System]:
@@ -185,7 +189,8 @@ def main() -> None:
                     if load in requests:
                         keys = WRITTEN_KEYS if load == "write" else READ_KEYS
                         runs[load, connections, name].append(
-                            wrk(running, requests[load], keys, connections, args.seconds))
+                            wrk(running, requests[load], keys, connections, args.seconds,
+                                may_fail=name != "kvserver"))
 
     figures = {case: summary(of_case) for case, of_case in runs.items()}
     for case in cases:
