@@ -45,7 +45,7 @@ TEST_CASE("a leader whose state machine hangs hands over", "[slow]") {
 }
 
 // Each next leader would capture as long and hand over too, and the peer would never be served.
-TEST_CASE("a leader stays while it captures for a peer, but not if an apply hangs", "[slow]") {
+TEST_CASE("a leader stays while it captures for a peer, but not if its machine hangs", "[slow]") {
   Texts t(true, checked(), 5);
   const Term term = t.status(t.leader).term;
   t.take_down(t.third);
@@ -67,10 +67,12 @@ TEST_CASE("a leader stays while it captures for a peer, but not if an apply hang
       t.group.run_for(100ms);
     }
   };
+  const bool capture_hangs = GENERATE(false, true);
   write_for(10s);
+  if (capture_hangs) t.group.run_for(2min);
   t.group.release_jobs();
   write_for(5s);
-  CHECK(t.status(t.follower).term == (apply_hangs ? term.next() : term));
+  CHECK(t.status(t.follower).term == (apply_hangs || capture_hangs ? term.next() : term));
   CHECK(t.status(t.third).counters.snapshots_installed == 1);
 }
 

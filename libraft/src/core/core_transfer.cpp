@@ -108,6 +108,12 @@ std::optional<Instant> Core::applying_since() const {
 }
 
 void Core::captures_for_peer(Instant now) {
+  const Leader* leader = leader_state();
+  const auto still_waits = [now](const auto& item) {
+    const Progress& peer = item.second;
+    return peer.state == Progress::State::snapshot && !peer.offered && now < peer.offer_again;
+  };
+  if (leader == nullptr || std::ranges::none_of(leader->peers, still_waits)) return;
   for (Unapplied& entry : unapplied_) entry.since = now;
 }
 
