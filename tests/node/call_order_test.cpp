@@ -191,4 +191,24 @@ TEST_CASE("commands of one thread keep their order, wherever it proposes them", 
   }
 }
 
+TEST_CASE("a stop neither overtakes an earlier call nor lets a later one in", "[node][order]") {
+  test::Nodes nodes;
+  const test::Member& one = nodes.start(1, test::bootstrap());
+  REQUIRE_FALSE(nodes.propose(1, "first").first);
+  std::map<std::string, error_code> told;
+  const auto propose = [&](const std::string& word) {
+    one.group->async_propose(
+        word, [&, word](error_code error, const raft::Applied&) { told[word] = error; });
+  };
+  asio::post(one.node->executor(), [&] {
+    propose("before");
+    one.node->async_stop(std::chrono::seconds(20), [&](error_code error) { told["stop"] = error; });
+    propose("after");
+  });
+  propose("in transit");
+  nodes.run_until([&] { return told.size() == 4; });
+  CHECK(one.words.words() == std::vector<std::string>{"first", "in transit", "before"});
+  CHECK(told["after"] == raft::Errc::stopped);
+}
+
 }  // namespace call_order_test

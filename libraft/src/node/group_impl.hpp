@@ -58,6 +58,7 @@ class Group::Impl final {
 
   // --- any thread ---
   Status status() const;
+  bool has_calls_in_transit() const { return calls_in_transit_ > 0; }
   GroupId id() const { return id_; }
   Group& handle() { return handle_; }
   const node::Strand& strand() const;

@@ -91,11 +91,14 @@ void Node::start_stop_group(
 void Node::start_stop(
     Duration grace, boost::asio::any_completion_handler<void(boost::system::error_code)> handler) {
   node::Call<> call(std::move(handler), impl_->strand());
-  boost::asio::dispatch(impl_->strand(), [impl = impl_.get(), alive = impl_->alive(), grace,
-                                          call = std::move(call)]() mutable {
+  auto stop = [impl = impl_.get(), alive = impl_->alive(), grace,
+               call = std::move(call)]() mutable {
     if (alive.expired()) return call.complete_later(Errc::stopped);
     impl->stop(grace, std::move(call));
-  });
+  };
+  // Calls that were made before this one get their grace period.
+  if (impl_->has_calls_in_transit()) return boost::asio::post(impl_->strand(), std::move(stop));
+  boost::asio::dispatch(impl_->strand(), std::move(stop));
 }
 
 void Node::introduce_to(std::string address) {

@@ -131,6 +131,10 @@ void Node::Impl::drained(GroupId id) {
 
 // --- any thread ---
 
+bool Node::Impl::has_calls_in_transit() {
+  return std::ranges::any_of(all_groups(), &Group::Impl::has_calls_in_transit);
+}
+
 Result<void> Node::Impl::erase_group(GroupId id) {
   if (const auto reserved = reserve(id, Use::erasing); !reserved) return reserved.error();
   node::SharedEngine engine(directory_->engine(), storage_thread_);

@@ -54,6 +54,7 @@ class Node::Impl final : private replica::HostDriver {
   Result<void> erase_group(GroupId id);
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
   Result<std::vector<GroupId>> stored_groups();
+  bool has_calls_in_transit();
   std::vector<GroupId> running_groups() const;
   Group* running_group(GroupId id) const;
   Result<void> reload_tls();
