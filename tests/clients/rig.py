@@ -1,4 +1,4 @@
-"""A cluster with TLS and tokens, and what the scripts beside it need to run their cases on it."""
+"""A server, and what the script beside it needs to run its cases on it."""
 import argparse
 import contextlib
 import os
@@ -14,32 +14,10 @@ ROOT = HERE.parents[1]
 CLIENTS = ROOT / "kvserver/clients"
 sys.path.append(str(ROOT / "tests/promises"))
 
-from cases import tls_flags  # noqa: E402
 from cluster import PATIENCE, Cluster  # noqa: E402
 from compat import HOST, Wrong, expect, wait_ready  # noqa: E402
 
 __all__ = ["HOST", "PATIENCE", "Wrong", "expect"]
-
-ADMIN = "3f6c1d0b9a8e47d2b5c4a1e0f7d69b38"
-WRITER = "b71e5a09c3d2486f9e0a4c7d1b8f2635"
-SHOP = "5d2a8c4e7f1b40963a0d6e9c2b7f1e84"
-
-
-@contextlib.contextmanager
-def secure_cluster(kvserver):
-    with tempfile.TemporaryDirectory(prefix="clients-") as folder:
-        tokens = pathlib.Path(folder, "tokens")
-        tokens.touch(0o600)
-        tokens.write_text(f"write {WRITER}\nwrite {SHOP} prefix=shop/\nadmin {ADMIN}\n")
-        with Cluster(kvserver, folder, [*tls_flags(folder), f"--token-file={tokens}"]) as cluster:
-            cluster.urls = [f"https://{node.http}" for node in cluster.nodes]
-            cluster.ca, cluster.key = f"{folder}/node.pem", f"{folder}/node.key"
-            for node in cluster.nodes:
-                node.token = ADMIN
-            join_flags = cluster.join_flags
-            cluster.join_flags = lambda node: (*join_flags(node), f"--join-token-file={tokens}")
-            cluster.found()
-            yield cluster
 
 
 @contextlib.contextmanager

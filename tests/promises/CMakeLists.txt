@@ -46,5 +46,6 @@ set(slow_nodes ${run}/slow_nodes.py $<TARGET_FILE:kvserver>
   --shim=$<TARGET_FILE:promises_slow_sync_shim>)
 raft_register(promises.slow COMMAND ${slow_nodes})
 raft_register(promises.slow.tls COMMAND ${slow_nodes} --tls --store=rocksdb)
+raft_register(promises.hidden_key COMMAND ${run}/hidden_key.py $<TARGET_FILE:kvserver>)
 raft_register(promises.damage.large
   COMMAND ${run}/damage.py $<TARGET_FILE:kvserver> --large --only=head)
