@@ -56,7 +56,8 @@ TEST_CASE("the survivor with the highest last term has the acknowledged commands
     nodes.group(stale, 1).async_propose("never committed", [](error_code, const raft::Applied&) {});
   }
   for (const std::uint64_t id : others) nodes.stop(id);
-  nodes.run_until([&] { return status(stale).last_index.value >= before.value + 50; });
+  nodes.run_until([&] { return status(stale).role != raft::RoleNow::leader; });
+  REQUIRE(status(stale).last_index.value >= before.value + 50);
   nodes.stop(stale);
 
   for (const std::uint64_t id : others) nodes.open(id);

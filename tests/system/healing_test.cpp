@@ -250,9 +250,9 @@ TEST_CASE("nodes compare their data by themselves, and leadership follows priori
     wait_for(
         "a comparison has ended",
         [&] {
-          return cluster.client(id)
-                     .get("/v1/status")
-                     .body.find(R"("equal","differing":[],"absent":[])") != std::string::npos;
+          const std::string status = cluster.client(id).get("/v1/status").body;
+          REQUIRE(status.find(R"("differing":[)") == status.find(R"("differing":[])"));
+          return status.find(R"("equal","differing":[],"absent":[])") != std::string::npos;
         },
         3 * patience());
   }
