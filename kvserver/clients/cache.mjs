@@ -86,7 +86,7 @@ export class Cache {
     return status === 200 ? value : null;
   }
 
-  async set(key, value, ttl = undefined) {
+  async set(key, value = "", ttl = undefined) {
     await this.send("PUT", key, { ttl }, await toBytes(value));
   }
 

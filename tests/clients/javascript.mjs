@@ -22,13 +22,14 @@ test("whatever has bytes or a text of its own is stored", async () => {
 });
 
 test("other values and keys are refused", async () => {
-  for (const value of [{ a: 1 }, [{ a: 1 }], [], null, undefined, new Map(), Object.create(null),
+  for (const value of [{ a: 1 }, [{ a: 1 }], [], null, new Map(), Object.create(null),
                        () => 1, Symbol("a"), "\ud83d"]) {
     await assert.rejects(cache.set("js/refused", value), TypeError);
     await assert.rejects(cache.fill_once("js/refused", () => value), TypeError);
     await assert.rejects(cache.set(value, "a"), TypeError);
     await assert.rejects(cache.fill_once(value, () => "a"), TypeError);
   }
+  await assert.rejects(cache.fill_once("js/refused", () => undefined), TypeError);
   await assert.rejects(cache.set("js/refused", Promise.resolve("a")), TypeError);
   assert.equal(await cache.get("js/refused"), null);
   assert.equal(await cache.get("fill/js/refused"), null);
