@@ -129,7 +129,8 @@ class Core {
   /// The machine has everything up to here, also after a restore.
   void applied(Index upto, Instant now = {});
   /// The machine is capturing a snapshot for a peer, as that of any leader would have to. The wait
-  /// of entries until `now` is therefore no reason to hand over. Told with every tick meanwhile.
+  /// of entries until `now` is no reason to hand over, unless the capture hangs. The driver calls
+  /// this with every tick meanwhile.
   void captures_for_peer(Instant now);
   /// The machine's state is unusable. Nothing is handed out, and another node is to lead, until a
   /// snapshot is installed or replace_machine() is called.

@@ -95,7 +95,7 @@ struct Progress {
   /// The entries behind this one are kept for it: from when it needs a snapshot until it has caught
   /// up behind that. Else it might need another one, for ever.
   std::optional<Index> kept_behind;
-  Instant offer_again{};                      ///< When to repeat the offer.
+  Instant offer_again{};                      ///< When the first or the next offer is due.
   std::optional<Instant> no_snapshot_before;  ///< After a failure.
   std::uint32_t snapshot_failures = 0;        ///< In a row; doubles that pause.
 
