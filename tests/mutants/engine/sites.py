@@ -23,7 +23,7 @@ class Site(NamedTuple):
     declared: str = ""  # The name that a condition declares.
 
 
-class Mutant(NamedTuple):
+class Edit(NamedTuple):
     kind: str
     site: Site
 
@@ -82,21 +82,21 @@ def statements_of(file: Path, text: str) -> list[Site]:
     return sites
 
 
-def switch_around(number: int, mutant: Mutant) -> tuple[str, str]:
+def switch_around(number: int, edit: Edit) -> tuple[str, str]:
     """The texts before and after the site. They ask for the mutant only where it would matter."""
     is_on = f"mutant_is_on({number})"
-    if mutant.kind == "drop":
+    if edit.kind == "drop":
         return f"({is_on} ? void() : void(", "))"
     before = "static_cast<bool>("
-    after = f") != {is_on}" if mutant.kind == "negate" else f") && !{is_on}"
-    declared = mutant.site.declared
+    after = f") != {is_on}" if edit.kind == "negate" else f") && !{is_on}"
+    declared = edit.site.declared
     return ("", f"; {before}{declared}{after}") if declared else (before, after)
 
 
-def mutated(text: str, mutants: Mapping[int, Mutant]) -> str:
+def mutated(text: str, edits: Mapping[int, Edit]) -> str:
     insertions: list[tuple[int, str]] = []
-    for number, mutant in mutants.items():
-        insertions += zip((mutant.site.begin, mutant.site.end), switch_around(number, mutant))
+    for number, edit in edits.items():
+        insertions += zip((edit.site.begin, edit.site.end), switch_around(number, edit))
     for at, piece in sorted(insertions, reverse=True):
         text = text[:at] + piece + text[at:]
-    return "bool mutant_is_on(int);\n#line 1\n" + text
+    return text

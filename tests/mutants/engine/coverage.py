@@ -1,8 +1,5 @@
-#!/usr/bin/env -S python3 -B
-"""Measures the line and branch coverage of core, replica, wire and storage under raft-sim alone.
-
-The last line is the percentage of branches taken. README.md beside this file has the method.
-"""
+"""Measures the line and branch coverage of core, replica, wire and storage under raft-sim."""
+import argparse
 import json
 import os
 import shutil
@@ -13,7 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from relink import SOURCES, Variant, parser_for
+from .mutant import SOURCES
+from .variant import Variant
 
 LAYERS = ["core", "replica", "wire", "storage"]
 # Text for people, and the maps and files that only users' state machines call.
@@ -90,16 +88,16 @@ def write_branches(path: Path, counts: Mapping[Branch, int], wanted: range) -> N
         f"{branch.condition()}\n" for branch, count in sorted(counts.items()) if count in wanted))
 
 
-def main() -> int:
-    parser = parser_for(__doc__, "clang++-14")
-    parser.add_argument("--seeds", default="1..500", metavar="FIRST..LAST")
-    given = parser.parse_args()
-    variant = Variant(given, "coverage", ["-fprofile-instr-generate", "-fcoverage-mapping"])
-    binary = variant.make([[SOURCES / file for file in unit] for unit in variant.units_of(LAYERS)])
+def main(given: argparse.Namespace) -> int:
+    variant = Variant(given.build, "coverage",
+                      compiler=[*given.compiler, "-fprofile-instr-generate", "-fcoverage-mapping"])
+    variant.make({file: None for file in variant.files_of("raft-sim") if file.parts[0] in LAYERS},
+                 given.jobs)
+    binary = variant.work / "raft-sim"
 
     for old in variant.work.glob("*.profraw"):
         old.unlink()
-    campaign = subprocess.run([binary, "--seeds", given.seeds, "--jobs", str(given.jobs)],
+    campaign = subprocess.run([binary, "--seeds", f"1..{given.seeds}", "--jobs", str(given.jobs)],
                               env={**os.environ, "LLVM_PROFILE_FILE": f"{variant.work}/%m.profraw"})
     if campaign.returncode != 0:
         print("the campaign has failed, so its coverage says nothing", file=sys.stderr)
@@ -114,9 +112,4 @@ def main() -> int:
     print(f"unreached.txt and rare.txt are in {variant.work}")
     for layer in [*LAYERS, "all"]:
         print(f"{layer:8} {share(lines, layer)} lines, {share(branches, layer)} branches")
-    print(f"{percentage(list(branches.values())):.1f}")
     return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

@@ -1,0 +1,1 @@
+"""The mutation engine. tests/mutants/run is its command."""
