@@ -1,5 +1,6 @@
 // The manual's reference tables against the sources. Catches a flag, metric, exit code or invariant
-// that has no row, and a row for one that does not exist.
+// that has no row, and a row for one that does not exist. Also catches a guarantee whose test is
+// gone.
 #include <catch2/catch.hpp>
 #include <regex>
 #include <set>
@@ -64,6 +65,27 @@ TEST_CASE("the manual lists every metric", "[tidy][tables]") {
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
   expect_rows("docs/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
               matches_in(sources_below("libraft/src"), R"re("([A-Z]\d+)[":])re"));
+}
+
+TEST_CASE("the tests that the guarantees cite exist", "[tidy][tables]") {
+  // The formatter splits a long name into adjacent literals, which are joined here.
+  static const std::regex split(R"("\n +")");
+  Rows tests;
+  for (const fs::path& file : with_extension(files_below("tests"), {".cpp"})) {
+    const std::string text = text_of(file);
+    const std::string macro = "TEST_CASE(";
+    for (auto at = text.find(macro); at != std::string::npos; at = text.find(macro, at + 1)) {
+      const std::string head = text.substr(at, text.find("{\n", at) - at);
+      const std::string joined = std::regex_replace(head, split, "");
+      const std::size_t begin = joined.find('"') + 1;
+      tests.insert(joined.substr(begin, joined.find('"', begin) - begin));
+    }
+  }
+  const Rows cited = matches_in(text_of("docs/guarantees.md"), R"re("([^"]+)")re");
+  REQUIRE_FALSE(cited.empty());
+  for (const std::string& name : cited) {
+    if (!tests.contains(name)) FAIL_CHECK("docs/guarantees.md cites no existing test: " << name);
+  }
 }
 
 }  // namespace tidy
