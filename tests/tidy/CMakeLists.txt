@@ -12,6 +12,9 @@ raft_test_program(tidy_test SOURCES
   text_test.cpp)
 raft_register(tidy_test QUICK COMMAND tidy_test "~[format]")
 raft_register(tidy_steps QUICK COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/steps_test.sh)
+find_program(python python3 REQUIRED)
+raft_register(tidy_growth QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/growth.py)
+raft_register(tidy_sizes_test QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/sizes_test.py)
 raft_register(tidy_format COMMAND tidy_test "[format]")
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")

@@ -1,0 +1,60 @@
+#!/usr/bin/env -S python3 -B
+"""Reports each class, function and folder of the product that is larger than its limit."""
+import argparse
+import sys
+from collections import Counter
+from pathlib import Path
+
+from sizes import measure
+
+# Each limit is the size of the product's largest. Split what exceeds it, or raise the limit and
+# give the reason in the commit. Lower it when the largest shrinks.
+FIELDS_MAX = 50  # A class or struct has at most this many non-static data members.
+LINES_MAX = 160  # A function has at most this many lines, from signature to last brace.
+FILES_MAX = 68  # A folder has at most this many files, without those of its subfolders.
+
+ROOT = Path(__file__).resolve().parents[2]
+PRODUCT = ("libraft", "kvserver")
+
+Sizes = list[tuple[int, str]]  # Each size has a sentence that says what has that size.
+
+
+def sizes_below(root: Path) -> tuple[Sizes, Sizes, Sizes]:
+    """Returns the sizes of the product's classes, functions and folders."""
+    files = [file.relative_to(root) for folder in PRODUCT for file in (root / folder).rglob("*")
+             if file.is_file() and not file.name.startswith(".")]
+    classes: Sizes = []
+    functions: Sizes = []
+    for file in files:
+        if file.suffix in (".cpp", ".hpp"):
+            found = measure((root / file).read_text())
+            classes += [(one.fields, f"{file}:{one.line}: {one.name} has {one.fields} fields and "
+                         f"{one.methods} methods") for one in found.classes]
+            functions += [(one.lines, f"{file}:{one.line}: {one.name} has {one.lines} lines")
+                          for one in found.functions]
+    folders = Counter(file.parent for file in files)
+    return classes, functions, [(n, f"{folder} has {n} files") for folder, n in folders.items()]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--largest", type=int, nargs="?", const=5, metavar="N",
+                        help="prints the N largest of each kind instead; N is 5 by default")
+    largest = parser.parse_args().largest
+    limits = {"FIELDS_MAX": FIELDS_MAX, "LINES_MAX": LINES_MAX, "FILES_MAX": FILES_MAX}
+    status = 0
+    for (name, limit), sizes in zip(limits.items(), sizes_below(ROOT)):
+        if not sizes:
+            sys.exit(f"found nothing to compare with {name}")
+        sizes.sort(reverse=True)
+        if largest:
+            print(f"{name} is {limit}", *(f"  {text}" for _, text in sizes[:largest]), sep="\n")
+            continue
+        for text in (text for size, text in sizes if size > limit):
+            print(f"{text}, but {name} in tests/tidy/growth.py is {limit}")
+            status = 1
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
