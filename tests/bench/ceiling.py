@@ -17,9 +17,9 @@ import statistics
 import subprocess
 import tempfile
 import time
-import urllib.request
 
-from cluster import Cluster, cpu_seconds, free_ports
+from loaded import LoadedCluster, cpu_seconds
+from rig.ports import take_ports
 from sampling import sampled
 
 VALUE = "v" * 128
@@ -44,19 +44,18 @@ def wrk(port, load, connections, seconds):
             int(re.search(r"(\d+) requests in", output)[1]))
 
 
-def reply_to(port, load):
+def reply_to(node, load):
     method, _, query = load
-    request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/kv/k1{query}", method=method,
-                                     data=VALUE.encode() if method == "PUT" else None)
-    with urllib.request.urlopen(request) as reply:
-        fields = [f"{name}: {value}" for name, value in reply.getheaders() if name != "Connection"]
-        return "\r\n".join(["HTTP/1.1 200 OK", *fields, "", reply.read().decode()])
+    reply = node.ask(method, f"/v1/kv/k1{query}", VALUE if method == "PUT" else None)
+    assert reply.status < 300, reply
+    fields = [f"{name}: {value}" for name, value in reply.headers.items() if name != "Connection"]
+    return "\r\n".join(["HTTP/1.1 200 OK", *fields, "", reply.body.decode()])
 
 
 @contextlib.contextmanager
 def bare_server(build, reply):
     """Its port and its processes."""
-    port, = free_ports(1)
+    port, = take_ports(1)
     with subprocess.Popen([f"{build}/tests/bench/bare-server", str(port), reply]) as process:
         try:
             yield port, [process]
@@ -91,9 +90,10 @@ def main():
     parser.add_argument("--folder", default=os.getcwd(), help="on the disk to be tried")
     arguments = parser.parse_args()
 
-    with tempfile.TemporaryDirectory(prefix="ceiling_", dir=arguments.folder) as folder, \
-            Cluster(f"{arguments.build}/kvserver/kvserver", folder) as cluster:
-        port = cluster.http[cluster.state()["leader"]]
+    binary = f"{arguments.build}/kvserver/kvserver"
+    with LoadedCluster.running(binary, parent=arguments.folder) as cluster:
+        leader = cluster.leader()
+        port = leader.port
         wrk(port, ("PUT", 1000, ""), 64, 3)  # The keys that are read.
         if not arguments.profile:
             print("load        connections kvserver/s  CPU us   bare/s  CPU us  share")
@@ -103,8 +103,8 @@ def main():
                     with sampled(f"{name}, {connections} connections", cluster.roles):
                         wrk(port, load, connections, 5)
             else:
-                with bare_server(arguments.build, reply_to(port, load)) as bare:
-                    compare(name, (port, cluster.processes.values()), bare, arguments.rounds)
+                with bare_server(arguments.build, reply_to(leader, load)) as bare:
+                    compare(name, (port, cluster.processes().values()), bare, arguments.rounds)
 
 
 if __name__ == "__main__":

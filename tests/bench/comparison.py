@@ -8,37 +8,29 @@ of their highest rate, before and during a comparison. Each second has its p99; 
 median and the highest.
 """
 import argparse
-import json
 import math
 import os
 import shutil
-import statistics
-import tempfile
 import time
-import urllib.request
 from itertools import islice
 
-from cluster import Cluster
-from large_state import VALUE_BYTES, p99_of
+from large_state import VALUE_BYTES, p99_of, quarter_of_highest_rate
+from loaded import LoadedCluster
 
 
-def compare(cluster: Cluster) -> str:
+def compare(cluster: LoadedCluster) -> str:
     """The verdict."""
-    url = f"http://127.0.0.1:{cluster.http[1]}/v1/cluster/compare?timeout=5m"
-    with urllib.request.urlopen(url, data=b"") as response:
-        result = json.load(response)
+    result = cluster.nodes[0].ask("POST", "/v1/cluster/compare?timeout=5m", timeout=None).json()
     if result["differing"]:
         kept = shutil.copytree(cluster.folder, f"{cluster.folder}-kept")
         raise SystemExit(f"the replicas differ: {result}; logs and data are in {kept}")
     return str(result["verdict"])
 
 
-def measure(store: str, cluster: Cluster, binary: str, megabytes: int) -> None:
+def measure(store: str, cluster: LoadedCluster, binary: str, megabytes: int) -> None:
     load = {"connections": 64, "value_bytes": VALUE_BYTES, "keys": 1000}
     cluster.fill(megabytes * 1_000_000 // VALUE_BYTES, VALUE_BYTES)
-    with cluster.loading(binary, **load) as seconds:
-        quarter = int(statistics.mean(second["rate"] for second in islice(seconds, 5)) / 4)
-    time.sleep(5)  # The disk is still busy with that.
+    quarter = quarter_of_highest_rate(cluster, binary, load)
     with cluster.loading(binary, rate=quarter, **load) as seconds:
         before = list(islice(seconds, 15))
         begun = time.monotonic()
@@ -58,10 +50,8 @@ def main() -> None:
     args = parser.parse_args()
     print("store     verdict     took   writes/s  failed    p99 before     meanwhile")
     for store in ("memory", "rocksdb"):
-        with tempfile.TemporaryDirectory(prefix="comparison_") as folder:
-            flags = [f"--store={store}", "--max-data=0"]
-            with Cluster(args.kvserver, folder, flags=flags) as cluster:
-                measure(store, cluster, args.kvserver, args.megabytes)
+        with LoadedCluster.running(args.kvserver, [f"--store={store}", "--max-data=0"]) as cluster:
+            measure(store, cluster, args.kvserver, args.megabytes)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,6 @@ import argparse
 import base64
 import collections
 import contextlib
-import functools
 import http.client
 import json
 import re
@@ -22,104 +21,52 @@ import shutil
 import signal
 import threading
 import time
-from pathlib import Path
+from collections.abc import Callable
+from typing import NamedTuple
 
 import peers
-from cluster import free_ports
-from links import Links, Shape
+from rig.checks import BROKEN_CONNECTION
+from rig.network import LINKS, Network
 
-NODES = (0, 1, 2)
 CLIENTS = 8
 VALUE = b"v" * 100
 ENOUGH = 0.7
-SHAPES = {"8 Mbit/s": Shape(bytes_per_second=1e6), "140 ms": Shape(delay=0.07)}
-DISK, HANG = "syncs of 200 ms", "stopped process"
+DISK, HANG, NARROW, FAR = "syncs of 200 ms", "stopped process", "8 Mbit/s", "140 ms"
 CASES = [(DISK, "leader"), (DISK, "follower"), (HANG, "leader"), (HANG, "follower"),
-         *((shape, where) for where in ("follower", "all") for shape in SHAPES)]
+         *((shape, where) for where in ("follower", "all") for shape in (NARROW, FAR))]
 
 
-class System:
-    """Three processes. The others reach a node only through its relay."""
-
-    name = ""
-
-    def __init__(self, running: peers.Running, links: Links) -> None:
-        self.running, self.links = running, links
-        ports = list(free_ports(6))
-        self.client_ports, self.peer_ports = ports[:3], ports[3:]
-        self.fronts = [links.relay(node, self.peer_ports[node]) for node in NODES]
-
-    def state(self, node: int) -> tuple[bool, int]:
-        """Whether the node leads, and its term."""
-        raise NotImplementedError
-
-    def write(self, key: str) -> tuple[str, str, bytes]:
-        """The method, target and body of a write."""
-        raise NotImplementedError
-
-    def leader(self) -> int:
-        self.running.wait_until("one leads", lambda: any(self.state(node)[0] for node in NODES))
-        return max(NODES, key=self.state)
-
-    def switches(self, node: int) -> Path:
-        return self.running.folder / f"switches-{node}"
+class System(NamedTuple):
+    name: str
+    state: Callable[[int], tuple[bool, int]]  # Whether the node on a port leads, and its term.
+    write: Callable[[str], tuple[str, str, bytes]]  # The method, target and body for a key.
 
 
-class Kvserver(System):
-    name = "kvserver"
-
-    def start(self, binary: Path, shim: Path) -> None:
-        for node, port in enumerate(self.client_ports):
-            self.switches(node).mkdir()
-            self.running.spawn(
-                "env", f"LD_PRELOAD={shim}", f"SYNC_SHIM_FOLDER={self.switches(node)}", binary,
-                f"--node={node + 1}", f"--data={node}", f"--http=127.0.0.1:{port}",
-                f"--raft=127.0.0.1:{self.peer_ports[node]}",
-                f"--advertise-raft=127.0.0.1:{self.fronts[node]}",
-                f"--join=127.0.0.1:{self.client_ports[0]}" if node else "--bootstrap")
-            self.running.wait_until("it is ready", functools.partial(peers.fetch, port, "/readyz"))
-
-    def state(self, node: int) -> tuple[bool, int]:
-        status = json.loads(peers.fetch(self.client_ports[node], "/v1/status"))
-        return status["role"] == "leader", status["term"]
-
-    def write(self, key: str) -> tuple[str, str, bytes]:
-        return "PUT", f"/v1/kv/{key}", VALUE
+def kvserver_state(port: int) -> tuple[bool, int]:
+    status = json.loads(peers.fetch(port, "/v1/status"))
+    return status["role"] == "leader", status["term"]
 
 
-class Etcd(System):
-    name = "etcd"
+def etcd_write(key: str) -> tuple[str, str, bytes]:
+    body = {"key": base64.b64encode(key.encode()).decode(),
+            "value": base64.b64encode(VALUE).decode()}
+    return "POST", "/v3/kv/put", json.dumps(body).encode()
 
-    def start(self) -> None:
-        members = ",".join(f"n{node}=http://127.0.0.1:{self.fronts[node]}" for node in NODES)
-        for node, port in enumerate(self.client_ports):
-            self.running.spawn(
-                "etcd", f"--name=n{node}", f"--initial-cluster={members}", "--log-level=error",
-                f"--listen-client-urls=http://127.0.0.1:{port}",
-                f"--advertise-client-urls=http://127.0.0.1:{port}",
-                f"--listen-peer-urls=http://127.0.0.1:{self.peer_ports[node]}",
-                f"--initial-advertise-peer-urls=http://127.0.0.1:{self.fronts[node]}")
 
-    def state(self, node: int) -> tuple[bool, int]:
-        status = json.loads(peers.fetch(self.client_ports[node], "/v3/maintenance/status", b"{}"))
-        return status.get("leader") == status["header"]["member_id"], int(status["raftTerm"])
-
-    def write(self, key: str) -> tuple[str, str, bytes]:
-        body = {"key": base64.b64encode(key.encode()).decode(),
-                "value": base64.b64encode(VALUE).decode()}
-        return "POST", "/v3/kv/put", json.dumps(body).encode()
+KVSERVER = System("kvserver", kvserver_state, lambda key: ("PUT", f"/v1/kv/{key}", VALUE))
+ETCD = System("etcd", peers.etcd_state, etcd_write)
 
 
 class Load:
     """Clients that each write again as soon as they have an answer."""
 
-    def __init__(self, system: System, nodes: list[int], seconds: int) -> None:
+    def __init__(self, system: System, ports: list[int], seconds: int) -> None:
         self.begun = time.monotonic()
         self.end = self.begun + seconds
         self.answers: list[tuple[int, bool]] = []  # The second, and whether it was a success.
         self.threads = [
             threading.Thread(target=self.run, daemon=True, args=(
-                system.client_ports[nodes[client % len(nodes)]], system.write(f"key{client}")))
+                ports[client % len(ports)], system.write(f"key{client}")))
             for client in range(CLIENTS)]
         for thread in self.threads:
             thread.start()
@@ -132,7 +79,7 @@ class Load:
                     reply = link.getresponse()
                     reply.read()
                     succeeded = reply.status < 300
-                except (OSError, http.client.HTTPException):
+                except BROKEN_CONNECTION:
                     link.close()
                     succeeded = False
                 self.answers.append((int(time.monotonic() - self.begun), succeeded))
@@ -148,26 +95,31 @@ class Load:
         return [successes[second] for second in range(round(self.end - self.begun))], failures
 
 
-def degrade(system: System, fault: str, victims: list[int]) -> None:
-    for node in victims:
-        if fault == DISK:
-            (system.switches(node) / "crawl").touch()
-        elif fault == HANG:
-            system.running.processes[node].send_signal(signal.SIGSTOP)
-        else:
-            system.links.shape(node, SHAPES[fault])
+def degrade(running: peers.Running, network: Network, fault: str, victim: int) -> None:
+    """`victim` is the index of a node."""
+    links = [link for link in LINKS if victim + 1 in link]
+    if fault == DISK:
+        (running.nodes[victim].switches / "crawl").touch()
+    elif fault == HANG:
+        running.nodes[victim].process.send_signal(signal.SIGSTOP)
+    elif fault == NARROW:
+        network.rates.update(dict.fromkeys(links, 1e6))
+    else:
+        network.latencies.update(dict.fromkeys(links, 0.07))
 
 
-def measure(system: System, fault: str, where: str, seconds: int) -> str:
-    leader = system.leader()
-    victims = {"leader": [leader], "follower": [(leader + 1) % 3], "all": list(NODES)}[where]
-    others = [node for node in NODES if node not in victims] or list(NODES)
+def measure(system: System, running: peers.Running, network: Network, fault: str, where: str,
+            seconds: int) -> str:
+    leader = running.ports.index(running.port)
+    victims = {"leader": [leader], "follower": [(leader + 1) % 3], "all": [0, 1, 2]}[where]
+    others = [port for at, port in enumerate(running.ports) if at not in victims] or running.ports
     rates, _ = Load(system, others, 4).finish()
     before = sum(rates[1:]) / 3  # The first second warms up.
     term = system.state(others[0])[1]
-    degrade(system, fault, victims)
+    for victim in victims:
+        degrade(running, network, fault, victim)
     rates, failures = Load(system, others, seconds).finish()
-    terms = max(system.state(node)[1] for node in others) - term
+    terms = max(system.state(port)[1] for port in others) - term
     back = max((at + 1 for at, rate in enumerate(rates) if rate < ENOUGH * before), default=0)
     return (f"| {fault} | {where} | {system.name} | {before:.0f} "
             f"| {sum(rates[-3:]) / 3 / before:.0%} | {f'{back} s' if back < seconds else 'never'} "
@@ -177,8 +129,8 @@ def measure(system: System, fault: str, where: str, seconds: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("kvserver", type=Path)
-    parser.add_argument("shim", type=Path, help="the library of tests/system/slow_sync_shim.cpp")
+    parser.add_argument("kvserver")
+    parser.add_argument("shim", help="the library of tests/system/slow_sync_shim.cpp")
     parser.add_argument("--seconds", type=int, default=15, help="of load after the fault")
     parser.add_argument("--only", default="", metavar="REGEX", help="such as 'syncs.*leader'")
     options = parser.parse_args()
@@ -189,15 +141,12 @@ def main() -> None:
     for fault, where in CASES:
         if not re.search(options.only, f"{fault} {where}"):
             continue
-        with peers.empty_cluster() as running, Links(running.processes) as links:
-            kvserver = Kvserver(running, links)
-            kvserver.start(options.kvserver.resolve(), options.shim.resolve())
-            print(measure(kvserver, fault, where, options.seconds), flush=True)
+        network = Network()
+        with peers.kvserver(options.kvserver, shims=[options.shim], network=network) as running:
+            print(measure(KVSERVER, running, network, fault, where, options.seconds), flush=True)
         if fault != DISK and shutil.which("etcd"):
-            with peers.empty_cluster() as running, Links(running.processes) as links:
-                etcd = Etcd(running, links)
-                etcd.start()
-                print(measure(etcd, fault, where, options.seconds), flush=True)
+            with contextlib.closing(Network()) as network, peers.etcd((), network) as running:
+                print(measure(ETCD, running, network, fault, where, options.seconds), flush=True)
 
 
 if __name__ == "__main__":

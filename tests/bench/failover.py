@@ -9,21 +9,17 @@ Three nodes on this machine. Two of them get 500 writes a second while the third
 import argparse
 import os
 import statistics
-import tempfile
 import threading
 
-from cluster import Cluster
+from loaded import LoadedCluster
 
 
 def pause_of(binary, bench):
     """In milliseconds."""
-    with tempfile.TemporaryDirectory(prefix="failover_") as folder:
-        with Cluster(binary, folder) as cluster:
-            leader = cluster.state()["leader"]
-            killer = threading.Timer(2.5, lambda: cluster.kill(leader))
-            killer.start()
-            others = [node for node in cluster.http if node != leader]
-            return cluster.load(bench, nodes=others, rate=500, seconds=3)["gap"]
+    with LoadedCluster.running(binary) as cluster:
+        leader = cluster.leader()
+        threading.Timer(2.5, lambda: leader.stop(kill=True)).start()
+        return cluster.load(bench, nodes=cluster.others(leader), rate=500, seconds=3)["gap"]
 
 
 def main():

@@ -11,9 +11,8 @@ printed, too.
 import argparse
 import math
 import subprocess
-import tempfile
 
-from cluster import Cluster
+from loaded import LoadedCluster
 
 SECONDS = 4
 
@@ -21,19 +20,17 @@ SECONDS = 4
 def write_rate(build, nodes=3, **load):
     load = {"connections": 64, "seconds": SECONDS, **load}
     server = f"{build}/kvserver/kvserver"
-    with tempfile.TemporaryDirectory(prefix="growth_") as folder:
-        with Cluster(server, folder, nodes) as cluster:
-            cluster.load(server, **{**load, "seconds": 1})  # Connections and memory are there then.
-            return cluster.load(server, **load)["rate"]
+    with LoadedCluster.running(server, size=nodes) as cluster:
+        cluster.load(server, **{**load, "seconds": 1})  # Connections and memory are there then.
+        return cluster.load(server, **load)["rate"]
 
 
 def memory(build, keys, store):
     """MiB of a node that holds so many keys of 11 bytes with values of 100."""
-    with tempfile.TemporaryDirectory(prefix="growth_") as folder:
-        with Cluster(f"{build}/kvserver/kvserver", folder, 1,
-                     [f"--store={store}", "--max-data=0"]) as cluster:
-            cluster.fill(keys, 100)
-            return cluster.memory_mib()
+    flags = [f"--store={store}", "--max-data=0"]
+    with LoadedCluster.running(f"{build}/kvserver/kvserver", flags, size=1) as cluster:
+        cluster.fill(keys, 100)
+        return cluster.memory_mib()
 
 
 def command_rate(build, groups):

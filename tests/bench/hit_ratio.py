@@ -17,14 +17,12 @@ import argparse
 import collections
 import gzip
 import heapq
-import http.client
 import json
 import os
 import random
 import struct
-import tempfile
 
-import cluster
+from loaded import LoadedCluster
 
 OVERHEAD = 2 * (128 + 9)  # What --max-data counts for a key with a ttl, beside its value.
 MIXED_SIZES = [100 << doublings for doublings in range(9)]
@@ -88,9 +86,9 @@ def optimum_hits(trace: list[int], room: int) -> float:
     return hits / len(trace)
 
 
-def replay(trace: list[int], sizes: Sizes, ports: list[int]) -> tuple[list[int], int]:
+def replay(trace: list[int], sizes: Sizes, cluster: LoadedCluster) -> tuple[list[int], int]:
     """The requests that were hits, and the number of keys that the cluster holds at the end."""
-    nodes = [http.client.HTTPConnection("127.0.0.1", port, timeout=30) for port in ports]
+    nodes = [node.connect(30) for node in cluster.nodes]
 
     def ask(turn: int, method: str, target: str, body: bytes | None = None) -> tuple[int, bytes]:
         node = nodes[turn % len(nodes)]
@@ -135,10 +133,8 @@ def main() -> None:
         of_bytes = sum(sizes[key] for key in hits) / sum(sizes[key] for key in trace)
         return f"{len(hits) / len(trace):.1%}" + (f" ({of_bytes:.1%} of bytes)" * args.mixed)
 
-    flags = [f"--max-data={limit}", *args.flags]
-    with tempfile.TemporaryDirectory() as folder:
-        with cluster.Cluster(args.kvserver, folder, flags=flags) as nodes:
-            ours, held = replay(trace, sizes, list(nodes.http.values()))
+    with LoadedCluster.running(args.kvserver, [f"--max-data={limit}", *args.flags]) as cluster:
+        ours, held = replay(trace, sizes, cluster)
     optimum = "" if args.mixed else f", optimum {optimum_hits(trace, args.keys):.1%}"
     print(f"kvserver {ratio(ours)} with {held} keys at the end; with {limit} bytes: "
           f"FIFO {ratio(queue_hits(trace, sizes, limit, renews=False))}, "

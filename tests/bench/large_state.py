@@ -16,11 +16,11 @@ import glob
 import math
 import os
 import statistics
-import tempfile
 import time
 from itertools import islice
 
-from cluster import Cluster
+from loaded import LoadedCluster
+from rig.node import wait_ready
 from sampling import sampled
 
 VALUE_BYTES = 2048
@@ -49,25 +49,25 @@ def transfer_rate(folder, joining):
 def profile(arguments, title, cluster, node):
     if not arguments.profile:
         return contextlib.nullcontext()
-    return sampled(title, lambda: {**cluster.roles(), cluster.processes[node].pid: "that node"})
+    return sampled(title, lambda: {**cluster.roles(), cluster.processes()[node].pid: "that node"})
 
 
 def restart(cluster, arguments):
     """Seconds until a killed node is ready."""
     with cluster.loading(arguments.binary, connections=16, value_bytes=VALUE_BYTES) as seconds:
         next(seconds)
-        cluster.kill(3)
+        cluster.nodes[2].stop(kill=True)
         next(seconds)
     with profile(arguments, "a restart", cluster, 3):
-        return seconds_of(lambda: cluster.start(3))
+        return seconds_of(lambda: wait_ready([cluster.nodes[2].start()]))
 
 
 def join(cluster, arguments):
     """Seconds until a new node is ready, and the rate of the transfer."""
     with profile(arguments, "a node joins", cluster, 4), \
             concurrent.futures.ThreadPoolExecutor() as beside:
-        new = beside.submit(seconds_of, lambda: cluster.add(4))
-        rate = transfer_rate(f"{cluster.folder}/4/snapshots", new)
+        new = beside.submit(seconds_of, cluster.grow)
+        rate = transfer_rate(f"{cluster.folder}/node-4/snapshots", new)
         return new.result(), rate
 
 
@@ -76,14 +76,19 @@ def p99_of(seconds):
     return f"{statistics.median(each):5.0f} {max(each):4.0f} ms"
 
 
+def quarter_of_highest_rate(cluster, binary, load):
+    with cluster.loading(binary, **load) as seconds:
+        quarter = int(statistics.mean(second["rate"] for second in islice(seconds, 5)) / 4)
+    time.sleep(5)  # The disk is still busy with that.
+    return quarter
+
+
 def measure(store, cluster, arguments):
     load = {"connections": arguments.clients, "value_bytes": VALUE_BYTES}
     keys = arguments.megabytes * 1_000_000 // VALUE_BYTES
     filled = seconds_of(lambda: cluster.fill(keys, VALUE_BYTES))
     back = " ".join(f"{restart(cluster, arguments):4.2f}" for _ in range(3))
-    with cluster.loading(arguments.binary, **load) as seconds:
-        quarter = int(statistics.mean(second["rate"] for second in islice(seconds, 5)) / 4)
-    time.sleep(5)  # The disk is still busy with that.
+    quarter = quarter_of_highest_rate(cluster, arguments.binary, load)
     with cluster.loading(arguments.binary, rate=quarter, **load) as seconds:
         before = list(islice(seconds, 10))
         new, transfer = join(cluster, arguments)
@@ -107,10 +112,9 @@ def main():
     print("store     filled in   back after a kill   new node   MB/s   writes/s  failed    "
           "p99 before     meanwhile   MiB a node")
     for store in ("memory", "rocksdb"):
-        with tempfile.TemporaryDirectory(prefix="large_", dir=arguments.folder) as folder:
-            with Cluster(arguments.binary, folder,
-                         flags=[f"--store={store}", "--max-data=0"]) as cluster:
-                measure(store, cluster, arguments)
+        flags = [f"--store={store}", "--max-data=0"]
+        with LoadedCluster.running(arguments.binary, flags, parent=arguments.folder) as cluster:
+            measure(store, cluster, arguments)
 
 
 if __name__ == "__main__":

@@ -6,14 +6,12 @@
 Three nodes on this machine under 2,000 writes a second, both stores. Times in milliseconds.
 """
 import argparse
-import json
 import os
-import tempfile
-import threading
 import time
-import urllib.request
 
-from cluster import Cluster
+from loaded import LoadedCluster
+from rig.network import in_background
+from rig.node import wait_ready
 
 LOAD = dict(rate=2000, connections=64)
 
@@ -29,25 +27,22 @@ def expire(cluster, keys):
 def evict(cluster, keys):
     cluster.fill(keys, 1, lambda: 3600)
     yield
-    cluster.flags = [*cluster.flags, "--max-data=10MiB"]
-    for node in (1, 2, 3):
-        cluster.kill(node)
-        cluster.start(node)
+    for node in cluster.nodes:
+        node.stop(kill=True)
+        wait_ready([node.start("--max-data=10MiB")])
     yield
 
 
 def delete(cluster, keys):
     cluster.fill(keys, 1)
     yield
-    leader = cluster.http[cluster.state()["leader"]]
-    request = urllib.request.Request(f"http://127.0.0.1:{leader}/v1/kv?prefix=key&timeout=60s",
-                                     method="DELETE")
-    threading.Thread(target=urllib.request.urlopen, args=(request,), daemon=True).start()
+    in_background(remove_all, cluster.leader())
     yield
 
 
-def keys_left(cluster):
-    return json.loads(cluster.get(1, "/v1/status"))["keys"]
+def remove_all(leader):
+    reply = leader.ask("DELETE", "/v1/kv?prefix=key&timeout=60s", timeout=None)
+    assert reply.status < 300, reply
 
 
 def main():
@@ -64,17 +59,17 @@ def main():
     print("store    keys        p50    p99    max   meanwhile    p99    max   left")
     for store in arguments.store:
         for way in map(globals().get, arguments.way):
-            with tempfile.TemporaryDirectory(prefix="removal_", dir=arguments.folder) as folder:
-                with Cluster(arguments.binary, folder, flags=[f"--store={store}"]) as cluster:
-                    steps = way(cluster, arguments.keys)
-                    next(steps)
-                    before = cluster.load(arguments.binary, seconds=arguments.seconds, **LOAD)
-                    next(steps)
-                    during = cluster.load(arguments.binary, seconds=arguments.seconds, **LOAD)
-                    print(f"{store:8} {way.__name__:8}"
-                          f"{before['p50']:7.1f}{before['p99']:7.1f}{before['max']:7.1f}"
-                          f"{during['p50']:12.1f}{during['p99']:7.1f}{during['max']:7.1f}"
-                          f"{keys_left(cluster):9}", flush=True)
+            flags = [f"--store={store}"]
+            with LoadedCluster.running(arguments.binary, flags, parent=arguments.folder) as cluster:
+                steps = way(cluster, arguments.keys)
+                next(steps)
+                before = cluster.load(arguments.binary, seconds=arguments.seconds, **LOAD)
+                next(steps)
+                during = cluster.load(arguments.binary, seconds=arguments.seconds, **LOAD)
+                print(f"{store:8} {way.__name__:8}"
+                      f"{before['p50']:7.1f}{before['p99']:7.1f}{before['max']:7.1f}"
+                      f"{during['p50']:12.1f}{during['p99']:7.1f}{during['max']:7.1f}"
+                      f"{cluster.nodes[0].status()['keys']:9}", flush=True)
 
 
 if __name__ == "__main__":

@@ -7,16 +7,13 @@ import contextlib
 import dataclasses
 import os
 import re
-import ssl
 import struct
 import subprocess
-import tempfile
-import urllib.request
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from cluster import Cluster
+from loaded import LoadedCluster
+from rig.node import Node
 
 Costs = dict[str, float]
 
@@ -66,41 +63,16 @@ def number_in(text: str, pattern: str) -> float:
     return float(found[1])
 
 
-class MeasuredCluster(Cluster):
-    """`in_front` maps a node's Raft port to the port that the others are to dial."""
-
-    def __init__(self, binary: str, folder: str, nodes: int, flags: Sequence[str], tls: bool,
-                 in_front: Callable[[int], int] | None) -> None:
-        self.in_front = in_front
-        self.trust: ssl.SSLContext | None = None
+class MeasuredCluster(LoadedCluster):
+    def add(self) -> Node:
+        node = super().add()
         if library := os.environ.get("COUNT_SO"):
-            self.environment = {**os.environ, "LD_PRELOAD": library, "COUNTS": folder}
-        super().__init__(binary, folder, nodes, [*flags, *(self.certify(folder) if tls else ())])
+            node.variables.update(LD_PRELOAD=os.path.abspath(library), COUNTS=str(self.folder))
+        return node
 
-    def certify(self, folder: str) -> list[str]:
-        certificate, key = f"{folder}/node.pem", f"{folder}/node.key"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-days", "2", "-subj", "/CN=bench",
-                        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out",
-                        certificate], check=True, capture_output=True)
-        self.trust = ssl.create_default_context(cafile=certificate)
-        return [f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}"]
-
-    def start(self, node: int, *begin: str) -> None:
-        if self.in_front:
-            begin += (f"--advertise-raft=127.0.0.1:{self.in_front(self.raft[node])}",)
-        super().start(node, *begin)
-
-    def url(self, node: int) -> str:
-        return f"{'https' if self.trust else 'http'}://127.0.0.1:{self.http[node]}"
-
-    def get(self, node: int, path: str) -> bytes:
-        with urllib.request.urlopen(self.url(node) + path, timeout=5, context=self.trust) as reply:
-            return bytes(reply.read())
-
-    def used(self, node: int) -> Costs:
+    def used(self, node: Node) -> Costs:
         """What a node has used so far. Its first thread runs the strand."""
-        pid = self.processes[node].pid
+        pid = node.process.pid
         used: Costs = defaultdict(float)
         for task in Path(f"/proc/{pid}/task").iterdir():
             with contextlib.suppress(OSError):
@@ -119,34 +91,27 @@ class MeasuredCluster(Cluster):
     def measure(self, method: str, connections: int, *, seconds: int = 2, value_bytes: int = 128,
                 keys: int = 1000, depth: int = 1, on_follower: bool = False) -> Result:
         """Sends `depth` requests at a time on each connection. A GET needs an earlier PUT."""
-        leader = self.state()["leader"]
-        target = leader % len(self.processes) + 1 if on_follower else leader
+        leader = self.leader()
+        target = self.nodes[leader.number % len(self.nodes)] if on_follower else leader
+        scheme = "https" if any(flag.startswith("--tls-cert") for flag in self.flags) else "http"
         body = f"string.rep('v', {value_bytes})" if method == "PUT" else "nil"
         script = Path(self.folder, "load.lua")
         script.write_text(SCRIPT.format(method=method, keys=keys, depth=depth, body=body))
-        before = {node: self.used(node) for node in self.processes}
+        before = {node: self.used(node) for node in self.nodes}
         report = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "-s",
-                                          str(script), self.url(target)], text=True)
-        after = {node: self.used(node) for node in self.processes}
+                                          str(script), f"{scheme}://{target.http}"], text=True)
+        after = {node: self.used(node) for node in self.nodes}
         count = number_in(report, r"(\d+) requests in")
-        if not count or "Non-2xx" in report or self.state()["leader"] != leader:
+        if not count or "Non-2xx" in report or self.leader() is not leader:
             raise SystemExit("requests have failed, or the leader has changed:\n" + report)
 
-        def per_request(*nodes: int) -> Costs:
+        def per_request(*nodes: Node) -> Costs:
             return {name: sum(after[node][name] - before[node][name] for node in nodes) / count
                     for name in after[target]}
 
         return Result(number_in(report, r"Requests/sec: +([\d.]+)"),
                       number_in(report, r"median (\S+)") / 1000,
-                      per_request(target), per_request(*self.processes))
-
-
-@contextlib.contextmanager
-def measured_cluster(binary: str, *, nodes: int = 3, flags: Sequence[str] = (), tls: bool = False,
-                     in_front: Callable[[int], int] | None = None) -> Iterator[MeasuredCluster]:
-    with tempfile.TemporaryDirectory() as folder:
-        with MeasuredCluster(binary, folder, nodes, flags, tls, in_front) as cluster:
-            yield cluster
+                      per_request(target), per_request(*self.nodes))
 
 
 def reported(name: str, result: Result) -> Result:

@@ -8,44 +8,39 @@ import os
 import re
 import shutil
 import subprocess
-import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import cluster
+from loaded import LoadedCluster
+from rig.checks import wait_for
+from rig.network import Network
+from rig.ports import take_ports
+from rig.process import Process, scratch
 
 GO_PACKAGES = Path("/usr/share/gocode")
 
 
 @dataclass
 class Running:
-    """A cluster whose leader listens on `port`."""
+    """A cluster whose leader listens on `port`. Clients reach its nodes on `ports`."""
 
     folder: Path
     port: int = 0
-    processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    nodes: list[Process] = field(default_factory=list)
+    ports: list[int] = field(default_factory=list)
 
     @property
     def url(self) -> str:
         return f"http://127.0.0.1:{self.port}"
 
     def spawn(self, *command: str | Path) -> None:
-        with open(self.folder / "log", "ab") as log:
-            self.processes.append(
-                subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log))
+        self.nodes.append(Process(self.folder, f"peer-{len(self.nodes) + 1}").launch(command))
 
     def wait_until(self, what: str, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + 30
-        while time.monotonic() < end:
-            with contextlib.suppress(OSError, subprocess.CalledProcessError):
-                if condition():
-                    return
-            time.sleep(0.1)
-        log = (self.folder / "log").read_text()[-1000:]
-        raise SystemExit(f"gave up waiting until {what}:\n{log}")
+        wait_for(self.nodes, condition, what, 30)
 
 
 def output(*command: str | Path) -> str:
@@ -71,50 +66,39 @@ def fetch(port: int, target: str, body: bytes | None = None) -> bytes:
         return bytes(response.read())
 
 
-def three_port_pairs() -> list[tuple[int, int]]:
-    ports = list(cluster.free_ports(6))
-    return list(zip(ports[:3], ports[3:]))
+@contextlib.contextmanager
+def kvserver(binary: str, flags: Sequence[str] = (), **options: object) -> Iterator[Running]:
+    with LoadedCluster.running(binary, flags, parent=".", **options) as cluster:
+        nodes = cluster.nodes
+        yield Running(cluster.folder, cluster.leader().port, nodes, [node.port for node in nodes])
+
+
+def etcd_state(port: int) -> tuple[bool, int]:
+    """Whether the node leads, and its term."""
+    status = json.loads(fetch(port, "/v3/maintenance/status", b"{}"))
+    return status.get("leader") == status["header"]["member_id"], int(status.get("raftTerm", 0))
 
 
 @contextlib.contextmanager
-def empty_cluster() -> Iterator[Running]:
-    with tempfile.TemporaryDirectory(prefix="bench-", dir=os.getcwd()) as folder:
-        running = Running(Path(folder))
-        try:
-            yield running
-        finally:
-            for process in running.processes:
-                process.kill()
-                process.wait()
-
-
-@contextlib.contextmanager
-def kvserver(binary: str, flags: Sequence[str] = ()) -> Iterator[Running]:
-    with empty_cluster() as running, cluster.Cluster(binary, running.folder, flags=flags) as nodes:
-        running.port = nodes.http[nodes.state()["leader"]]
-        running.processes = list(nodes.processes.values())
-        yield running
-
-
-@contextlib.contextmanager
-def etcd() -> Iterator[Running]:
-    ports = three_port_pairs()
-    members = ",".join(f"n{peer}=http://127.0.0.1:{peer}" for _, peer in ports)
-
-    def leads(port: int) -> bool:
-        status = json.loads(fetch(port, "/v3/maintenance/status", b"{}"))
-        return bool(status.get("leader") == status["header"]["member_id"])
-
-    with empty_cluster() as running:
-        for client, peer in ports:
-            client_url, peer_url = f"http://127.0.0.1:{client}", f"http://127.0.0.1:{peer}"
+def etcd(flags: Sequence[str] = ("--enable-v2",),
+         network: Network | None = None) -> Iterator[Running]:
+    with scratch(".") as folder:
+        running = Running(folder, ports=take_ports(3))
+        fronts = peers = take_ports(3)
+        if network:
+            network.strangers = running.nodes
+            fronts = [network.add_proxy(number, peer) for number, peer in enumerate(peers, 1)]
+        members = ",".join(f"n{front}=http://127.0.0.1:{front}" for front in fronts)
+        for client, peer, front in zip(running.ports, peers, fronts):
             running.spawn(
-                "etcd", f"--name=n{peer}", f"--initial-cluster={members}", "--enable-v2",
-                f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}",
-                f"--listen-peer-urls={peer_url}", f"--initial-advertise-peer-urls={peer_url}",
-                "--log-level=error")
-        running.wait_until("etcd has a leader", lambda: sum(leads(p) for p, _ in ports) == 1)
-        running.port = next(client for client, _ in ports if leads(client))
+                "etcd", f"--name=n{front}", f"--initial-cluster={members}", "--log-level=error",
+                f"--listen-client-urls=http://127.0.0.1:{client}",
+                f"--advertise-client-urls=http://127.0.0.1:{client}",
+                f"--listen-peer-urls=http://127.0.0.1:{peer}",
+                f"--initial-advertise-peer-urls=http://127.0.0.1:{front}", *flags)
+        running.wait_until("etcd has a leader",
+                           lambda: sum(etcd_state(port)[0] for port in running.ports) == 1)
+        running.port = max(running.ports, key=etcd_state)
         yield running
 
 
@@ -125,12 +109,12 @@ def can_build_minikv() -> bool:
 
 @contextlib.contextmanager
 def minikv() -> Iterator[Running]:
-    with empty_cluster() as running:
-        binary = running.folder / "minikv"
+    with scratch(".") as folder:
+        running, binary = Running(folder), folder / "minikv"
         subprocess.run(["go", "build", "-o", binary, "."], cwd=Path(__file__).with_name("minikv"),
                        env={**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_PACKAGES)},
                        check=True)
-        ports = three_port_pairs()
+        ports = [take_ports(2) for _ in range(3)]
         running.port = ports[0][0]
         for node, (http, raft) in enumerate(ports, 1):
             running.spawn(binary, f"--node={node}", f"--http=127.0.0.1:{http}",
@@ -144,9 +128,9 @@ def minikv() -> Iterator[Running]:
 @contextlib.contextmanager
 def valkey(programs: Path) -> Iterator[Running]:
     """A primary and two replicas, which all sync every write."""
-    with empty_cluster() as running:
-        ports = list(cluster.free_ports(3))
-        running.port = ports[0]
+    with scratch(".") as folder:
+        ports = take_ports(3)
+        running = Running(folder, ports[0])
         for port in ports:
             (running.folder / str(port)).mkdir()
             role = [] if port == running.port else ["--replicaof", "127.0.0.1", str(running.port)]
@@ -154,6 +138,7 @@ def valkey(programs: Path) -> Iterator[Running]:
                           "--dir", str(port), "--save", "", "--appendonly", "yes",
                           "--appendfsync", "always", "--repl-diskless-sync-delay", "0", *role)
         info = (programs / "valkey-cli", "-p", str(running.port), "info", "replication")
-        running.wait_until("Valkey has replicas", lambda: output(*info).count("state=online") == 2)
+        running.wait_until("Valkey has replicas", lambda: subprocess.run(
+            info, capture_output=True, text=True).stdout.count("state=online") == 2)
         time.sleep(1.5)  # A replica gets writes only after its first periodic acknowledgement.
         yield running

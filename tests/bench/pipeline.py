@@ -8,7 +8,7 @@ The last line has the median ratios of the rates, for writes and for linearizabl
 import argparse
 import statistics
 
-from measure import measured_cluster, reported
+from measure import MeasuredCluster, reported
 
 
 def main() -> None:
@@ -19,7 +19,7 @@ def main() -> None:
     parser.add_argument("--follower", action="store_true", help="load a follower")
     options = parser.parse_args()
     ratios: dict[str, list[float]] = {"PUT": [], "GET": []}
-    with measured_cluster(options.kvserver) as cluster:
+    with MeasuredCluster.running(options.kvserver) as cluster:
         for _ in range(options.rounds):
             for method, seen in ratios.items():
                 apart = reported(f"{method}, 64 connections",

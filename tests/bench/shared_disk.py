@@ -16,31 +16,29 @@ meanwhile.
 import argparse
 import os
 import sys
-import tempfile
 import time
 
-from cluster import Cluster
+from loaded import LoadedCluster
 
 
 def measure(binary, arguments):
     # The disk is still freeing what the last cluster has left.
     os.sync()
     time.sleep(5)
-    with tempfile.TemporaryDirectory(prefix="shared_disk_", dir=arguments.folder) as folder:
-        with Cluster(binary, folder, flags=arguments.flags) as cluster:
-            before = cluster.state()["term"]
-            if arguments.down:
-                cluster.kill(3)
-            result = cluster.load(
-                arguments.binaries[0], rate=arguments.rate, connections=arguments.clients,
-                seconds=arguments.seconds, value_bytes=arguments.value_bytes, keys=arguments.keys,
-                mixed_sizes=arguments.mixed_sizes)
-            result["memory"] = cluster.memory_mib()
-            result["elections"] = cluster.state()["term"] - before
-            if arguments.logs:
-                for node in cluster.http:
-                    sys.stderr.write(open(cluster.log(node)).read())
-            return result
+    with LoadedCluster.running(binary, arguments.flags, parent=arguments.folder) as cluster:
+        before = cluster.state()["term"]
+        if arguments.down:
+            cluster.nodes[2].stop(kill=True)
+        result = cluster.load(
+            arguments.binaries[0], rate=arguments.rate, connections=arguments.clients,
+            seconds=arguments.seconds, value_bytes=arguments.value_bytes, keys=arguments.keys,
+            mixed_sizes=arguments.mixed_sizes)
+        result["memory"] = cluster.memory_mib()
+        result["elections"] = cluster.state()["term"] - before
+        if arguments.logs:
+            for node in cluster.nodes:
+                sys.stderr.write(node.logged())
+        return result
 
 
 def main():

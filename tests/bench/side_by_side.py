@@ -21,8 +21,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import NamedTuple
 
-import cluster
 import peers
+from loaded import cpu_seconds
 
 LOADS = ("write", "read", "stale read")
 WRITTEN_KEYS = 100_000
@@ -103,10 +103,10 @@ def wrk(running: peers.Running, request: Request, keys: int, connections: int,
     """More than 0.1 % errors end the bench, unless the system `may_fail`."""
     script = running.folder / "load.lua"
     script.write_text(lua_script(request, keys))
-    before = cluster.cpu_seconds(running.processes)
+    before = cpu_seconds(node.process for node in running.nodes)
     report = peers.output("wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "--latency",
                           "-s", script, running.url)
-    cpu = cluster.cpu_seconds(running.processes) - before
+    cpu = cpu_seconds(node.process for node in running.nodes) - before
     answers = int(peers.find(r"(\d+) requests in", report))
     errors = int(peers.find(r"3xx responses: (\d+)", report)) if "Non-2xx" in report else 0
     rate = float(peers.find(r"Requests/sec:\s+([\d.]+)", report))

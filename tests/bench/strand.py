@@ -8,11 +8,11 @@ whole time per request against that without I/O threads.
 """
 import argparse
 
-from measure import Costs, measured_cluster, reported
+from measure import Costs, MeasuredCluster, reported
 
 
 def leader_costs(binary: str, threads: int, tls: bool) -> dict[str, Costs]:
-    with measured_cluster(binary, flags=[f"--io-threads={threads}"], tls=tls) as cluster:
+    with MeasuredCluster.running(binary, flags=[f"--io-threads={threads}"], tls=tls) as cluster:
         return {method: reported(f"{method}, {threads} I/O threads",
                                  cluster.measure(method, 256, seconds=3)).loaded
                 for method in ("PUT", "GET")}

@@ -14,10 +14,9 @@ import signal
 import socket
 import statistics
 import subprocess
-import tempfile
 import time
 
-from cluster import Cluster
+from loaded import LoadedCluster
 
 CALL = re.compile(r"^ *([\d.]+) \( *([\d.]*)(?: ms)? *\): +\S+?/(\d+) +(.*)$")
 
@@ -74,13 +73,12 @@ def main():
     parser.add_argument("--writes", type=int, default=300)
     arguments = parser.parse_args()
 
-    with tempfile.TemporaryDirectory(prefix="timeline_") as folder, \
-            Cluster(os.path.abspath(arguments.binary), folder) as cluster:
+    with LoadedCluster.running(arguments.binary) as cluster:
         leader = cluster.state()["leader"]
-        files = f"/proc/{cluster.processes[leader].pid}/fd"
+        files = f"/proc/{cluster.processes()[leader].pid}/fd"
         time.sleep(0.2)  # Earlier clients have left.
         before = set(os.listdir(files))
-        client = socket.create_connection(("127.0.0.1", cluster.http[leader]))
+        client = socket.create_connection(("127.0.0.1", cluster.nodes[leader - 1].port))
 
         def write():
             client.sendall(b"PUT /v1/kv/key HTTP/1.1\r\nHost: localhost\r\n"
@@ -88,9 +86,9 @@ def main():
             client.recv(1000)
         write()
         (connection,) = (int(file) for file in set(os.listdir(files)) - before)
-        threads = {node: threads_of(process) for node, process in cluster.processes.items()}
-        pids = ",".join(str(process.pid) for process in cluster.processes.values())
-        trace = f"{folder}/trace"
+        threads = {node: threads_of(process) for node, process in cluster.processes().items()}
+        pids = ",".join(str(process.pid) for process in cluster.processes().values())
+        trace = f"{cluster.folder}/trace"
         with subprocess.Popen(["perf", "trace", "-p", pids, "-o", trace,
                                "-e", "recvfrom,sendto,fdatasync"]) as perf:
             time.sleep(1)

@@ -10,18 +10,18 @@ line has the bytes that the leader writes to its disk for each byte of a value.
 """
 import argparse
 
-from measure import measured_cluster, reported
+from measure import MeasuredCluster, reported
 
 
 def leader_times(binary: str, nodes: int, tls: bool) -> dict[str, float]:
-    with measured_cluster(binary, nodes=nodes, tls=tls) as cluster:
+    with MeasuredCluster.running(binary, size=nodes, tls=tls) as cluster:
         return {method: reported(f"{method}, {nodes} nodes{', TLS' if tls else ''}",
                                  cluster.measure(method, 64, seconds=3, keys=200)).loaded["cpu_us"]
                 for method in ("PUT", "GET")}
 
 
 def disk_bytes_per_byte(binary: str, value_bytes: int) -> float:
-    with measured_cluster(binary) as cluster:
+    with MeasuredCluster.running(binary) as cluster:
         for _ in range(2):  # The first run lasts until the log is flushed regularly.
             result = reported(
                 "PUT", cluster.measure("PUT", 16, seconds=3, value_bytes=value_bytes, keys=100))
