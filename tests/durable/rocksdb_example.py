@@ -1,61 +1,43 @@
 """Runs libraft/examples/rocksdb_node.cpp: a killed leader, a joining node, and a kill of all."""
 import os
-import select
 import shutil
-import subprocess
 import sys
-import tempfile
-import time
+
+from rig.checks import wait_for
+from rig.ports import HOST, take_ports
+from rig.process import Console, scratch
 
 PROGRAM = os.path.abspath(sys.argv[1])
 PATIENCE = 90
-# A loopback address of this process's own, so that fixed ports collide with no other test.
-HOST = f"127.{64 + (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+ADDRESS = {number: f"{HOST}:{port}" for number, port in enumerate(take_ports(4), 1)}
 nodes = {}
 
 
 def start(number, how):
-    words = [PROGRAM, str(number), f"{HOST}:700{number}", how]
-    pipe = subprocess.PIPE
-    nodes[number] = subprocess.Popen(words, stdin=pipe, stdout=pipe, text=True)
+    nodes[number] = Console(".", f"example-{number}", PATIENCE)
+    nodes[number].start(PROGRAM, str(number), ADDRESS[number], how)
 
 
 def kill(number):
-    node = nodes.pop(number)
-    node.kill()
-    node.communicate()
+    nodes.pop(number).stop(kill=True)
 
 
-def send(number, line):
-    nodes[number].stdin.write(line + "\n")
-    nodes[number].stdin.flush()
-
-
-def receive(number):
-    ready, _, _ = select.select([nodes[number].stdout], [], [], PATIENCE)
-    assert ready, f"node {number} does not answer"
-    return nodes[number].stdout.readline().strip()
-
-
-def ask(number, line):
-    send(number, line)
-    return receive(number)
-
-
-def expect(number, line, wanted):
-    got = ask(number, line)
+def expect(number, line, wanted, **options):
+    got = nodes[number].ask(line, **options)
     assert got == wanted, f"node {number} answers {line!r} with {got!r}, not {wanted!r}"
 
 
 def status_when(number, holds):
-    end = time.monotonic() + PATIENCE
-    while True:
-        words = ask(number, "status").split()
-        status = dict(zip(words[::2], map(int, words[1::2])))
-        if holds(status):
-            return status
-        assert time.monotonic() < end, f"node {number} stays at {status}"
-        time.sleep(0.05)
+    status = {}
+
+    def is_reached():
+        words = nodes[number].ask("status").split()
+        status.clear()
+        status.update(zip(words[::2], map(int, words[1::2])))
+        return holds(status)
+
+    wait_for([], is_reached, f"node {number} reaches a status", PATIENCE)
+    return status
 
 
 def main():
@@ -66,8 +48,8 @@ def main():
     kill(1)
     shutil.rmtree("node-1/raft")
     start(1, "import")
-    start(2, f"{HOST}:7001")
-    start(3, f"{HOST}:7001")
+    start(2, ADDRESS[1])
+    start(3, ADDRESS[1])
     leader = status_when(1, lambda s: s["voters"] == 3 and s["leader"])["leader"]
     for number in nodes:
         expect(number, "list", "old=5")
@@ -76,33 +58,26 @@ def main():
     # Each reply is the next number: no command is lost or executed twice.
     client = leader % 3 + 1
     for count in range(1, 101):
-        send(client, "add n 1")
-        if count == 50:
-            kill(leader)
-        assert receive(client) == str(count)
+        expect(client, "add n 1", str(count), meanwhile=lambda: count == 50 and kill(leader))
     expect(client, "del old", "5")
 
-    start(4, f"{HOST}:700{client}")
+    start(4, ADDRESS[client])
     expect(4, "list", "n=100")
     status_when(4, lambda s: s["voters"] == 4 and s["snapshots"] > 0)
-    start(leader, "import" if leader == 1 else f"{HOST}:700{client}")
+    start(leader, "import" if leader == 1 else ADDRESS[client])
     expect(leader, "add n 1", "101")
 
     for number in list(nodes):
         kill(number)
     for number in (1, 2, 3, 4):
-        start(number, f"{HOST}:700{number % 4 + 1}")
+        start(number, ADDRESS[number % 4 + 1])
     for number in nodes:
         expect(number, "list", "n=101")
-    for number in list(nodes):
-        nodes[number].communicate(timeout=PATIENCE)
-        assert nodes.pop(number).returncode == 0
+    for node in nodes.values():
+        node.process.communicate(timeout=PATIENCE)
+        assert node.process.returncode == 0
 
 
-with tempfile.TemporaryDirectory() as folder:
+with scratch() as folder:
     os.chdir(folder)
-    try:
-        main()
-    finally:
-        for running in list(nodes):
-            kill(running)
+    main()

@@ -4,59 +4,23 @@ While clients write to all shards, one shard is added, moved, moved back and dro
 killed. Catches a lost write, a move that never ends, and a replica that stays on a disk.
 """
 
-import contextlib
 import itertools
+import os
 import random
-import socket
-import subprocess
 import sys
-import tempfile
 import threading
 import time
+
+from rig import checks
+from rig.ports import HOST, take_ports
+from rig.process import Console, scratch
 
 IDS = range(1, 6)
 PATIENCE = 120
 
 
-def take_ports(stack):
-    """Holds the first port of a block, as tests/system/ports.cpp does."""
-    for first in random.sample(range(10000, 24500, 500), 29):
-        with contextlib.suppress(OSError):
-            stack.enter_context(socket.create_server(("127.0.0.1", first)))
-            return [f"127.0.0.1:{first + number}" for number in IDS]
-    sys.exit("other test programs use all ports")
-
-
 def wait_for(what, condition):
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end, f"gave up waiting until {what}"
-        time.sleep(0.05)
-
-
-class Node:
-    def __init__(self, words, folder):
-        self.words, self.folder, self.lock = words, folder, threading.Lock()
-        self.start()
-
-    def start(self):
-        pipe = subprocess.PIPE
-        self.process = subprocess.Popen(
-            self.words, cwd=self.folder, stdin=pipe, stdout=pipe, bufsize=0
-        )
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def ask(self, line):
-        with self.lock:
-            process = self.process
-            try:
-                process.stdin.write(line.encode() + b"\n")
-            except BrokenPipeError:
-                return ""
-            return process.stdout.readline().decode().strip()
+    checks.wait_for([], condition, what, PATIENCE)
 
 
 class Writer(threading.Thread):
@@ -89,11 +53,11 @@ class Writer(threading.Thread):
             assert replies[-1] == f"= v{key}", f"{self.shard} has lost key {key}: {replies[-1]}"
 
 
-def main(program, folder, stack):
-    addresses = take_ports(stack)
-    nodes = {number: Node([program, str(number), *addresses], folder) for number in IDS}
-    for node in nodes.values():
-        stack.callback(node.kill)
+def main(program, folder):
+    addresses = [f"{HOST}:{port}" for port in take_ports(len(IDS))]
+    nodes = {number: Console(folder, f"shards-{number}") for number in IDS}
+    for number, node in nodes.items():
+        node.start(program, str(number), *addresses)
     places, writers = {}, {}
 
     def settle():
@@ -119,8 +83,8 @@ def main(program, folder, stack):
     for on in ((1, 2, 3), (3, 4, 5), (1, 2, 4)):
         place("carts", *on)
         if on == (1, 2, 4):
-            nodes[4].kill()
-            nodes[4].start()
+            nodes[4].stop(kill=True)
+            nodes[4].start(program, "4", *addresses)
         settle()
         writers["carts"].check(nodes[on[0]])
 
@@ -141,5 +105,5 @@ def main(program, folder, stack):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as place_for_data, contextlib.ExitStack() as cleanup:
-        main(sys.argv[1], place_for_data, cleanup)
+    with scratch() as place_for_data:
+        main(os.path.abspath(sys.argv[1]), place_for_data)
