@@ -1,16 +1,22 @@
 #!/usr/bin/env python3
 """Checks what each client owes to its own language, on one node without TLS."""
+import argparse
 import array
 import io
 import multiprocessing
+import os
+import pathlib
 import subprocess
 import sys
 import time
+import traceback
 
-import rig
-from rig import PATIENCE, expect, raised, same
+from rig.checks import PATIENCE, Wrong, expect
+from rig.cluster import Cluster
+from rig.process import scratch
 
-sys.path.insert(0, str(rig.CLIENTS))
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[1] / "kvserver/clients"))
 
 from cache import Cache  # noqa: E402
 from recipes import Lock, NearCache  # noqa: E402
@@ -38,12 +44,26 @@ def eventually(condition):
     return holds
 
 
-def run(*words, **options):
-    options.setdefault("env", rig.environment())
-    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE, **options)
+def same(actual, expected):
+    expect(actual == expected, f"{actual!r:.600} instead of {expected!r:.600}")
+
+
+def raised(kind, function, *arguments):
+    try:
+        result = function(*arguments)
+    except kind:
+        return
+    raise Wrong(f"{result!r:.600} instead of {kind.__name__} for {arguments!r:.200}")
+
+
+def run(*words):
+    """Runs a program without the caller's settings for the clients, curl and proxies."""
+    kept = {name: value for name, value in os.environ.items()
+            if not name.startswith("KV_") and not name.lower().endswith("_proxy")}
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE,
+                          env={**kept, "CURL_HOME": str(HERE), "HOME": str(HERE)})
     expect(done.returncode == 0, f"{words[0]} exits with {done.returncode}:\n"
                                  f"{done.stdout}{done.stderr}")
-    return done.stdout
 
 
 def forked_processes_share_neither_name_nor_connection(node):
@@ -98,11 +118,11 @@ def python_stores_a_value_rightly_or_refuses_it(node):
 
 
 def javascript_keeps_its_rules(node):
-    run("node", rig.HERE / "javascript.mjs", node.http)
+    run("node", HERE / "javascript.mjs", node.http)
 
 
 def shell_keeps_its_rules(node):
-    run("bash", rig.HERE / "shell.sh", f"http://{node.http}")
+    run("bash", HERE / "shell.sh", f"http://{node.http}")
 
 
 CASES = [
@@ -114,7 +134,26 @@ CASES = [
     shell_keeps_its_rules,
 ]
 
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("kvserver")
+    parser.add_argument("--only", nargs="+", choices=[case.__name__ for case in CASES])
+    options, failed = parser.parse_args(), []
+    with scratch() as folder, Cluster(options.kvserver, folder, size=1) as cluster:
+        cluster.found()
+        for case in CASES:
+            if options.only and case.__name__ not in options.only:
+                continue
+            begun = time.monotonic()
+            try:
+                case(cluster.nodes[0])
+                print(f"{case.__name__}: passed in {time.monotonic() - begun:.1f} s", flush=True)
+            except Exception:
+                print(f"{case.__name__}: FAILED\n{traceback.format_exc()}", flush=True)
+                failed.append(case.__name__)
+    return f"failed: {', '.join(failed)}" if failed else 0
+
+
 if __name__ == "__main__":
-    options = rig.argument_parser(__doc__, CASES).parse_args()
-    with rig.plain_node(options.kvserver) as plain:
-        sys.exit(rig.run_cases(CASES, options.only, plain))
+    sys.exit(main())

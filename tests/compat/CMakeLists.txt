@@ -18,13 +18,17 @@ function(compat_program name source)
 endfunction()
 
 # compat_test(NAME PORTS SCRIPT [QUICK] ARGUMENT...): tests that name the same PORTS do not run
-# together.
+# together. With `own`, a test takes free ports.
 function(compat_test name ports script)
   cmake_parse_arguments(TEST "QUICK" "" "" ${ARGN})
   list(FILTER ARGN INCLUDE REGEX "^QUICK$")
+  set(lock "")
+  if(NOT ports STREQUAL "own")
+    set(lock PROPERTIES RESOURCE_LOCK compat.${ports})
+  endif()
   raft_register(compat.${name} ${ARGN}
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${TEST_UNPARSED_ARGUMENTS}
-    PROPERTIES RESOURCE_LOCK compat.${ports})
+    ${lock})
 endfunction()
 
 add_custom_target(compat_programs)
@@ -83,11 +87,8 @@ foreach(release ${releases})
   compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
 endforeach()
 # The checks of 9ee54bd include all those from c412ef1 on, and one of them starts a stored node.
-foreach(release aa8bf2e 9ee54bd)
-  compat_test(surface.${release} surface surface.py ${server} ${release})
-endforeach()
-set_property(TEST ${test_prefix}compat.surface.9ee54bd
-  APPEND PROPERTY RESOURCE_LOCK compat.stored.b8cf9d4)
+compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
+compat_test(surface.9ee54bd stored.b8cf9d4 surface.py ${server} 9ee54bd)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -95,7 +96,7 @@ configure_file(${clients}/cache.hpp copied/cache.hpp COPYONLY)
 compat_program(9ee54bd_cache_user examples/9ee54bd/clients/cache_user.cpp
   Boost::headers Threads::Threads)
 target_include_directories(9ee54bd_cache_user PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/copied)
-compat_test(clients.9ee54bd surface
+compat_test(clients.9ee54bd own
   clients.py ${server} ${clients} 9ee54bd $<TARGET_FILE:9ee54bd_cache_user>)
 
 foreach(part damage offline)
@@ -116,7 +117,7 @@ foreach(release c412ef1 b8cf9d4 9ee54bd)
     PROPERTIES FIXTURES_SETUP ${release} PROCESSORS 2 TIMEOUT 2400)
   foreach(store memory rocksdb)
     set(name rolling.${release}.${store})
-    compat_test(${name} rolling.${store} rolling.py ${server} ${release} ${folder}/kvserver ${store})
+    compat_test(${name} own rolling.py ${server} ${release} ${folder}/kvserver ${store})
     set_property(TEST ${test_prefix}compat.${name} PROPERTY FIXTURES_REQUIRED ${release})
   endforeach()
 endforeach()

@@ -12,7 +12,11 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import FIXTURES, HOST, Node, environment, expect, free_ports, wait_ready
+from releases import FIXTURES
+from rig.checks import expect
+from rig.node import nodes_at, wait_ready
+from rig.ports import HOST, take_ports
+from rig.process import environment, scratch
 
 # What runs a program, and which clients it needs.
 PROGRAMS = {
@@ -26,30 +30,25 @@ PROGRAMS = {
 
 def main(top, binary, clients, release, compiled, *chosen):
     sources = FIXTURES.with_name("examples") / release / "clients"
-    port = free_ports()
-    expect(port, "no free ports")
-    plain, guarded = Node(binary, top, 1, port), Node(binary, top, 2, port + 2)
-    try:
-        plain.start("--bootstrap")
-        guarded.start("--bootstrap", guarded.use_tokens(FIXTURES / "b8cf9d4" / "tokens"))
-        wait_ready([plain, guarded])
-        with socket.socket() as dead:
-            dead.bind((HOST, 0))  # It does not listen, so it refuses connections.
-            words = [plain.http, f"{HOST}:{dead.getsockname()[1]}", guarded.http, guarded.token]
-            for name in chosen or PROGRAMS:
-                runner, needed = PROGRAMS[name]
-                folder = tempfile.mkdtemp(dir=top)
-                for file in (sources / name, *(pathlib.Path(clients, each) for each in needed)):
-                    shutil.copy(file, folder)
-                command = [*runner, name] if runner else [os.path.abspath(compiled)]
-                ended = subprocess.run([*command, *words], cwd=folder, timeout=300, text=True,
-                                       env=environment(no_proxy=HOST), stdout=subprocess.PIPE)
-                expect((ended.returncode, ended.stdout) == (0, "done\n"), f"{name}: {ended}")
-                print(name, "works", flush=True)
-    finally:
-        plain.stop(kill=True), guarded.stop(kill=True)
+    plain, guarded = nodes_at(binary, top, take_ports(4)[0], 2)
+    plain.start("--bootstrap")
+    guarded.start("--bootstrap", guarded.use_tokens(FIXTURES / "b8cf9d4" / "tokens"))
+    wait_ready([plain, guarded])
+    with socket.socket() as dead:
+        dead.bind((HOST, 0))  # It does not listen, so it refuses connections.
+        words = [plain.http, f"{HOST}:{dead.getsockname()[1]}", guarded.http, guarded.token]
+        for name in chosen or PROGRAMS:
+            runner, needed = PROGRAMS[name]
+            folder = tempfile.mkdtemp(dir=top)
+            for file in (sources / name, *(pathlib.Path(clients, each) for each in needed)):
+                shutil.copy(file, folder)
+            command = [*runner, name] if runner else [os.path.abspath(compiled)]
+            ended = subprocess.run([*command, *words], cwd=folder, timeout=300, text=True,
+                                   env=environment(no_proxy=HOST), stdout=subprocess.PIPE)
+            expect((ended.returncode, ended.stdout) == (0, "done\n"), f"{name}: {ended}")
+            print(name, "works", flush=True)
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as temporary:
+    with scratch() as temporary:
         main(temporary, *sys.argv[1:]) if len(sys.argv) >= 5 else sys.exit(__doc__)

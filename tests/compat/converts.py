@@ -23,9 +23,11 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import (FIXTURES, Node, Wrong, environment, expect, library_port, skip, unpack,
-                   wait_for, wait_ready)
 from opens import check_keys
+from releases import FIXTURES, library_port, unpack
+from rig.checks import Wrong, expect, skip, wait_for
+from rig.node import Node, wait_ready
+from rig.process import end_processes, environment, scratch
 
 # Both stores with entries, and with only a snapshot.
 SUBJECTS = [
@@ -34,7 +36,6 @@ SUBJECTS = [
     ("memory-edges", 3),
     ("rocksdb-edges", 3),
 ]
-started = []
 
 
 class Subject:
@@ -47,7 +48,7 @@ class Subject:
         unpack("aa8bf2e", name, folder / "stored")
         self.stored, self.data = folder / f"stored/node-{number}", folder / f"node-{number}"
         self.node = Node(binary, folder, number, self.expected["nodes"][number - 1]["http_port"])
-        started.append(self.node)
+        self.old_files = files_of(self.stored)
         self.reset()
         self.reference = self.content()
         self.reset()
@@ -90,33 +91,24 @@ class Subject:
         return code
 
     def offline(self, *words):
-        done = subprocess.run(
-            [self.node.binary, *words, f"--data={self.data}"],
-            env=environment(),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=120,
-        )
+        done = self.node.command(*words, f"--data={self.data}")
         return done.returncode, done.stdout + done.stderr
 
     def expect_old(self, when):
         """RocksDB rearranges the files of the log when it opens them; all others are as before."""
         expect_tidy(self.data)
         own, stored = [
-            {
-                path: digest
-                for path, digest in files_of(folder).items()
-                if path.parts[0] not in ("log", "LOCK")
-            }
-            for folder in (self.data, self.stored)
+            {path: held for path, held in files.items() if path.parts[0] not in ("log", "LOCK")}
+            for files in (files_of(self.data), self.old_files)
         ]
         expect(own == stored, f"{self.name}, {when}: files have changed")
 
 
 def files_of(folder):
+    """The digest of each file. The space that the log reserves holds no data, and is not read."""
     return {
-        path.relative_to(folder): hashlib.sha256(path.read_bytes()).digest()
+        path.relative_to(folder):
+            None if path.name == "reserve" else hashlib.sha256(path.read_bytes()).digest()
         for path in folder.rglob("*")
         if path.is_file()
     }
@@ -175,7 +167,7 @@ def full(subject, shim):
 
 
 def library(top, program, shim):
-    folder = pathlib.Path(top) / "library"
+    folder = top / "library"
 
     def show(**variables):
         words = [program, "show", folder, str(library_port("aa8bf2e"))]
@@ -269,7 +261,7 @@ def offline(subject):
     if first:
         expect(f"entries {first} to {last}" in said and "release aa8bf2e" in said, said)
     expect(subject.offline("recover", f"--keep={number}")[0] == 2, "recover did not ask")
-    expect(files_of(subject.data) == files_of(subject.stored), "inspect has changed files")
+    expect(files_of(subject.data) == subject.old_files, "inspect has changed files")
     for lost in ([], ["identity"]):
         subject.reset()
         for name in lost:
@@ -289,7 +281,7 @@ def offline(subject):
 def previous(subject, c412ef1):
     today, earlier = subject.node.binary, os.path.abspath(c412ef1)
     subject.node.binary = earlier
-    expect(subject.node.start().process.wait(120) in (66, 74), "c412ef1 has opened old data")
+    expect(subject.node.exit_code_of_start(seconds=120) in (66, 74), "c412ef1 has opened old data")
     subject.node.binary = today
     subject.expect_whole("after c412ef1 has refused it")
     subject.node.binary = earlier
@@ -307,13 +299,18 @@ def main(top, part, program, *more):
         return damage(*subjects)
     check = {"crash": crash, "full": full, "offline": offline, "previous": previous}[part]
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        list(pool.map(lambda subject: check(subject, *more), subjects))
+        try:
+            list(pool.map(lambda subject: check(subject, *more), subjects))
+        finally:
+            end_processes(top)
+
+
+def folder_in_memory():
+    """A kill keeps what the kernel has cached, so waiting for a disk's syncs would show nothing."""
+    has_room = os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free > 2 << 30
+    return "/dev/shm" if has_room else None
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as temporary:
-        try:
-            sys.exit(main(temporary, *sys.argv[1:]) if len(sys.argv) > 2 else __doc__)
-        finally:
-            for each in started:
-                each.stop(kill=True)
+    with scratch(folder_in_memory()) as temporary:
+        sys.exit(main(temporary, *sys.argv[1:]) if len(sys.argv) > 2 else __doc__)

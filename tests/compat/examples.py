@@ -5,7 +5,7 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import expect
+from rig.checks import expect
 
 MEMBERS = ["127.0.0.1:24677", "127.0.0.1:24678", "127.0.0.1:24679"]
 

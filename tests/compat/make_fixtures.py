@@ -20,19 +20,16 @@ import hashlib
 import http.server
 import json
 import os
-import pathlib
 import subprocess
 import sys
 import tarfile
-import tempfile
 import time
 
-from nodes import (FIXTURES, HOST, RELEASES, VERSIONS, Node, bearer, expect, library_port, path_of,
-                   wait_for, wait_ready, wait_voters)
-
-sys.path.append(str(FIXTURES.parents[1] / "promises"))
-
-from repairs import masked_crc  # noqa: E402
+from releases import FIXTURES, RELEASES, VERSIONS, library_port
+from rig.checks import expect, wait_for
+from rig.node import Node, bearer, nodes_at, path_of, wait_ready, wait_voters
+from rig.ports import HOST
+from rig.process import end_processes, scratch
 
 ADMIN, CI, WEB, READER = (name.ljust(32, "0") for name in ("admin", "ci", "web", "reader"))
 TOKENS = f"""# These tokens protect nothing but this fixture.
@@ -284,13 +281,6 @@ class Writer:
             "sessions": self.sessions,
         }
 
-    def save(self, facts, path):
-        with open(path, "w") as file:
-            json.dump(
-                {**facts, "encoding": "key and value are base64", **self.expected()}, file, indent=1
-            )
-            file.write("\n")
-
 
 def pack(folder, archive):
     def plain(info):
@@ -302,126 +292,92 @@ def pack(folder, archive):
         return info
 
     with tarfile.open(archive, "w:xz", preset=4, format=tarfile.USTAR_FORMAT) as tar:
-        for data in sorted(pathlib.Path(folder).glob("node-?")):
+        for data in sorted(folder.glob("node-?")):
             tar.add(data, data.name, filter=plain)
+
+
+def freeze(nodes, writer, status, path, release, stopped_by="SIGKILL", first_indexes=(), **more):
+    """Kills the nodes that still run, packs their data, and writes what a check must find."""
+    end_processes(nodes[0].folder)
+    archive = path.with_suffix(".tar.xz")
+    pack(nodes[0].folder, archive)
+    members = [{"id": n.number, "http_port": n.port, "raft_port": n.port + 1} for n in nodes]
+    for member, first in zip(members, first_indexes):
+        member["first_index"] = first
+    facts = {"release": release, "archive": archive.name, "cluster": status["cluster"],
+             "stopped_by": stopped_by, "last_index_at_least": status["applied"], "nodes": members,
+             **more, "encoding": "key and value are base64", **writer.expected()}
+    path.with_suffix(".json").write_text(json.dumps(facts, indent=1) + "\n")
+    print(f"{path.name}: {len(writer.items)} keys, {archive.stat().st_size} bytes", flush=True)
 
 
 def make(binary, release, store, shape, port, backup_port, out):
     is_cache, compacted = release != "aa8bf2e", shape == "compacted"
     is_versioned = VERSIONS[release] >= 2
     flags = [f"--store={store}", "--election-timeout=2s"] + ["--max-data=64MiB"] * is_cache
-    with tempfile.TemporaryDirectory() as folder:
-        nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3)]
+    with scratch() as folder:
+        nodes = nodes_at(binary, folder, port, 3)
         one, writer = nodes[0], Writer(nodes[0])
         flags += ["--snapshot-log-bytes=64KiB"] * compacted
-        try:
-            wait_ready([one.start("--bootstrap", *flags, *["--priority=2"] * is_versioned)])
-            wait_voters([one, nodes[1].start(f"--join={one.http}", *flags)])
-            writer.every_kind(b"early/", is_cache)
-            if is_versioned:
-                writer.fingerprints()
-            # More than a memtable: the log gets table files.
-            for _ in range(0 if compacted else 18):
-                writer.put(b"mebibyte", bytes(2**20))
-            for _ in range(15 * compacted):
-                writer.fill(1200)
-                if one.status()["first_index"] > 200:
-                    break
-            wait_voters([*nodes[:2], nodes[2].start(f"--join={one.http}", *flags)])
-            writer.every_kind(b"late/", is_cache)
-            if is_versioned:
-                writer.compare()
-            writer.delete(b"early/text"), writer.put(b"early/changed", b"4")
-            last = one.status()["applied"]
-            wait_for(
-                nodes,
-                lambda: all(n.status()["applied"] >= last for n in nodes),
-                "all have applied",
-                30,
-            )
-            first = [n.status()["first_index"] for n in nodes]
-            expect((first[0] > 200 and first[2] > 200) == compacted, f"first indexes {first}")
-            cluster = one.status()["cluster"]
-            name = f"{store}-{shape}"
-            facts = {
-                "release": release,
-                "store": store,
-                "archive": name + ".tar.xz",
-                "cluster": cluster,
-                "stopped_by": "SIGKILL" if compacted else "SIGTERM",
-                "last_index_at_least": last,
-                "nodes": [
-                    {"id": n.number, "http_port": n.port, "raft_port": n.port + 1, "first_index": f}
-                    for n, f in zip(nodes, first)
-                ],
-            }
-            if VERSIONS[release] >= 3:
-                facts["knows_synced_end"] = True
-            if is_cache and compacted:
-                facts.update(backup=store + ".backup", backup_port=backup_port)
-                with open(os.path.join(out, facts["backup"]), "wb") as file:
-                    file.write(writer.ask("GET", "/v1/snapshot").body)
-        finally:
-            codes = [node.stop(kill=compacted) for node in reversed(nodes)]
+        wait_ready([one.start("--bootstrap", *flags, *["--priority=2"] * is_versioned)])
+        wait_voters([one, nodes[1].start(f"--join={one.http}", *flags)])
+        writer.every_kind(b"early/", is_cache)
+        if is_versioned:
+            writer.fingerprints()
+        # More than a memtable: the log gets table files.
+        for _ in range(0 if compacted else 18):
+            writer.put(b"mebibyte", bytes(2**20))
+        for _ in range(15 * compacted):
+            writer.fill(1200)
+            if one.status()["first_index"] > 200:
+                break
+        wait_voters([*nodes[:2], nodes[2].start(f"--join={one.http}", *flags)])
+        writer.every_kind(b"late/", is_cache)
+        if is_versioned:
+            writer.compare()
+        writer.delete(b"early/text"), writer.put(b"early/changed", b"4")
+        status = one.status()
+        wait_for(nodes, lambda: all(n.status()["applied"] >= status["applied"] for n in nodes),
+                 "all have applied", 30)
+        first = [n.status()["first_index"] for n in nodes]
+        expect((first[0] > 200 and first[2] > 200) == compacted, f"first indexes {first}")
+        facts = {"knows_synced_end": True} if VERSIONS[release] >= 3 else {}
+        if is_cache and compacted:
+            facts.update(backup=store + ".backup", backup_port=backup_port)
+            (out / facts["backup"]).write_bytes(writer.ask("GET", "/v1/snapshot").body)
+        codes = [node.stop(kill=compacted) for node in reversed(nodes)]
         expect(compacted or codes == [0, 0, 0], f"exit codes {codes}")
-        pack(folder, os.path.join(out, facts["archive"]))
-    writer.save(facts, os.path.join(out, name + ".json"))
-    print(
-        name,
-        "first indexes",
-        first,
-        "last",
-        last,
-        len(writer.items),
-        "keys",
-        os.path.getsize(os.path.join(out, facts["archive"])),
-        "bytes",
-        flush=True,
-    )
+        freeze(nodes, writer, status, out / f"{store}-{shape}", release,
+               "SIGKILL" if compacted else "SIGTERM", first, store=store, **facts)
 
 
 def make_edges(binary, release, store, port, out):
     flags = [f"--store={store}", "--election-timeout=2s", "--snapshot-log-bytes=64KiB"]
-    with tempfile.TemporaryDirectory() as folder:
-        nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+    with scratch() as folder:
+        nodes = nodes_at(binary, folder, port, 4)
         one, two, three, four = nodes
         writer = Writer(one)
-        try:
-            wait_ready([one.start("--bootstrap", *flags)])
-            wait_voters([one, two.start(f"--join={one.http}", *flags)])
-            wait_voters([one, two, three.start(f"--join={one.http}", *flags)])
-            three.stop()
-            writer.every_kind(b"early/", release != "aa8bf2e")
-            writer.refusals()
-            # Each of these makes a snapshot due, so the last one is of the last entry.
-            for size in (2**18, 2**19, 2**20):
-                writer.put(b"large", bytes(size))
-                time.sleep(2)
-            last = one.status()["applied"]
-            wait_for(
-                [three.start(*flags)], lambda: three.status()["applied"] >= last, "a snapshot", 30
-            )
-            expect(three.status()["first_index"] == last + 1, "node 3 has earlier entries")
-            three.stop(kill=True)
-            writer.misleading_delete()
-            status, contact = one.status(), one.ask("POST", "/v1/cluster/join").body
-            one.stop(kill=True), two.stop(kill=True)
-            begin_to_join(four, one, contact, flags)
-        finally:
-            for node in nodes:
-                node.stop(kill=True)
-        name = f"{store}-edges"
-        pack(folder, os.path.join(out, name + ".tar.xz"))
-    facts = {
-        "release": release,
-        "store": store,
-        "archive": name + ".tar.xz",
-        "cluster": status["cluster"],
-        "stopped_by": "SIGKILL",
-        "last_index_at_least": status["applied"],
-        "nodes": [{"id": n.number, "http_port": n.port, "raft_port": n.port + 1} for n in nodes],
-    }
-    writer.save(facts, os.path.join(out, name + ".json"))
+        wait_ready([one.start("--bootstrap", *flags)])
+        wait_voters([one, two.start(f"--join={one.http}", *flags)])
+        wait_voters([one, two, three.start(f"--join={one.http}", *flags)])
+        three.stop()
+        writer.every_kind(b"early/", release != "aa8bf2e")
+        writer.refusals()
+        # Each of these makes a snapshot due, so the last one is of the last entry.
+        for size in (2**18, 2**19, 2**20):
+            writer.put(b"large", bytes(size))
+            time.sleep(2)
+        last = one.status()["applied"]
+        wait_for(
+            [three.start(*flags)], lambda: three.status()["applied"] >= last, "a snapshot", 30
+        )
+        expect(three.status()["first_index"] == last + 1, "node 3 has earlier entries")
+        three.stop(kill=True)
+        writer.misleading_delete()
+        status, contact = one.status(), one.ask("POST", "/v1/cluster/join").body
+        one.stop(kill=True), two.stop(kill=True)
+        begin_to_join(four, one, contact, flags)
+        freeze(nodes, writer, status, out / f"{store}-edges", release, store=store)
 
 
 def write_eviction_order(writer, early, raise_version):
@@ -448,7 +404,7 @@ def make_cache(binary, release, store, port, out):
     name, limit = f"{store}-cache", f"--max-data={MAX_DATA}"
     if not (out / "tokens").exists():
         (out / "tokens").write_text(TOKENS)
-    with tempfile.TemporaryDirectory() as folder:
+    with scratch() as folder:
         node = Node(binary, folder, 1, port)
         writer, flags = Writer(node), [f"--store={store}", limit, node.use_tokens(out / "tokens")]
 
@@ -469,41 +425,26 @@ def make_cache(binary, release, store, port, out):
             run_version(VERSIONS[release])
             write_sessions("client:2", "c07e4b")
 
-        try:
-            wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
-            early = ["early-b", "early-c", "early-a", "early-d"]
-            writer.put_evictable(early)
-            run_version(2)
-            write_sessions("client:1", "f3a9c1")
-            order = write_eviction_order(writer, early, raise_version)
-            (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
-            status = node.status()
-        finally:
-            code = node.stop()
+        wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
+        early = ["early-b", "early-c", "early-a", "early-d"]
+        writer.put_evictable(early)
+        run_version(2)
+        write_sessions("client:1", "f3a9c1")
+        order = write_eviction_order(writer, early, raise_version)
+        (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
+        status = node.status()
+        code = node.stop()
         expect(code == 0, f"exit code {code}")
-        pack(folder, out / f"{name}.tar.xz")
-    facts = {
-        "release": release,
-        "store": store,
-        "archive": name + ".tar.xz",
-        "backup": name + ".backup",
-        "backup_port": port + 2,
-        "cluster": status["cluster"],
-        "stopped_by": "SIGTERM",
-        "last_index_at_least": status["applied"],
-        "nodes": [{"id": 1, "http_port": port, "raft_port": port + 1}],
-        "flags": [limit],
-        "token_file": "tokens",
-        "rights": [dict(zip(("token", "request", "status"), row)) for row in RIGHTS],
-        "eviction": {"prefix": "order/", "cost_of_each": COST, "order": order},
-    }
-    writer.save(facts, out / f"{name}.json")
+        freeze([node], writer, status, out / name, release, "SIGTERM", store=store,
+               backup=f"{name}.backup", backup_port=port + 2, flags=[limit], token_file="tokens",
+               rights=[dict(zip(("token", "request", "status"), row)) for row in RIGHTS],
+               eviction={"prefix": "order/", "cost_of_each": COST, "order": order})
 
 
 def make_disputed(binary, release, port, out):
     name, right, wrong = "mixed-disputed", b"the right value", b"the wrong value"
-    with tempfile.TemporaryDirectory() as folder:
-        nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3)]
+    with scratch() as folder:
+        nodes = nodes_at(binary, folder, port, 3)
         one, two, three = nodes
         members = "--members=" + ",".join(f"{node.number}={node.raft}" for node in nodes)
         kept = [members, "--election-timeout=2s"]
@@ -513,47 +454,27 @@ def make_disputed(binary, release, port, out):
             result = writer.ask("POST", "/v1/cluster/compare").json()
             expect((result["verdict"], result.get("copies")) == (verdict, copies), f"{result}")
 
-        try:
-            for node, store in zip(nodes, ("memory", "rocksdb", "memory")):
-                node.start(f"--store={store}", *flags)
-            wait_voters(nodes)
-            three.stop()
-            writer.every_kind(b"early/", True)
-            writer.put(b"disputed", right)
-            written = two.status()["last_index"]
-            while one.status()["first_index"] <= written:
-                writer.fill(1200)
-            one.stop()
-            for path in pathlib.Path(folder, "node-1/snapshots").glob("*.snap"):
-                body = path.read_bytes()[:-4].replace(right, wrong)
-                path.write_bytes(body + masked_crc(body))
-            wait_ready([one.start(*flags), two])
-            writer.ask("POST", "/v1/cluster/leader", '{"to":1}')
-            compare("split", None)
-            wait_ready([three.start(*flags)])
-            compare("split", [3])
-            writer.fingerprints()
-            status = two.status()
-        finally:
-            for node in nodes:
-                node.stop(kill=True)
-        pack(folder, out / f"{name}.tar.xz")
-    facts = {
-        "release": release,
-        "archive": name + ".tar.xz",
-        "cluster": status["cluster"],
-        "stopped_by": "SIGKILL",
-        "last_index_at_least": status["applied"],
-        "nodes": [{"id": n.number, "http_port": n.port, "raft_port": n.port + 1} for n in nodes],
-        "flags": kept,
-        "split": {
-            "key": "disputed",
-            "values": [value.decode() for value in (wrong, right, wrong)],
-            "copies": [3],
-            "trusted": 2,
-        },
-    }
-    writer.save(facts, out / f"{name}.json")
+        for node, store in zip(nodes, ("memory", "rocksdb", "memory")):
+            node.start(f"--store={store}", *flags)
+        wait_voters(nodes)
+        three.stop()
+        writer.every_kind(b"early/", True)
+        writer.put(b"disputed", right)
+        written = two.status()["last_index"]
+        while one.status()["first_index"] <= written:
+            writer.fill(1200)
+        one.stop()
+        one.falsify_snapshots(right, wrong)
+        wait_ready([one.start(*flags), two])
+        writer.ask("POST", "/v1/cluster/leader", '{"to":1}')
+        compare("split", None)
+        wait_ready([three.start(*flags)])
+        compare("split", [3])
+        writer.fingerprints()
+        status = two.status()
+        values = [value.decode() for value in (wrong, right, wrong)]
+        freeze(nodes, writer, status, out / name, release, flags=kept,
+               split={"key": "disputed", "values": values, "copies": [3], "trusted": 2})
 
 
 def begin_to_join(node, member, contact, flags):
@@ -566,7 +487,7 @@ def begin_to_join(node, member, contact, flags):
             self.end_headers()
             self.wfile.write(contact)
 
-    identity = pathlib.Path(node.folder, f"node-{node.number}", "identity")
+    identity = node.data / "identity"
     with http.server.HTTPServer((HOST, member.port), Handler) as server:
         node.start(f"--join={member.http}", *flags)
         server.handle_request()
@@ -595,7 +516,7 @@ def main(binary, library_user, groups_user, release):
         ("marks", 3, [groups_user, "write-marks"]),
     ):
         if VERSIONS[release] >= version and not (out / f"{name}.tar.xz").exists():
-            with tempfile.TemporaryDirectory() as folder:
+            with scratch() as folder:
                 subprocess.run([*command, folder, str(library_port(release))], check=True)
                 pack(folder, out / f"{name}.tar.xz")
 

@@ -12,20 +12,20 @@ Exit code 0: whole. 1: not. 2: the check could not be made. The last line says w
 """
 import base64
 import concurrent.futures
-import glob
 import hashlib
 import json
 import os
-import pathlib
 import signal
 import sys
 import tempfile
 
-from nodes import (FIXTURES, VERSIONS, Node, Wrong, ask_when_calm, bearer, expect, is_free, path_of,
-                   unpack, wait_for, wait_ready)
+from releases import FIXTURES, VERSIONS, unpack
+from rig.checks import Wrong, expect, wait_for
+from rig.node import Node, bearer, path_of, wait_ready
+from rig.ports import is_free
+from rig.process import end_processes, scratch
 
 SECONDS_MAX = 400
-started = []
 
 
 def check_keys(node, expected):
@@ -107,7 +107,7 @@ def check_eviction(node, prefix, cost_of_each, order):
 
 def check_lost_end(node, flags):
     """Only log/synced shows that a write-ahead log was cut short. The file is put back."""
-    wal = max(pathlib.Path(node.folder, f"node-{node.number}", "log").glob("*.log"))
+    wal = max(node.data.glob("log/*.log"))
     whole = wal.read_bytes()
     wal.write_bytes(whole[: len(whole.rstrip(b"\0")) // 2])
 
@@ -129,7 +129,7 @@ def settle_split(nodes, flags, key, values, copies, trusted):
     wait_ready([node if node is right else node.start(*flags) for node in nodes])
 
     def is_compared():
-        result = ask_when_calm(right, "/v1/cluster/compare").json()
+        result = right.ask_when_calm("/v1/cluster/compare").json()
         expect(result.get("verdict") == "split", f"the comparison gives {result}")
         expect(result["absent"] or result.get("copies") == copies, f"the copies are {result}")
         return not result["absent"]
@@ -145,7 +145,7 @@ def settle_split(nodes, flags, key, values, copies, trusted):
     trust = ("/v1/cluster/trust?timeout=50s", json.dumps({"id": trusted}))
     reply, allowed = right.ask("POST", *trust), [200]
     if reply.status in (503, 504):  # Digests were late. The others may have followed the request.
-        reply, allowed = ask_when_calm(right, *trust), [200, 409]
+        reply, allowed = right.ask_when_calm(*trust), [200, 409]
     expect(reply.status in allowed, f"the trust is answered with {reply.body}")
     wait_for(nodes, lambda: all(map(has_healed, nodes)), "the wrong nodes heal", 120)
 
@@ -179,11 +179,9 @@ def backup_port(expected):
     return expected.get("backup_port", expected["nodes"][0]["http_port"] + 6)
 
 
-def run(binary, top, path, is_backup):
-    with open(path) as file:
-        expected = json.load(file)
+def run(binary, top, expected, is_backup):
     name = expected["backup" if is_backup else "archive"]
-    source, folder = os.path.join(os.path.dirname(path), name), tempfile.mkdtemp(dir=top)
+    source, folder = FIXTURES / expected["release"] / name, tempfile.mkdtemp(dir=top)
     if is_backup:
         nodes = [Node(binary, folder, 1, backup_port(expected))]
         other = "rocksdb" if expected["store"] == "memory" else "memory"
@@ -196,7 +194,6 @@ def run(binary, top, path, is_backup):
     flags += expected.get("flags", [])
     if "token_file" in expected:
         flags.append(nodes[0].use_tokens(FIXTURES / expected["release"] / expected["token_file"]))
-    started.extend(nodes)
     try:
         if expected.get("knows_synced_end") and not is_backup:
             check_lost_end(nodes[0], flags)
@@ -214,34 +211,28 @@ def run(binary, top, path, is_backup):
     except (Wrong, OSError, ValueError, KeyError) as error:
         return name, str(error) if isinstance(error, Wrong) else repr(error)
     finally:
-        for node in nodes:
-            node.stop(kill=True)
+        end_processes(folder)
 
 
 def main(binary, release):
-    here = os.path.dirname(os.path.abspath(__file__))
-    paths = sorted(glob.glob(os.path.join(glob.escape(here), "fixtures", release, "*.json")))
+    paths = sorted((FIXTURES / release).glob("*.json"))
     if not paths or not os.access(binary, os.X_OK):
         return 2, f"not checked: {'no such binary' if paths else 'no fixtures of ' + release}"
     jobs = []
     for path in paths:
-        with open(path) as file:
-            expected = json.load(file)
+        expected = json.loads(path.read_text())
         firsts = [node["http_port"] for node in expected["nodes"]]
         firsts += [backup_port(expected)] * ("backup" in expected)
         for port in (first + step for first in firsts for step in (0, 1)):
             if not is_free(port):
                 return 2, f"not checked: port {port} is in use"
-        jobs += [(path, False)] + [(path, True)] * ("backup" in expected)
-    with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(
-        len(jobs)
-    ) as pool:
+        jobs += [(expected, False)] + [(expected, True)] * ("backup" in expected)
+    with scratch() as top, concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
         futures = [pool.submit(run, binary, top, *job) for job in jobs]
         try:
             late = concurrent.futures.wait(futures, SECONDS_MAX).not_done
         finally:
-            for node in started:  # Whoever still waits for one gets an error.
-                node.stop(kill=True)
+            end_processes(top)  # A thread that still waits for a node gets an error.
         results = [future.result() for future in futures]
     for future, (name, wrong) in zip(futures, results):
         print(f"{name}: {'too slow' if future in late else wrong or 'whole'}")

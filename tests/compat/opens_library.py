@@ -7,7 +7,7 @@ import subprocess
 import sys
 import tempfile
 
-from nodes import library_port, unpack
+from releases import library_port, unpack
 
 if __name__ == "__main__":
     program, release, fixture = sys.argv[1:] if len(sys.argv) == 4 else sys.exit(__doc__)

@@ -14,7 +14,11 @@ import sys
 import tempfile
 import threading
 
-from nodes import VERSIONS, Node, ask_when_calm, expect, skip, wait_for, wait_ready, wait_voters
+from releases import VERSIONS
+from rig.checks import expect, skip, wait_for
+from rig.node import Node, nodes_at, wait_ready, wait_voters
+from rig.ports import take_ports
+from rig.process import end_processes, last_lines, scratch
 
 PATIENCE = 120
 CLIENTS = 3
@@ -96,18 +100,15 @@ def lasting(items):
 
 
 def removed_keys(node):
-    page = node.ask("GET", "/metrics").body.decode()
-    return [
-        int(re.search(f"^kv_{how}_total (\\d+)", page, re.M)[1]) for how in ("expired", "evicted")
-    ]
+    return [node.metric(f"kv_{how}_total") for how in ("expired", "evicted")]
 
 
 class Rolling:
     def __init__(self, new, release, old, store, folder):
         self.old_version, self.new_version = VERSIONS[release], None
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
-        port = 24680 if store == "memory" else 24690
-        *self.nodes, self.spare = [Node(old, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+        port = take_ports(10)[0]
+        *self.nodes, self.spare = nodes_at(old, folder, port, 4)
         self.restored = Node(old, tempfile.mkdtemp(dir=folder), 5, port + 8)
         self.flags = [
             f"--store={store}",
@@ -131,7 +132,7 @@ class Rolling:
         else:
             # A transfer has no other conflict than a target that is slow or restores a snapshot.
             body = f'{{"to":{node.number}}}'
-            reply = ask_when_calm(node, "/v1/cluster/leader", body, early=(409, 503, 504))
+            reply = node.ask_when_calm("/v1/cluster/leader", body, early=(409, 503, 504))
             expect(reply.status == 204, f"a transfer is answered with {reply.body}")
         self.load.go_on(30)
 
@@ -171,7 +172,7 @@ class Rolling:
 
     def expect_refused(self, node, wanted, *flags):
         node.binary = self.old
-        code = node.start(*self.flags, *flags).process.wait(PATIENCE)
+        code = node.exit_code_of_start(*self.flags, *flags, seconds=PATIENCE)
         expect(code == wanted, f"the old binary ends with {code}: {node.last_words()}")
         print("refused:", node.last_words())
 
@@ -210,7 +211,7 @@ class Rolling:
             count = one.ask("GET", "/v1/kv/count").body
         restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
         if self.new_version > self.old_version:
-            code = spare.start(*restore).process.wait(PATIENCE)
+            code = spare.exit_code_of_start(*restore, seconds=PATIENCE)
             expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
             spare.binary = self.new
         wait_ready([spare.start(*restore)], PATIENCE)
@@ -253,19 +254,15 @@ class Rolling:
 def main(new, release, old, store):
     if not os.path.exists(old):
         return skip(f"there is no kvserver of {release}")
-    with tempfile.TemporaryDirectory() as folder:
+    with scratch() as folder:
         rolling = Rolling(new, release, old, store, folder)
         try:
             rolling.run()
         except Exception:
-            for node in rolling.nodes:
-                if node.process:
-                    with open(node.log, errors="replace") as log:
-                        print(f"--- node {node.number}\n", *log.readlines()[-30:], sep="")
+            print(*last_lines(rolling.nodes, 30), sep="")
             raise
         finally:
-            for node in [*rolling.nodes, rolling.spare, rolling.restored]:
-                node.stop(kill=True)
+            end_processes(folder)
             if rolling.load:
                 rolling.load.end()
 

@@ -2,7 +2,7 @@
 """surface.py KVSERVER RELEASE: does this binary still offer what that release offered?
 
 Checks the release's flags, exit codes, routes, parameters, headers, reply fields and metrics with
-real requests to a small cluster on 127.0.0.1, ports 24700 to 24899. Additions never fail a check.
+real requests to a small cluster on 127.0.0.1. Additions never fail a check.
 Every check passes with the release's own binary. Prints what is broken, then one last line. Exit
 code 0: all kept. 1: not. 2: not checked.
 """
@@ -14,14 +14,16 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
 import time
 
-from nodes import (FIXTURES, HOST, RELEASES, Node, Wrong, bearer, environment, expect, free_ports,
-                   path_of, since, unpack, wait_for, wait_ready, wait_voters)
+from releases import FIXTURES, RELEASES, since, unpack
+from rig.checks import Wrong, expect, wait_for
+from rig.node import Node, bearer, nodes_at, path_of, wait_ready, wait_voters
+from rig.ports import HOST, take_ports
+from rig.process import scratch
 
 # The releases that a check applies to. V1 to V3 are those that run that cluster version.
 OLD, V1, V2, V3 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4"), since("9ee54bd")
@@ -378,9 +380,9 @@ REQUESTS = {
 
 
 class Surface:
-    def __init__(self, binary, release, folder, port):
+    def __init__(self, binary, release, folder):
         self.binary, self.release, self.folder = os.path.abspath(binary), release, folder
-        self.nodes = [Node(binary, folder, n, port + 2 * (n - 1)) for n in (1, 2, 3, 4)]
+        self.nodes = nodes_at(binary, folder, take_ports(8)[0], 4)
         self.leader, self.follower, self.newcomer, self.spare = self.nodes
         self.kept, self.broken = 0, []
 
@@ -402,15 +404,7 @@ class Surface:
             )
 
     def command(self, *words, code=0, **variables):
-        done = subprocess.run(
-            [self.binary, *words],
-            cwd=self.folder,
-            env=environment(**variables),
-            timeout=120,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-        )
+        done = self.leader.command(*words, **variables)
         expect(
             done.returncode == code,
             f"exit code {done.returncode}, not {code}: {done.stderr.strip()[-160:]}",
@@ -604,10 +598,7 @@ class Surface:
     def meanings(self):
         def stored_bytes(overhead):
             def now():
-                page = self.leader.ask("GET", "/metrics").body.decode()
-                return self.leader.status()["bytes"], int(
-                    re.search(r"^kv_stored_bytes (\d+)", page, re.M)[1]
-                )
+                return self.leader.status()["bytes"], self.leader.metric("kv_stored_bytes")
 
             before = now()
             self.leader.ask("PUT", path_of(b"size"), b"123456")
@@ -755,7 +746,6 @@ class Surface:
     def held_and_raised(self):
         """What needs a node with other flags: a held version, prefixes, a default ttl, a limit."""
         node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
-        self.nodes.append(node)
         flags = [node.use_tokens(FIXTURES / "b8cf9d4" / "tokens"), "--default-ttl=600"]
         flags.append("--max-data=2MiB")
         ci = "ci".ljust(32, "0")
@@ -788,7 +778,6 @@ class Surface:
         """Two nodes with --members restore a backup, and let clients read without a token."""
         folder = tempfile.mkdtemp(dir=self.folder)
         one, two = nodes = [Node(self.binary, folder, n.number, n.port) for n in self.nodes[:2]]
-        self.nodes += nodes
         self.write_file("anonymous", f"admin {'a' * 32}\nanonymous read prefix=late/\n")
         flags = [f"--members=1={one.raft},2={two.raft}", "--io-threads=2", *CALM]
         two.start(*flags, "--token-file=../anonymous")
@@ -800,7 +789,7 @@ class Surface:
             self.request("PUT /v1/kv/late/text", 401, to=two)
             two.stop(kill=True)
             shutil.rmtree(os.path.join(folder, "node-2"))
-            code = two.start(*flags).process.wait(120)
+            code = two.exit_code_of_start(*flags, seconds=120)
             expect(code == 78, f"a listed node that has lost its disk ends with {code}")
         finally:
             one.stop(kill=True), two.stop(kill=True)
@@ -958,19 +947,13 @@ class Surface:
 def main(binary, release):
     if release not in RELEASES or not os.access(binary, os.X_OK):
         return 2, f"not checked: the releases are {' '.join(RELEASES)}, and the binary must exist"
-    port = free_ports()
-    if port is None:
-        return 2, "not checked: no free ports"
-    with tempfile.TemporaryDirectory() as folder:
-        surface = Surface(binary, release, folder, port)
+    with scratch() as folder:
+        surface = Surface(binary, release, folder)
         try:
             surface.run()
         except (Wrong, OSError) as error:
             count = surface.kept + len(surface.broken)
             return 1, f"NOT kept: the checks of {release} ended after {count}: {error}"
-        finally:
-            for node in surface.nodes:
-                node.stop(kill=True)
     count = surface.kept + len(surface.broken)
     if surface.broken:
         return (

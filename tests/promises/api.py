@@ -1,7 +1,6 @@
 """Requests to kvserver, and the checks that hold for every response."""
 import collections
 import contextlib
-import http.client
 import json
 import threading
 import time
@@ -9,11 +8,9 @@ import urllib.parse
 import uuid
 
 import promises
-from cluster import PATIENCE
-from compat import expect
 from model import Item
+from rig.checks import BROKEN_CONNECTION, PATIENCE, expect
 
-BROKEN_CONNECTION = (OSError, http.client.HTTPException)
 TERMS_KEPT = 1000
 
 Request = collections.namedtuple("Request", "method target body headers")

@@ -2,8 +2,8 @@
 import io
 import struct
 
-from compat import expect
 from model import Item
+from rig.checks import expect
 
 ITEM = struct.Struct("<QQQ8x")
 

@@ -4,14 +4,15 @@ import contextlib
 import os
 import shutil
 import signal
-import subprocess
 import tempfile
 import time
 
 from api import is_delayed, new_key
-from cluster import PATIENCE, Cluster
-from compat import HOST, Wrong, expect
+from checked_cluster import CheckedCluster
 from promises import Inconclusive
+from rig.checks import PATIENCE, Wrong, expect
+from rig.process import last_lines
+from rig.tls import tls_flags
 from trial import reach_verdict
 
 
@@ -36,16 +37,6 @@ def wait_compacted(cluster, node, index):
                  or not put(node, "filler", os.urandom(20_000)), f"{node} compacts its log")
 
 
-def tls_flags(folder):
-    """One certificate serves all nodes, and is its own CA."""
-    certificate, key = f"{folder}/node.pem", f"{folder}/node.key"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node", "-addext",
-                    f"subjectAltName=IP:{HOST}", "-keyout", key, "-out", certificate],
-                   check=True, capture_output=True)
-    return [f"--tls-cert={certificate}", f"--tls-key={key}", f"--tls-ca={certificate}"]
-
-
 @contextlib.contextmanager
 def own_cluster(kvserver, flags, shims=(), tls=False):
     """A cluster in a new folder, which stays only as evidence of a failure."""
@@ -53,14 +44,15 @@ def own_cluster(kvserver, flags, shims=(), tls=False):
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, folder)
         flags = [*flags, *(tls_flags(folder) if tls else ())]
-        with Cluster(kvserver, folder, flags, shims) as cluster:
+        with CheckedCluster(kvserver, folder, flags, shims) as cluster:
             try:
                 yield cluster
             except Inconclusive:
                 raise
             except Exception:
                 cleanup.pop_all()
-                print(*cluster.last_lines(15), f"logs and data are in {folder}", sep="", flush=True)
+                print(*last_lines(cluster.nodes, 15), f"logs and data are in {folder}", sep="",
+                      flush=True)
                 raise
 
 

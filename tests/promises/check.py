@@ -23,10 +23,11 @@ import trials_of_watches
 import trials_of_writes
 import upgrade
 from api import Api, Leaders
-from cluster import Cluster
-from compat import Wrong, expect, skip
+from checked_cluster import CheckedCluster
 from load import Load
-from network import in_background
+from rig.checks import Wrong, expect, skip
+from rig.network import LINKS, in_background
+from rig.process import last_lines
 from trial import check_replicas_agree, promises_of, reach_verdict
 
 TRIALS = [*trials_of_writes.ALL, *trials_of_time.ALL, *trials_of_space.ALL, *trials_of_watches.ALL]
@@ -73,8 +74,7 @@ class Run:
         self.spawn(self.direct)
         while True:
             try:
-                for node in self.cluster.nodes:
-                    node.check_running()
+                self.cluster.check_running()
                 return self.outcomes.get(timeout=0.2)
             except queue.Empty:
                 pass
@@ -122,9 +122,7 @@ class Run:
     def strike(self, fault):
         self.say(fault.__name__)
         lag = self.order.choice((0, 0, 0.02))
-        with self.cluster.network.delaying(
-            {link: self.order.uniform(0, lag) for link in self.cluster.links}
-        ):
+        with self.cluster.network.delaying({link: self.order.uniform(0, lag) for link in LINKS}):
             fault(self.api)
         self.cluster.wait_ready()
         promises.RESUMES.count()
@@ -189,13 +187,14 @@ def main():
     print(f"--seed={options.seed} --store={options.store}", flush=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = tempfile.mkdtemp(prefix="promises-")
-    with Cluster(options.previous or options.kvserver, folder, FLAGS, options.shim) as cluster:
+    binary = options.previous or options.kvserver
+    with CheckedCluster(binary, folder, FLAGS, options.shim) as cluster:
         for node, store in zip(cluster.nodes, itertools.cycle(STORES[options.store])):
             node.flags.append(f"--store={store}")
         run = Run(options, cluster)
         error = run.supervise()
     if error:
-        print(*cluster.last_lines(5), *traceback.format_tb(error.__traceback__), sep="")
+        print(*last_lines(cluster.nodes, 5), *traceback.format_tb(error.__traceback__), sep="")
         run.say(f"FAILED with --seed={options.seed}; logs and data are in {folder}\n{error!s}")
         return 1
     shutil.rmtree(folder)

@@ -10,14 +10,12 @@ import random
 import re
 import shutil
 import signal
-import subprocess
 import sys
 
 import backup
 from api import COMPARISON, Api, Leaders, is_transient, items_of, on_key, request
 from cases import own_cluster
-from cluster import PATIENCE
-from compat import Wrong, expect
+from rig.checks import PATIENCE, Wrong, expect
 from stocked import LARGE_FLAGS, SMALL_FLAGS, stock_large, stock_small
 
 PLACES = {"head": 0, "middle": 0.5, "end": 1}
@@ -60,8 +58,7 @@ class Case:
 
     def wait(self, condition, what):
         def is_over():
-            for node in self.cluster.nodes:
-                node.check_running()
+            self.cluster.check_running()
             return self.has_exited() or condition()
 
         self.cluster.wait(is_over, what)
@@ -126,8 +123,7 @@ class Case:
 
     def judge_survivor(self):
         expect(self.victim.stop() == 0, f"it does not stop in order: {self.victim.last_words()}")
-        words = [self.victim.binary, "inspect", f"--data={self.victim.data}"]
-        inspection = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE)
+        inspection = self.victim.command("inspect", f"--data={self.victim.data}", seconds=PATIENCE)
         expect(inspection.returncode == 0, f"damage is left: {inspection.stdout}")
         return "healed" if any(self.victim.data.rglob("*.damaged")) else "harmless"
 

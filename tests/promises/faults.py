@@ -6,8 +6,9 @@ import time
 
 import promises
 from api import COMPARISON, describe, is_transient, on_key, request, unique
-from cluster import PATIENCE
-from compat import expect, wait_voters
+from rig.checks import PATIENCE, expect
+from rig.network import LINKS
+from rig.node import wait_voters
 
 ID_TAKEN, DISK_FAILED = 78, 74
 ROTTEN, ROTTEN_AT = b"rotten", 20
@@ -104,7 +105,7 @@ def cut_off(api):
     """A node cannot send, or cannot receive, or neither."""
     victim, network = choose_victim(api), api.cluster.network
     sides = api.random.choice(([0], [1], [0, 1]))
-    links = [link for link in api.cluster.links if any(link[s] == victim.number for s in sides)]
+    links = [link for link in LINKS if any(link[s] == victim.number for s in sides)]
     with network.holding(links):
         go_on_without(api, victim)
         if api.random.random() < 0.5:
@@ -112,14 +113,14 @@ def cut_off(api):
 
 
 def split(api):
-    with api.cluster.network.holding(api.cluster.links):
+    with api.cluster.network.holding(LINKS):
         check_no_write_succeeds(api)
         dwell(api)
 
 
 def delay(api):
     network = api.cluster.network
-    with network.delaying({link: api.random.uniform(0, 0.3) for link in api.cluster.links}):
+    with network.delaying({link: api.random.uniform(0, 0.3) for link in LINKS}):
         dwell(api)
         network.break_connections()
         dwell(api)

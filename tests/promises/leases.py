@@ -3,7 +3,7 @@ import time
 
 import promises
 from api import batch, duration, is_reply_gone, new_key, request
-from cluster import PATIENCE
+from rig.checks import PATIENCE
 
 
 class Lessee:

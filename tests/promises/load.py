@@ -4,13 +4,13 @@ import threading
 import time
 
 import promises
-from cluster import PATIENCE
 from counters import Counter, Tally
 from leases import Lessee
 from model import Timeline
 from observers import Reader, Watcher
 from owner import Owner
 from pipelines import Pipeliner
+from rig.checks import PATIENCE
 
 
 class Load:

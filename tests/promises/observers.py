@@ -5,11 +5,11 @@ import time
 
 import backup
 import promises
-from api import BROKEN_CONNECTION, batch, describe, entries_of, is_transient, items_of
+from api import batch, describe, entries_of, is_transient, items_of
 from api import on_key, request
-from compat import expect
 from model import Item, changes
 from owner import KEYS
+from rig.checks import BROKEN_CONNECTION, expect
 
 
 def check_among(promise, found, moments, what, view=lambda state: state):

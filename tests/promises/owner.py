@@ -4,8 +4,8 @@ import time
 
 import promises
 from api import batch, describe, is_reply_gone, is_transient, on_key, request, unique
-from compat import expect
 from model import Refusal, Result, execute
+from rig.checks import expect
 
 KEYS = 6
 REPEATABLE = 20  # Well within the window of a session.

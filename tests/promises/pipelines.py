@@ -6,9 +6,9 @@ import itertools
 import socket
 
 import promises
-from api import BROKEN_CONNECTION, describe, new_key, on_key, unique
-from cluster import PATIENCE
-from compat import HOST
+from api import describe, new_key, on_key, unique
+from rig.checks import BROKEN_CONNECTION, PATIENCE
+from rig.ports import HOST
 from upgrade import version_of
 
 Response = collections.namedtuple("Response", "status headers body")

@@ -2,7 +2,7 @@
 
 Only a promise that is marked `OfTime` can be excused. Every other failed check ends the run.
 """
-from compat import Wrong
+from rig.checks import Wrong
 
 ALL = []
 

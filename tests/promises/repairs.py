@@ -1,34 +1,13 @@
 #!/usr/bin/env -S python3 -B
 """What a split, a replacement and a restart must not lose: the right data, a hold, freshness."""
 import json
-import struct
-import subprocess
 import sys
 
 from cases import put, run, wait_compacted
-from cluster import PATIENCE
-from compat import expect, wait_voters
+from rig.checks import PATIENCE, expect
+from rig.node import wait_voters
 
 RIGHT, WRONG = b"the right value", b"the wrong value"
-
-
-def masked_crc(data):
-    """The checksum at the end of a snapshot (docs/storage-format.md)."""
-    table = list(range(256))
-    for _ in range(8):
-        table = [value >> 1 ^ (0x82F63B78 if value & 1 else 0) for value in table]
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = table[(crc ^ byte) & 0xFF] ^ crc >> 8
-    crc ^= 0xFFFFFFFF
-    return struct.pack("<I", ((crc >> 11 | crc << 21) + 0x5EED5A17) & 0xFFFFFFFF)
-
-
-def falsify_snapshots(node):
-    """Stands in for bits that flip in memory, which no checksum notices."""
-    for path in (node.data / "snapshots").glob("*.snap"):
-        body = path.read_bytes()[:-4].replace(RIGHT, WRONG)
-        path.write_bytes(body + masked_crc(body))
 
 
 def value_at(node):
@@ -65,7 +44,7 @@ def copied_mistake(cluster):
     put(right, "key", RIGHT)
     wait_compacted(cluster, wrong, right.status()["last_index"] + 1)
     wrong.stop()
-    falsify_snapshots(wrong)
+    wrong.falsify_snapshots(RIGHT, WRONG)
     if store != wrong.flags[0]:
         (wrong.data / "kv").mkdir()
         wrong.flags[0] = store
@@ -105,10 +84,8 @@ def replaced_holder(cluster):
                      "the leader knows the hold")
         holder.stop()
         (holder.data / "identity").write_text("damage\n")
-        words = [holder.binary, "replace", "--then-exit", "--node=1", f"--data={holder.data}",
-                 f"--http={holder.http}", f"--raft={holder.raft}", *holder.flags,
-                 *cluster.join_flags(holder)]
-        ended = subprocess.run(words, capture_output=True, timeout=PATIENCE)
+        ended = holder.command("replace", "--then-exit", *holder.all_flags(),
+                               *cluster.join_flags(holder), seconds=PATIENCE)
         expect(ended.returncode == 0, f"replace fails: {ended.stderr}")
         holder.start()
         wait_voters(cluster.nodes, PATIENCE)

@@ -17,12 +17,12 @@ import trials_of_space
 import upgrade
 from api import on_key
 from check import Run, required_promises
-from compat import Wrong
 from model import Item, Refusal, Result, Timeline, execute
 from observers import Watcher, check_among
 from owner import Owner
 from pipelines import Register, Response
 from promises import Broken, Inconclusive
+from rig.checks import Wrong
 from trial import TRIES, need, reach_verdict
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -115,7 +115,8 @@ class Verdicts(unittest.TestCase):
     def test_a_case_that_fails_once_fails_and_keeps_its_folder(self):
         options = SimpleNamespace(kvserver="kvserver", store="memory", shim=[], tls=False)
         case = mock.Mock(side_effect=[Inconclusive(), Wrong(), None])
-        with contextlib.redirect_stdout(io.StringIO()), mock.patch("cases.Cluster") as cluster:
+        quiet = contextlib.redirect_stdout(io.StringIO())
+        with quiet, mock.patch("cases.CheckedCluster") as cluster:
             cluster.return_value.__exit__.return_value = False
             self.assertRaises(Wrong, cases.run_case, options, case, [])
         unjudged, failed = (pathlib.Path(call.args[1]) for call in cluster.call_args_list)

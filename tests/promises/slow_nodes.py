@@ -11,9 +11,9 @@ import time
 import promises
 from api import describe, is_delayed
 from cases import member_of, put, run, wait_compacted
-from compat import expect
 from promises import Inconclusive
-from stalls import Stalls, log_of
+from rig.checks import expect
+from stalls import Stalls
 from trial import OneLeader, stall_of
 
 MBIT = 125_000  # Bytes a second.
@@ -77,7 +77,7 @@ def slow_disk(cluster):
 
         with slow.disk("crawl"):
             while_writing(lambda: other.status()["leader"] not in (0, slow.number), "another leads")
-            lines = log_of(slow).splitlines()
+            lines = slow.logged().splitlines()
             is_named = any(" warn" in line and "this node's disk takes" in line for line in lines)
             promises.SLOW_DISK.check_timing(is_named, "no warning names the disk", stalls.excuse)
             for node in cluster.nodes:

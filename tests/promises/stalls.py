@@ -1,20 +1,14 @@
 """Measures for how long the machine keeps the nodes, and the proxies in this process, waiting."""
 import contextlib
-import pathlib
 import threading
 import time
 
-from api import BROKEN_CONNECTION
-from cluster import PATIENCE
-from network import in_background
+from rig.checks import BROKEN_CONNECTION, PATIENCE
+from rig.network import in_background
 from trial import stall_of
 
 INTERVAL = 0.05
 HANDOVER = "others are quicker"  # A leader logs this when it hands over for its own slowness.
-
-
-def log_of(node):
-    return pathlib.Path(node.log).read_text(errors="replace")
 
 
 class Stalls:
@@ -49,7 +43,7 @@ class Stalls:
                     self.waits_since[node] = now
 
     def count_handovers(self):
-        return sum(log_of(node).count(HANDOVER) for node in self.nodes)
+        return sum(node.logged().count(HANDOVER) for node in self.nodes)
 
     def excuse(self, since=0):
         """Names a stall that has lasted beyond the time `since`, or returns None."""

@@ -2,7 +2,7 @@
 import re
 
 from api import batch, new_key
-from compat import expect
+from rig.checks import expect
 
 SMALL_FLAGS = ["--snapshot-log-bytes=128KiB", "--election-timeout=200ms"]
 LARGE_FLAGS = ["--max-value=4MiB"]

@@ -5,8 +5,8 @@ timeout keeps it from setting up its situation, but never after it has seen some
 """
 import promises
 from api import describe, is_delayed
-from compat import expect
 from promises import Broken, Inconclusive, Missed
+from rig.checks import expect
 
 TRIES = 3
 STALL = 0.2  # Seconds. A shorter pause explains neither an election nor a late expiry.

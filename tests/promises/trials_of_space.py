@@ -6,9 +6,8 @@ import time
 
 import promises
 from api import batch, describe, is_delayed, new_key, on_key, request, unique
-from cluster import PATIENCE
-from compat import expect
 from promises import Inconclusive
+from rig.checks import PATIENCE, expect
 from trial import OneLeader, attempt, check_replicas_agree, checks, stall_of
 
 HOUR = 3600

@@ -5,10 +5,9 @@ import threading
 import time
 
 import promises
-from api import BROKEN_CONNECTION, describe, entries_of, is_delayed, new_key, on_key, unique
-from cluster import PATIENCE
-from compat import expect
+from api import describe, entries_of, is_delayed, new_key, on_key, unique
 from promises import Inconclusive
+from rig.checks import BROKEN_CONNECTION, PATIENCE, expect
 from trial import attempt, checks
 
 POLLS, POLL_TIMEOUT = 24, 1

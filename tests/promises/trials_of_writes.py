@@ -1,12 +1,12 @@
 """Trials of what the replicas store: late and repeated writes, a restore, a comparison."""
-import pathlib
-import tempfile
 
 import promises
 from api import COMPARISON, Api, Leaders, batch, new_key, on_key, request, unique
-from cluster import PATIENCE
-from compat import expect, wait_ready
 from promises import Inconclusive
+from rig.checks import PATIENCE, expect
+from rig.node import Node, wait_ready
+from rig.ports import take_ports
+from rig.process import scratch
 from trial import OneLeader, attempt, checks, need
 
 REMEMBERED_BYTES = 256 << 20
@@ -63,8 +63,11 @@ def restore(api):
     """A new cluster begins with a backup, after the old one has given out further indexes."""
     cluster = api.cluster
     items = api.listing("owner-")
-    with tempfile.TemporaryDirectory(dir=cluster.folder) as folder, cluster.spare(folder) as node:
-        pathlib.Path(folder, "backup").write_bytes(api.must(request("GET", "/v1/snapshot")).body)
+    like = cluster.nodes[0]
+    flags = [flag for flag in like.flags if not flag.startswith("--advertise")]
+    with scratch(cluster.folder) as folder:
+        node = Node(like.binary, folder, 4, take_ports(2)[0], flags)
+        (folder / "backup").write_bytes(api.must(request("GET", "/v1/snapshot")).body)
         lost = max(api.fence() for _ in range(10))
         wait_ready([node.start("--bootstrap", "--restore=backup")], PATIENCE)
         client = Api(cluster, api.random, Leaders())

@@ -1,0 +1,22 @@
+"""The earlier releases, and what they have stored."""
+import pathlib
+import tarfile
+
+# The releases, the oldest first, and the newest cluster version that each can run.
+VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3}
+RELEASES = list(VERSIONS)
+FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
+
+
+def since(release):
+    """That release and all later ones."""
+    return tuple(RELEASES[RELEASES.index(release):])
+
+
+def library_port(release):
+    return 24656 + 5 * RELEASES.index(release)
+
+
+def unpack(release, name, folder):
+    with tarfile.open(FIXTURES / release / f"{name}.tar.xz") as tar:
+        tar.extractall(folder, **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
