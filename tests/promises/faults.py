@@ -161,6 +161,11 @@ def has_rotten_table(node):
     return any(table.read_bytes().startswith(ROTTEN, ROTTEN_AT) for table in tables)
 
 
+def has_snapshot_up_to(node, index):
+    """A start must read such a file. It may discard a later one that was never installed."""
+    return any(int(path.name.split("-")[2]) <= index for path in node.data.glob("snapshots/*.snap"))
+
+
 def rot(api):
     """Bytes of a node's store change on its disk, until it notices that and heals."""
     cluster, victim = api.cluster, choose_victim(api)
@@ -173,10 +178,13 @@ def rot(api):
 
     def damage():
         """Returns whether it was noticed. There may be no file yet, or none that stays in use."""
+        must_notice = False
         if not is_on_disk:
             api.must(on_key("PUT", "rot", "x" * (128 << 10)))  # Enough for a snapshot.
             api.clear("rot")
+            applied = victim.status()["applied"]
             victim.stop(kill=True)
+            must_notice = has_snapshot_up_to(victim, applied)
         for path in victim.data.glob("kv/*.sst" if is_on_disk else "snapshots/*.snap"):
             with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
                 file.seek(ROTTEN_AT)
@@ -192,6 +200,8 @@ def rot(api):
         if is_on_disk and is_passed and not has_healed():
             cluster.wait(lambda: has_healed() or not has_rotten_table(victim), "old tables go")
             promises.VERIFIED.check(not has_healed(), f"{victim} is corrupt, and passes {result}")
+        if must_notice:
+            promises.VERIFIED.check(has_healed(), f"{victim} has started on a corrupt snapshot")
         return has_healed()
 
     cluster.wait(damage, f"{victim} heals")
