@@ -4,7 +4,7 @@
 #include <string>
 
 #include "core/random.hpp"
-#include "replica/callers.hpp"
+#include "replica/requests/callers.hpp"
 
 namespace raft::replica::callers_cases {
 namespace {

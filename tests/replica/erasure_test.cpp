@@ -1,5 +1,5 @@
 // What an erased replica still owes the others, and what a crash leaves of an erasure.
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "replica/beginning.hpp"
+#include "replica/bootstrap/beginning.hpp"
+#include "replica/bootstrap/member_search.hpp"
 #include "replica/hand_group.hpp"
-#include "replica/host.hpp"
-#include "replica/member_search.hpp"
+#include "replica/host/host.hpp"
 
 namespace raft::replica::found_by_simulation_cases {
 namespace {

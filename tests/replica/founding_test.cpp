@@ -1,5 +1,5 @@
 // How a node with nothing on disk begins: founding, joining, gathering; and what others answer it.
-#include "replica/founding.hpp"
+#include "replica/bootstrap/founding.hpp"
 
 #include <catch2/catch.hpp>
 #include <map>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "core/random.hpp"
-#include "replica/beginning.hpp"
+#include "replica/bootstrap/beginning.hpp"
 #include "replica/hand_ports.hpp"
 #include "storage/boot_mark.hpp"
 

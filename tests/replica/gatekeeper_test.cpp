@@ -1,5 +1,5 @@
 // Who may talk to a node: the table of hellos and verdicts.
-#include "replica/gatekeeper.hpp"
+#include "replica/host/gatekeeper.hpp"
 
 #include <catch2/catch.hpp>
 #include <optional>

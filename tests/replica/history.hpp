@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "hand_ports.hpp"
-#include "replica/machine.hpp"
+#include "replica/machine/machine.hpp"
 #include "replica/register_machine.hpp"
 #include "storage/snapshot_files.hpp"
 

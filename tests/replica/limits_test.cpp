@@ -5,7 +5,7 @@
 
 #include "protocol/limits.hpp"
 #include "replica/hand_group.hpp"
-#include "replica/options_check.hpp"
+#include "replica/host/options_check.hpp"
 
 namespace raft::replica::limits_cases {
 namespace {

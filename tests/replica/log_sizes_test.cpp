@@ -1,5 +1,5 @@
 // How much log there is since an index: too little, and no snapshot is ever due.
-#include "replica/log_sizes.hpp"
+#include "replica/snapshots/log_sizes.hpp"
 
 #include <catch2/catch.hpp>
 #include <map>

@@ -1,5 +1,5 @@
 // The user's machine with what libraft keeps beside it.
-#include "replica/machine.hpp"
+#include "replica/machine/machine.hpp"
 
 #include <catch2/catch.hpp>
 #include <stdexcept>

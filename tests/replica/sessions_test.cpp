@@ -1,5 +1,5 @@
 // Exactly-once execution: a table that every replica must keep alike.
-#include "replica/sessions.hpp"
+#include "replica/machine/sessions.hpp"
 
 #include <catch2/catch.hpp>
 #include <limits>

@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "history.hpp"
-#include "replica/snapshot_receiver.hpp"
-#include "replica/snapshot_sender.hpp"
+#include "replica/snapshots/snapshot_receiver.hpp"
+#include "replica/snapshots/snapshot_sender.hpp"
 
 namespace raft::replica::snapshot_transfer_cases {
 namespace {

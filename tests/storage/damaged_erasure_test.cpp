@@ -3,7 +3,7 @@
 #include <filesystem>
 
 #include "real_log.hpp"
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 #include "storage/posix_files.hpp"
 #include "temporary_folder.hpp"
 

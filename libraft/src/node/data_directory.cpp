@@ -6,7 +6,7 @@
 
 #include "legacy/conversion.hpp"
 #include "legacy/folder_switch.hpp"
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
 

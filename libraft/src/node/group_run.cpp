@@ -4,7 +4,7 @@
 
 #include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
-#include "replica/options_check.hpp"
+#include "replica/host/options_check.hpp"
 
 namespace raft::node {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <libraft/node.hpp>
 #include "node/group_ports.hpp"
-#include "replica/host.hpp"
+#include "replica/host/host.hpp"
 #include "storage/log_store.hpp"
 #include "storage/snapshot_files.hpp"
 

@@ -6,7 +6,7 @@
 
 #include <libraft/offline.hpp>
 #include "node/data_directory.hpp"
-#include "replica/founding.hpp"
+#include "replica/bootstrap/founding.hpp"
 #include "replica/lifecycle/first_state.hpp"
 #include "storage/log_store.hpp"
 

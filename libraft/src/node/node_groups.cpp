@@ -6,7 +6,7 @@
 
 #include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 
 namespace raft {
 

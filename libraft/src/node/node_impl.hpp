@@ -16,7 +16,7 @@
 #include "node/group_impl.hpp"
 #include "node/stall_watch.hpp"
 #include "node/workers.hpp"
-#include "replica/host.hpp"
+#include "replica/host/host.hpp"
 #include "storage/storage_thread.hpp"
 #include "util/log.hpp"
 #include "util/mutex.hpp"

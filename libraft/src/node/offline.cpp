@@ -8,7 +8,7 @@
 #include "legacy/old_log.hpp"
 #include "node/data_directory.hpp"
 #include "node/index_skip.hpp"
-#include "replica/founding.hpp"
+#include "replica/bootstrap/founding.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/log_store.hpp"
 #include "storage/snapshot_files.hpp"

@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/backup.hpp"
 #include "replica/lifecycle/first_state.hpp"
+#include "replica/machine/backup.hpp"
 #include "replica/replica.hpp"
 #include "util/assert.hpp"
 

@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "core/describe.hpp"
-#include "replica/founding.hpp"
+#include "replica/bootstrap/founding.hpp"
+#include "replica/host/options_check.hpp"
 #include "replica/lifecycle/first_state.hpp"
-#include "replica/options_check.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {

@@ -9,7 +9,7 @@
 #include <string>
 #include <tuple>
 
-#include "replica/host.hpp"
+#include "replica/host/host.hpp"
 
 namespace raft::sim {
 

@@ -1,6 +1,6 @@
 #include "sim/disk.hpp"
 
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 #include "storage/boot_mark.hpp"
 
 namespace raft::sim {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/founding.hpp"
+#include "replica/bootstrap/founding.hpp"
 #include "sim/clients/status_check.hpp"
 #include "sim/process.hpp"
 #include "sim/world.hpp"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include <libraft/options.hpp>
-#include "replica/host.hpp"
+#include "replica/host/host.hpp"
 #include "sim/checkers/checkers.hpp"
 #include "sim/faults/phase.hpp"
 #include "sim/machine/faulty_machine.hpp"

@@ -3,7 +3,7 @@
 #include <new>
 #include <utility>
 
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/world.hpp"
 

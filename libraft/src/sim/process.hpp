@@ -8,7 +8,7 @@
 
 #include <libraft/options.hpp>
 #include <libraft/sim.hpp>
-#include "replica/host.hpp"
+#include "replica/host/host.hpp"
 #include "sim/conduct.hpp"
 #include "sim/group_life.hpp"
 #include "sim/node.hpp"

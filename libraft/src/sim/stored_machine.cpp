@@ -4,7 +4,7 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include "replica/guarded.hpp"
+#include "replica/machine/guarded.hpp"
 #include "sandbox/probe.hpp"
 #include "sandbox/space.hpp"
 #include "sandbox/wait.hpp"

@@ -8,7 +8,7 @@
 #include <libraft/options.hpp>
 #include "protocol/durable.hpp"
 #include "replica/lifecycle/machine_state.hpp"
-#include "replica/machine.hpp"
+#include "replica/machine/machine.hpp"
 #include "replica/ports.hpp"
 #include "storage/snapshot_files.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "replica/guarded.hpp"
+#include "replica/machine/guarded.hpp"
 #include "storage/snapshot_files.hpp"
 
 namespace raft::replica::lifecycle {

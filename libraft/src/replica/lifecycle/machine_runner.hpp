@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "replica/lifecycle/machine_state.hpp"
-#include "replica/machine.hpp"
+#include "replica/machine/machine.hpp"
 #include "replica/ports.hpp"
 #include "replica/serial_queue.hpp"
 

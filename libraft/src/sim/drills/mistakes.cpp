@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "protocol/limits.hpp"
-#include "replica/erasure.hpp"
+#include "replica/host/erasure.hpp"
 #include "sim/drills/drills.hpp"
 #include "sim/drills/outsider.hpp"
 #include "storage/keys.hpp"

@@ -3,8 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include "replica/erasure.hpp"
-#include "replica/options_check.hpp"
+#include "replica/host/erasure.hpp"
+#include "replica/host/options_check.hpp"
 
 namespace raft::sim {
 namespace {

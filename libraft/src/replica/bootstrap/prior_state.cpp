@@ -1,0 +1,70 @@
+#include "replica/bootstrap/prior_state.hpp"
+
+#include "replica/bootstrap/founding.hpp"
+#include "replica/machine/guarded.hpp"
+#include "replica/machine/machine.hpp"
+
+namespace raft::replica {
+namespace {
+
+/// The entry that stands for a state which no log has written. As it is in no log, every other node
+/// needs a snapshot.
+constexpr EntryId origin{Term{1}, Index{1}};
+
+Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLog& log,
+                           const Founding& founding, bool founds) {
+  if (const Index applied = machine.durable_index(); applied > Index{}) {
+    if (log.last > Index{} || (founds && !founding.backup.empty())) return {};
+    return Error{Errc::corrupt,
+                 "the state machine has applied " + to_string(applied) +
+                     ", but the log ends at 0; put back the data directory, or empty the store "
+                     "and join again, or found a new cluster on it with Founding::from_store"};
+  }
+  // The founder has crashed before it restored its own snapshot, and does that now.
+  if (log.base.last == origin || !machine.has_prior_state()) return {};
+  return Error{Errc::conflict,
+               std::string("the state machine's store has data that no log has written, and that "
+                           "other nodes would lack; ") +
+                   (founds ? "set Founding::from_store to begin the cluster with it"
+                           : "only the node that founds the cluster may have such data: start "
+                             "this one with an empty store, or with its own")};
+}
+
+}  // namespace
+
+Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
+                               const Founding& founding, bool founds) {
+  if (founding.from_store && !founding.backup.empty()) {
+    return Error{Errc::invalid_argument,
+                 "founding.from_store and founding.backup exclude each other"};
+  }
+  const auto* const durable = dynamic_cast<const DurableStateMachine*>(&machine);
+  if (durable == nullptr && founding.from_store) {
+    return Error{Errc::invalid_argument, "founding.from_store needs a DurableStateMachine"};
+  }
+  if (durable == nullptr || (founds && founding.from_store)) return {};
+  return guarded(Errc::machine_failed, "the state machine",
+                 [&] { return check_durable(*durable, log, founding, founds); });
+}
+
+Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
+                                          const std::vector<Member>& founders,
+                                          storage::SnapshotFiles& files) {
+  Machine own(machine);
+  // The store of an earlier cluster keeps its term, its time and its sessions.
+  const Result<Index> durable = own.durable_index();
+  if (!durable) return durable.error();
+  if (*durable > Index{}) {
+    if (const Result<void> loaded = own.load(); !loaded) return loaded.error();
+  }
+  if (const std::optional<Error> damage = own.damage()) return *damage;
+  Result<Capture> capture = own.capture();
+  if (!capture) return capture.error();
+  // The snapshot is ahead of the store, so the founder restores it and forgets the former members.
+  EntryId& last = capture->meta.last;
+  last = last.index == Index{} ? origin : EntryId{last.term, last.index.next()};
+  return files.write(with_founders(capture->meta, founders), capture->records,
+                     [&](std::size_t max) { return capture->read(max); });
+}
+
+}  // namespace raft::replica

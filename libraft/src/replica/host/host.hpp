@@ -1,0 +1,205 @@
+// What a node does for all its groups together: checks peers' hellos, dispatches messages, runs the
+// turn, and shuts down in order.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include <libraft/error.hpp>
+#include <libraft/types.hpp>
+#include "protocol/transport.hpp"
+#include "replica/bootstrap/beginning.hpp"
+#include "replica/host/gatekeeper.hpp"
+#include "replica/host/node_heartbeats.hpp"
+#include "replica/lifecycle/group_phase.hpp"
+#include "replica/ports.hpp"
+#include "replica/replica.hpp"
+#include "util/log.hpp"
+#include "util/log_throttle.hpp"
+
+namespace raft::replica {
+
+class Host;
+
+/// One group: its start and its replica. May be opened on any thread; from Host::take_in() on it is
+/// used by the host's thread only.
+class HostedGroup final {
+ public:
+  struct Parts {
+    StateMachine& machine;
+    Storage& storage;
+    Worker& worker;
+    storage::LogStore& store;
+    storage::KvEngine& engine;  ///< Of the store.
+    storage::SnapshotFiles& files;
+    std::uint64_t seed = 0;  ///< For election timeouts.
+    Beginning::TakeBackup take_backup{};
+  };
+
+  using Phase = lifecycle::GroupPhase::Phase;
+
+  HostedGroup(Host& host, const GroupOptions& options, const Parts& parts);
+
+  /// Recovers the log, or founds or joins as the options say. Blocks.
+  Result<void> open();
+
+  GroupId id() const { return options_.group; }
+  const GroupOptions& options() const { return options_; }
+  /// Null while a founder waits for the others to agree.
+  Replica* replica() { return replica_.get(); }
+  const Replica* replica() const { return replica_.get(); }
+  Status status() const;
+  /// It may be destroyed while the host runs once it is closed.
+  Phase phase() const { return phase_.get(); }
+  bool is_asleep() const { return replica_ && replica_->is_asleep(); }
+  const std::optional<Error>& failure() const {
+    return replica_ ? replica_->failure() : beginning_.failure();
+  }
+  /// Stops this group alone: winds it down, with time until the deadline for pending requests.
+  void stop(Instant deadline);
+  /// Host::let_go() may follow: nothing is pending, or the deadline has passed. False before
+  /// stop().
+  bool may_close() const;
+
+  // --- for the host ---
+  void tick();
+  void receive(ServiceMessage message, Replica::Reply reply);
+  bool awaits_founder(ClusterId of) const { return beginning_.awaits_founder(of); }
+  void claimed(const Hello& by) { beginning_.claimed(by); }
+  void failed(const Error& why) { beginning_.failed(why); }
+  void close();
+  /// Refuses new requests and transfers leadership; pending requests continue.
+  void wind_down();
+  /// No request is pending.
+  bool is_idle() const;
+
+ private:
+  Result<std::unique_ptr<Replica>> open_replica(RecoveredLog recovered);
+  void install(std::unique_ptr<Replica> replica);
+  void begin_founded(RecoveredLog log);
+
+  Host& host_;
+  const GroupOptions options_;
+  const Parts parts_;
+  lifecycle::GroupPhase phase_;
+  lifecycle::PhasedPorts ports_{phase_, parts_.storage, parts_.worker};
+  Beginning beginning_;
+  std::unique_ptr<Replica> replica_;
+  bool restores_founding_ = false;  ///< A founder's replica is opened on a worker.
+};
+
+/// One per running node. Used by one thread, except for what groups ask for while they are opened.
+class Host : public TransportHandler, public Driver {
+ public:
+  Host(HostDriver& driver, IdentityKeeper& identity, util::Log log);
+  ~Host() override;
+
+  /// Runs an opened group from now on. It must stay until let_go() or close().
+  void take_in(HostedGroup& group);
+  /// Completes the group's pending requests as close() does, and forgets it. Not within a turn.
+  /// The group then drains.
+  void let_go(GroupId group);
+
+  // --- the turn ---
+  /// Carries out what the turn's events led to. run_completions() may follow.
+  void turn();
+  void run_completions();
+  void tick();
+
+  // --- the end ---
+  /// Winds all groups down. They have until the deadline to finish pending requests.
+  void stop(Instant deadline);
+  /// No request is pending, or the deadline has passed; false before stop().
+  bool may_close() const;
+  /// Completes pending requests: `stopped` if certainly not applied, else unknown_outcome.
+  void close();
+
+  // --- TransportHandler ---
+  Hello hello(Purpose purpose, NodeId target) override;
+  /// A node that waits to be added adopts the cluster of the first member that connects to it.
+  std::optional<Refused> judge(const Hello& hello, bool is_proven) override;
+  void proven(const Hello& hello) override {
+    gatekeeper_.remember(hello, working_replicas(), true);
+  }
+  void refused(NodeId peer, const std::string& address, const Refused& why) override;
+  void connected(NodeId peer, const Hello& hello) override;
+  void lost(NodeId peer) override;
+  void receiving(NodeId peer, Purpose purpose) override;
+  void received(GroupId group, Message message) override;
+  void received(GroupId group, ServiceMessage message, Reply reply) override;
+
+  // --- Driver, for its groups ---
+  Instant now() override { return driver_.now(); }
+  void wake(GroupId group) override;
+  bool flushes_early() override;
+  bool shares_heartbeats() const override { return groups_.size() > 1; }
+  std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
+    return heartbeats_.last(peer, now());
+  }
+  void membership_changed() override { peers_changed_ = true; }
+  void leader_changed(GroupId group, NodeId leader, Term term) override;
+  bool is_needed_beside(GroupId group, NodeId peer) const override;
+  void judge_again(NodeId peer) override { gatekeeper_.forget(peer); }
+  void failed(GroupId group, const Error& why) override;
+  void opened(HostedGroup& group);
+  FounderChoice& founder_choice() { return founder_choice_; }
+  const Directories& connected() const { return connected_; }
+
+  HostDriver& driver() { return driver_; }
+  IdentityKeeper& identity() { return identity_; }
+  /// Its lines name the group, unless that is the default one.
+  util::Log log(GroupId group) const;
+
+ private:
+  /// What has come from a peer since the groups were last told.
+  struct Inflow {
+    Duration clock{0};   ///< The peer's, in its last message for any group.
+    Duration offset{0};  ///< Between both clocks, by the quickest of the recent messages.
+    std::optional<Instant> control{};
+    std::optional<Instant> bulk{};
+  };
+
+  template <class Call>
+  void for_each_replica(Call call) const;
+  Replica* replica(GroupId group) const;
+  std::vector<const Replica*> working_replicas() const;
+  std::optional<Refused> go_with(const Hello& hello);
+  void send_heartbeats(Instant now);
+  void clock_arrived(NodeId peer, Duration clock);
+  void tell_inflows();
+  void update_peers();
+  void disconnect_replaced();
+  void collect_peers(const core::Core& core, std::map<NodeId, std::string>& peers);
+
+  HostDriver& driver_;
+  IdentityKeeper& identity_;
+  const util::Log log_;
+  std::shared_ptr<const void> life_ = std::make_shared<int>();
+  std::map<GroupId, HostedGroup*> groups_;
+  std::set<GroupId> woken_;    ///< Have a part in the next turn.
+  std::set<GroupId> turning_;  ///< Have had a part in this one, and may have completions to run.
+  std::set<GroupId> failed_;
+  std::set<GroupId> stopped_;  ///< Have run in this process before.
+  FounderChoice founder_choice_;
+  Gatekeeper gatekeeper_;
+  NodeHeartbeats heartbeats_;
+  Instant tick_sleepers_at_{};
+  std::size_t ticks_ = 0;
+  std::size_t awake_ = 0;    ///< Groups, at the last tick.
+  std::size_t batches_ = 0;  ///< That leaders have written.
+  Directories connected_;
+  std::map<NodeId, Inflow> inflows_;
+  std::map<NodeId, std::string> addresses_;  ///< All that were ever known, also of removed members.
+  bool peers_changed_ = false;
+  Instant no_peer_update_before_{};
+  bool has_new_failure_ = false;  ///< The next turn closes its connections.
+  std::optional<Instant> stop_by_;
+  util::LogThrottle refusals_throttle_{std::chrono::minutes(1)};
+};
+
+}  // namespace raft::replica

@@ -1,0 +1,301 @@
+#include "replica/machine/machine.hpp"
+
+#include <exception>
+#include <stdexcept>
+#include <utility>
+
+#include <libraft/bytes.hpp>
+#include "protocol/encoding.hpp"
+#include "replica/machine/guarded.hpp"
+#include "util/assert.hpp"
+#include "util/printable.hpp"
+
+namespace raft::replica {
+namespace {
+
+const Bytes applied_key = "applied";
+const Bytes membership_key = "membership";
+/// From version 2 on: the format, then the membership in it. It replaces the record above.
+const Bytes versioned_membership_key = "versioned-membership";
+
+constexpr std::size_t shown_bytes_max = 100;
+
+MembershipPtr no_membership() { return std::make_shared<const Membership>(); }
+
+MetaRecord applied_record(const SnapshotMeta& applied) {
+  Bytes value;
+  util::Writer out(value);
+  out.u64(applied.last.index.value);
+  out.u64(applied.last.term.value);
+  out.u64(static_cast<std::uint64_t>(applied.time.since_founding.count()));
+  return {applied_key, std::move(value)};
+}
+
+MetaRecord membership_record(const SnapshotMeta& applied) {
+  Bytes value;
+  const std::uint32_t format = encode_oldest(applied.membership, value);
+  if (format == 1) return {membership_key, std::move(value)};
+  return {versioned_membership_key, static_cast<char>(format) + value};
+}
+
+Error newer_than_machine(const NewerFormat& what) {
+  return {Errc::newer_format,
+          std::string("the state machine does not know ") + what.what() +
+              "; a newer version wrote it, and the data is intact: start the newer release"};
+}
+
+template <class Call>
+auto guarded_machine(Call call) -> decltype(call()) {
+  return guarded(Errc::machine_failed, "the state machine", [&]() -> decltype(call()) {
+    try {
+      return call();
+    } catch (const NewerFormat& what) {
+      return newer_than_machine(what);
+    }
+  });
+}
+
+}  // namespace
+
+Machine::Machine(StateMachine& machine)
+    : machine_(machine),
+      durable_(dynamic_cast<DurableStateMachine*>(&machine)),
+      sessions_(durable_ != nullptr) {
+  applied_.membership.membership = no_membership();
+}
+
+Result<Index> Machine::durable_index() const {
+  if (!durable_) return Index{};
+  return guarded_machine([&]() -> Result<Index> { return durable_->durable_index(); });
+}
+
+Result<void> Machine::request_durable(Index upto) {
+  return guarded_machine([&]() -> Result<void> {
+    if (durable_) durable_->request_durable(upto);
+    return {};
+  });
+}
+
+std::optional<Error> Machine::damage() const {
+  if (!durable_) return std::nullopt;
+  const auto found = guarded_machine([&]() -> Result<void> {
+    const std::optional<Error> damage = durable_->damage();
+    return damage ? Result<void>(*damage) : Result<void>();
+  });
+  return found ? std::nullopt : std::optional(found.error());
+}
+
+Result<void> Machine::load() {
+  if (!durable_) return {};
+  return guarded_machine([&]() -> Result<void> {
+    const auto records = durable_->load_meta();
+    if (!records) return records.error();
+    for (const MetaRecord& record : *records) {
+      if (!load_record(record)) return Error{Errc::corrupt, "meta record " + record.key};
+    }
+    oldest_session_ = sessions_.longest_silence(applied_.time);
+    follow_version();
+    return {};
+  });
+}
+
+Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
+  return guarded_machine([&]() -> Result<std::vector<Outcome>> {
+    outcomes_.reserve(outcomes_.size() + entries.size());
+    if (entries.size() > 1) expect(entries);
+    for (const EntryPtr& entry : entries) {
+      RAFT_ASSERT(entry->index == applied_.last.index.next());
+      Outcome outcome{entry->id(), Bytes{}};
+      if (const Command* command = entry->command()) {
+        outcome.reply = execute(*entry, *command);
+      } else if (const MembershipPtr* membership = entry->membership()) {
+        if (version().library < 3 && (*membership)->version.library >= 3) {
+          skipped_.begin_after(entry->index.prev(), records_);
+        }
+        applied_.membership = {entry->index, *membership};
+        membership_changed_ = true;
+        follow_version();
+      }
+      applied_.last = entry->id();
+      applied_.time = entry->time;
+      outcomes_.push_back(std::move(outcome));
+    }
+    oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
+    return write_out();
+  });
+}
+
+void Machine::follow_version() {
+  if (version().library >= 2) sessions_.raise();
+  if (version().library >= 3) sessions_.count_newcomers_apart();
+}
+
+void Machine::expect(std::span<const EntryPtr> entries) {
+  std::vector<BytesView> commands;
+  commands.reserve(entries.size());
+  for (const EntryPtr& entry : entries) {
+    if (const Command* command = entry->command()) commands.push_back(command->bytes);
+  }
+  machine_.expect(commands);
+}
+
+Result<std::vector<Outcome>> Machine::commit() {
+  return guarded_machine([&] { return write_out(); });
+}
+
+Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
+  if (command.client.empty()) return apply_one(entry, command);
+  const Sessions::Verdict verdict = sessions_.judge(command, entry.time);
+  if (verdict != Sessions::Verdict::fresh && version().library >= 3) {
+    skipped_.add(entry.index, records_);
+  }
+  switch (verdict) {
+    case Sessions::Verdict::expired:
+      return Errc::session_expired;
+    case Sessions::Verdict::repeated:
+      return sessions_.reply(command);
+    case Sessions::Verdict::repeated_without_reply:
+      return Error{Errc::unknown_outcome, "it was executed, but its reply was too large to keep"};
+    case Sessions::Verdict::fresh:
+      break;
+  }
+  Bytes reply = apply_one(entry, command);
+  const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
+  sessions_.remember(command, entry.time, machine_.reply_to_remember(applied, reply));
+  return reply;
+}
+
+/// Adds the command to what the machine has thrown. It stops every replica, again after each
+/// restart, so the user must learn which one it is.
+Bytes Machine::apply_one(const Entry& entry, const Command& command) {
+  const auto with_command = [&](const std::string& what) {
+    return what + " (command \"" + util::printable(command.bytes, shown_bytes_max) + "\" at " +
+           to_string(entry.id()) + ")";
+  };
+  try {
+    return machine_.apply({entry.index, entry.term, entry.time, command.bytes, version()});
+  } catch (const NewerFormat& unknown) {
+    throw NewerFormat(with_command(unknown.what()));
+  } catch (const std::exception& error) {
+    throw std::runtime_error(with_command(error.what()));
+  } catch (...) {
+    throw std::runtime_error(with_command("no std::exception"));
+  }
+}
+
+Result<std::vector<Outcome>> Machine::write_out() {
+  if (durable_) {
+    records_.push_back(applied_record(applied_));
+    if (std::exchange(membership_changed_, false)) {
+      if (version().library > 1) records_.push_back({membership_key, std::nullopt});
+      records_.push_back(membership_record(applied_));
+    }
+    sessions_.take_changes(records_);
+    const Result<void> committed = durable_->commit(applied_.last.index, records_);
+    if (!committed) return committed.error();
+  }
+  records_.clear();
+  return std::exchange(outcomes_, {});
+}
+
+Result<Bytes> Capture::read(std::size_t max) {
+  return guarded_machine([&] { return reader->read(max); });
+}
+
+Result<Capture> Machine::capture() { return capture(&StateMachine::capture); }
+
+Result<Capture> Machine::capture_for_digest() { return capture(&StateMachine::capture_for_digest); }
+
+Result<Capture> Machine::capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)()) {
+  if (!outcomes_.empty()) {
+    return Error{Errc::storage_full, "the state machine has no space for what was applied last"};
+  }
+  auto reader = guarded_machine([&]() -> Result<std::unique_ptr<SnapshotReader>> {
+    auto frozen = (machine_.*freeze)();
+    if (!frozen) return Error{Errc::machine_failed, "the state machine captured nothing"};
+    return frozen;
+  });
+  if (!reader) return reader.error();
+  std::vector<MetaRecord> records;
+  sessions_.save(records);
+  skipped_.save(records);
+  Capture capture{applied_, {}, *std::move(reader)};
+  util::Writer out(capture.records);
+  out.u32(static_cast<std::uint32_t>(records.size()));
+  for (const MetaRecord& record : records) {
+    out.bytes(record.key);
+    out.bytes(*record.value);
+  }
+  return capture;
+}
+
+Result<void> Machine::quarantine() {
+  if (!durable_) return {};
+  return guarded_machine([&] { return durable_->quarantine_state(); });
+}
+
+Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, SnapshotReader& reader) {
+  std::vector<MetaRecord> records;
+  util::Reader in(head);
+  for (std::size_t left = in.count(8); left > 0; --left) {
+    Bytes key(in.bytes());
+    records.push_back({std::move(key), Bytes(in.bytes())});
+  }
+  if (!in.done()) return Error{Errc::corrupt, "head of snapshot at " + to_string(meta.last)};
+  Sessions sessions(durable_ != nullptr);
+  SkippedCommands skipped;
+  for (const MetaRecord& record : records) {
+    if (!skipped.load(record) && !sessions.load(record))
+      return Error{Errc::corrupt, "snapshot record " + record.key};
+  }
+  const auto restore = [&]() -> Result<void> {
+    if (!durable_) return machine_.restore(reader);
+    records.clear();
+    sessions.change_all();
+    sessions.take_changes(records);
+    skipped.save(records);
+    records.push_back(applied_record(meta));
+    records.push_back(membership_record(meta));
+    return durable_->restore(reader, meta.last.index, records);
+  };
+  const Result<void> restored = guarded_machine([&] {
+    Result<void> result = restore();
+    if (result) machine_.on_restored(meta.last.index);
+    return result;
+  });
+  if (!restored) {
+    const Error& error = restored.error();
+    const std::string why = error.detail.empty() ? message(error.code) : error.detail;
+    return Error{error.code, why + " (snapshot at " + to_string(meta.last) + ")"};
+  }
+  // Only after success: if the disk is full, a durable machine keeps its old state.
+  sessions_ = std::move(sessions);
+  applied_ = meta;
+  skipped_ = std::move(skipped);
+  oldest_session_ = sessions_.longest_silence(applied_.time);
+  follow_version();
+  membership_changed_ = false;
+  records_.clear();
+  outcomes_.clear();
+  return {};
+}
+
+bool Machine::load_record(const MetaRecord& record) {
+  if (!record.value) return false;
+  util::Reader in(*record.value);
+  if (record.key == applied_key) {
+    applied_.last.index.value = in.u64();
+    applied_.last.term.value = in.u64();
+    applied_.time.since_founding = Duration(static_cast<std::int64_t>(in.u64()));
+    return in.done();
+  }
+  if (record.key == membership_key || record.key == versioned_membership_key) {
+    const std::uint32_t format = record.key == membership_key ? 1 : in.u8();
+    auto membership = decode<LoggedMembership>(in.take(in.remaining()), format);
+    if (membership) applied_.membership = *std::move(membership);
+    return membership.has_value();
+  }
+  return skipped_.load(record) || sessions_.load(record);
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,73 @@
+#include "replica/members/preference.hpp"
+
+#include <algorithm>
+
+#include "core/random.hpp"
+
+namespace raft::replica {
+namespace {
+
+// In election timeouts.
+constexpr int fit_for = 4;
+constexpr int attempts_forgotten_after = 1200;
+
+constexpr int fit_doublings_max = 7;
+
+}  // namespace
+
+Preference::Step Preference::next_step(bool is_fit, Instant now) {
+  const Duration timeout = options_.timing.election_timeout;
+  const bool is_candidate = is_fit && outranks_leader();
+  if (std::exchange(fit_in_, core_.term()) != core_.term() || !is_candidate) fit_since_.reset();
+  if (!is_candidate || std::exchange(is_stepping_, true)) return Step::none;
+  if (!fit_since_) fit_since_ = now;
+  if (now - last_attempt_ > attempts_forgotten_after * timeout) doublings_ = 0;
+  // Voters that are preferred to this one get their chance first.
+  const Duration needed = timeout * fit_for * ((1 << doublings_) + voters_preferred());
+  if (now - *fit_since_ < needed) return Step::probe;
+  fit_since_.reset();
+  last_attempt_ = now;
+  doublings_ = std::min(doublings_ + 1, fit_doublings_max);
+  return Step::take_over;
+}
+
+void Preference::step_ended(bool has_succeeded) {
+  is_stepping_ = false;
+  if (!has_succeeded) fit_since_.reset();
+}
+
+/// Rendezvous hashing breaks ties: a node that leaves moves no leader but its own.
+Preference::Rank Preference::rank_of(NodeId voter, std::uint32_t priority) const {
+  if (!options_.spread_leaders || priority == 0) return {priority, 0};
+  return {priority, core::Random(core::Random(options_.group.value).next() ^ voter.value).next()};
+}
+
+bool Preference::outranks_leader() const {
+  const NodeId leader = core_.leader_at_hand();
+  if (!leader || core_.is_leader()) return false;
+  const std::optional<std::uint32_t> priority = versions_.priority_of(leader);
+  if (!priority || rank_of(core_.id(), versions_.priority()) <= rank_of(leader, *priority))
+    return false;
+  const Membership& membership = *core_.membership().membership;
+  return !membership.is_joint() && membership.is_voter(core_.id());
+}
+
+int Preference::voters_preferred() const {
+  const Rank own = rank_of(core_.id(), versions_.priority());
+  int count = 0;
+  for (const NodeId voter : core_.membership().membership->voters()) {
+    const std::optional<std::uint32_t> priority = versions_.priority_of(voter);
+    if (voter != core_.id() && priority && rank_of(voter, *priority) > own) ++count;
+  }
+  return count;
+}
+
+std::vector<NodeId> Preference::reluctant() const {
+  std::vector<NodeId> voters;
+  for (const Member& member : core_.membership().membership->members) {
+    if (versions_.priority_of(member.id) == 0u) voters.push_back(member.id);
+  }
+  return voters;
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,49 @@
+// When a follower takes leadership over, because it is preferred to the leader.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <libraft/options.hpp>
+#include "core/core.hpp"
+#include "replica/members/versions.hpp"
+
+namespace raft::replica {
+
+/// The follower decides, since only it knows whether its machine keeps up. It proves that by
+/// linearizable reads that succeed in time, and then asks the leader for a transfer.
+class Preference {
+ public:
+  enum class Step : std::uint8_t { none, probe, take_over };
+
+  Preference(const GroupOptions& options, const core::Core& core, const Versions& versions)
+      : options_(options), core_(core), versions_(versions) {}
+
+  /// To be called now and then. `is_fit`: this replica has nothing against leading.
+  Step next_step(bool is_fit, Instant now);
+  /// The read or the transfer of the last step has ended.
+  void step_ended(bool has_succeeded);
+  /// The connected voters of priority 0.
+  std::vector<NodeId> reluctant() const;
+  bool outranks_leader() const;
+
+ private:
+  using Rank = std::pair<std::uint32_t, std::uint64_t>;
+
+  Rank rank_of(NodeId voter, std::uint32_t priority) const;
+  int voters_preferred() const;
+
+  const GroupOptions& options_;
+  const core::Core& core_;
+  const Versions& versions_;
+
+  bool is_stepping_ = false;
+  std::optional<Instant> fit_since_;
+  Term fit_in_;
+  int doublings_ = 0;  ///< Of the time for which it must be fit: one for each recent attempt.
+  Instant last_attempt_{};
+};
+
+}  // namespace raft::replica

@@ -1,0 +1,110 @@
+#include "replica/repair/verdict.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include "core/quorum.hpp"
+
+namespace raft::replica {
+namespace {
+
+/// The digest that may overwrite others. A voter that is a majority by itself needs a second
+/// witness.
+std::optional<std::uint64_t> ruling_digest(const Testimony& testimony,
+                                           const Membership& membership) {
+  if (testimony.trusted) return testimony.trusted_digest(membership);
+  for (const auto& answer : testimony.digests) {
+    const auto attests = [&](NodeId member) {
+      return testimony.digest_of(member) == answer.second && !testimony.copies.contains(member);
+    };
+    if (answer.second && core::has_quorum(membership, attests) &&
+        std::ranges::count_if(membership.members, attests, &Member::id) > 1) {
+      return answer.second;
+    }
+  }
+  return std::nullopt;
+}
+
+std::string nodes_in_words(const std::vector<NodeId>& nodes) {
+  std::string text = nodes.size() == 1 ? "node" : "nodes";
+  for (const NodeId node : nodes) text += " " + to_string(node);
+  return text;
+}
+
+}  // namespace
+
+std::optional<std::uint64_t> Testimony::digest_of(NodeId member) const {
+  const auto found = digests.find(member);
+  return found == digests.end() ? std::nullopt : found->second;
+}
+
+std::optional<std::uint64_t> Testimony::trusted_digest(const Membership& membership) const {
+  const auto takes_part = [&](NodeId voter) { return digest_of(voter) || healing.contains(voter); };
+  if (is_void || !core::has_quorum(membership, takes_part)) return std::nullopt;
+  return digest_of(trusted);
+}
+
+StateComparison judge(const Testimony& testimony, const Membership& membership) {
+  using Verdict = StateComparison::Verdict;
+  const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership);
+  StateComparison result;
+  std::set<std::uint64_t> distinct;
+  for (const Member& member : membership.members) {
+    const std::optional<std::uint64_t> digest = testimony.digest_of(member.id);
+    if (!digest) {
+      result.absent.push_back(member.id);
+      continue;
+    }
+    distinct.insert(*digest);
+    if (digest != ruling) result.differing.push_back(member.id);
+    if (testimony.copies.contains(member.id)) result.copies.push_back(member.id);
+  }
+  if (distinct.size() > 1) {
+    result.verdict = ruling ? Verdict::outvoted : Verdict::split;
+    return result;
+  }
+  const auto has_digest = [&](NodeId voter) { return testimony.digest_of(voter).has_value(); };
+  result.verdict = core::has_quorum(membership, has_digest) ? Verdict::equal : Verdict::incomplete;
+  result.differing.clear();
+  return result;
+}
+
+std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
+                                            const Membership& membership) {
+  if (const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership)) {
+    return ruling;
+  }
+  if (testimony.is_split && !testimony.copies.empty()) return std::nullopt;
+  std::optional<std::uint64_t> only;
+  for (const Member& member : membership.members) {
+    if (testimony.healing.contains(member.id)) continue;
+    const std::optional<std::uint64_t> digest = testimony.digest_of(member.id);
+    if (!digest || digest != only.value_or(*digest)) return std::nullopt;
+    only = digest;
+  }
+  return only;
+}
+
+std::string in_words(const StateComparison& result) {
+  using Verdict = StateComparison::Verdict;
+  std::string text = "compared the states at index " + to_string(result.index) + ": ";
+  switch (result.verdict) {
+    case Verdict::equal:
+      text += "they are equal";
+      break;
+    case Verdict::outvoted:
+      text += "the majority has another one than " + nodes_in_words(result.differing);
+      break;
+    case Verdict::split:
+      text += (result.differing.empty() ? "some" : "those of " + nodes_in_words(result.differing)) +
+              " differ and no majority agrees, so none is overwritten until one is named as right";
+      if (!result.copies.empty()) text += "; only copies are on " + nodes_in_words(result.copies);
+      break;
+    case Verdict::incomplete:
+      text += "too few members took part";
+      break;
+  }
+  return result.absent.empty() ? text : text + "; no digest of " + nodes_in_words(result.absent);
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,126 @@
+#include "replica/snapshots/compaction.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+namespace raft::replica {
+
+Compaction::Compaction(core::Core& core, const Retention& retention, const Ports& ports,
+                       lifecycle::MachineRunner& machine, Snapshots& snapshots,
+                       SnapshotSender& sender, Ended ended)
+    : core_(core),
+      retention_(retention),
+      ports_(ports),
+      machine_(machine),
+      snapshots_(snapshots),
+      sender_(sender),
+      ended_(std::move(ended)) {}
+
+// The entries that will be applied again are counted then.
+void Compaction::recovered(std::uint64_t bytes) {
+  const Index base = core_.log().base().last.index;
+  const std::uint64_t entries =
+      std::max<std::uint64_t>(distance(base, core_.log().last_index()), 1);
+  const Index applied = core_.applied_index();
+  sizes_.recovered(base, applied, bytes / entries * distance(base, applied));
+}
+
+void Compaction::maintain(const Needs& needs, Instant now) {
+  if (machine_.is_durable()) request_durable_if_due();
+  const Index kept = snapshots_.maintain(sizes_, needs.snapshot);
+  if (!machine_.state().follows_log()) return;
+  const Index base = core_.log().base().last.index;
+  if (unreadable_ > base) drop_unreadable_entries(kept);
+  const bool holds =
+      needs.whole_log && !needs.space && sizes_.bytes_since(base) <= retention_.log_hold_bytes_max;
+  if (kept > shortened_for_ && !compacting_ && !holds) shorten_log(kept, needs.space, now);
+}
+
+void Compaction::request_durable_if_due() {
+  const Index from = std::max(machine_.durable_index(), durable_requested_);
+  const Index applied = core_.applied_index();
+  if (applied <= from) return;
+  if (sizes_.bytes_since(from) > retention_.snapshot_log_bytes ||
+      distance(from, applied) > retention_.snapshot_log_entries) {
+    request_durable(applied);
+  }
+}
+
+// Between the machine's other calls: while a database writes, even the request may wait.
+void Compaction::request_durable(Index upto) {
+  durable_requested_ = upto;
+  machine_.handle(lifecycle::FlushAsked{upto});
+}
+
+void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now) {
+  if (unreadable_ > core_.log().base().last.index) return;
+  const bool is_corrupt = error.code == Errc::corrupt;
+  if (is_corrupt) {
+    unreadable_ = core_.applied_index();
+    // Without an entry after the base, a start reads erased records.
+    core_.record_time(now);
+  } else if (now < no_read_error_before_) {
+    return;
+  }
+  no_read_error_before_ = now + std::chrono::seconds(1);
+  RAFT_LOG(ports_.log, error,
+           "cannot read old entries for node " + to_string(peer) + ": " + error.detail +
+               (is_corrupt ? "; a snapshot will replace them" : ""));
+}
+
+/// Once the log is compacted, peers get a snapshot.
+void Compaction::drop_unreadable_entries(Index kept) {
+  if (kept >= unreadable_) {
+    if (!compacting_) compact_log(unreadable_);
+  } else if (machine_.is_durable()) {
+    request_durable(unreadable_);
+  } else if (snapshots_.may_start()) {
+    snapshots_.start();
+  }
+}
+
+/// Compacts the log up to `upto`, except for a tail, so that followers slightly behind need no
+/// snapshot. Once per snapshot or flush: erasing a range costs about the same however long it is.
+void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
+  const core::Log& log = core_.log();
+  const std::uint64_t trailing = retention_.trailing_entries;
+  Index base{upto.value > trailing ? upto.value - trailing : 0};
+  base = std::min(upto, std::max(base, sizes_.reaching_back(retention_.snapshot_log_bytes)));
+  const Index limit = core_.compaction_limit();
+  if (limit < base) {
+    // While a large snapshot travels, as much may be written: it must not be in vain.
+    const std::uint64_t hold_bytes_max =
+        std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
+    if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
+      for (NodeId holder : core_.compaction_holders()) {
+        RAFT_LOG(ports_.log, warning,
+                 "node " + to_string(holder) +
+                     " catches up too slowly behind its snapshot: the log grew too long for it");
+        sender_.stop(holder);
+        core_.snapshot_failed(holder, now);
+      }
+    }
+    base = limit;  // The rest is erased once these peers have caught up.
+  } else {
+    shortened_for_ = upto;
+  }
+  if (base > log.base().last.index) compact_log(base);
+}
+
+void Compaction::compact_log(Index base) {
+  const core::Log& log = core_.log();
+  compacting_ = true;
+  const SnapshotMeta meta{{*log.term_at(base), base}, log.last_time(), log.membership_at(base)};
+  ports_.storage.compact(meta, [this, meta](const Storage::Written& written) {
+    compacting_ = false;
+    if (written.result) {
+      core_.compacted(meta);
+      sizes_.forget(meta.last.index);
+    }
+    ended_(written.result);
+  });
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,57 @@
+// Shortens a replica's log, once a snapshot or a durable machine has what it held.
+#pragma once
+
+#include "replica/snapshots/snapshots.hpp"
+
+namespace raft::replica {
+
+class Compaction {
+ public:
+  struct Needs {
+    bool snapshot = false;  ///< A caller has asked for one.
+    bool space = false;
+    /// A member that is away may have the only right state: it should not need a snapshot.
+    bool whole_log = false;
+  };
+  /// A compaction has been written, or has failed for good.
+  using Ended = util::UniqueFunction<void(const Result<void>&)>;
+
+  Compaction(core::Core& core, const Retention& retention, const Ports& ports,
+             lifecycle::MachineRunner& machine, Snapshots& snapshots, SnapshotSender& sender,
+             Ended ended);
+
+  /// `bytes`: of the whole log at the start.
+  void recovered(std::uint64_t bytes);
+  void applied(const Entry& entry) { sizes_.applied(entry.index, size_of(entry)); }
+  /// Asks for a snapshot or a flush if the log is long, and shortens it behind the last one.
+  void maintain(const Needs& needs, Instant now);
+  void request_durable(Index upto);
+  /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
+  void no_entries_to_send(NodeId peer, const Error& error, Instant now);
+
+  bool is_idle() const { return !compacting_; }
+
+ private:
+  void request_durable_if_due();
+  void drop_unreadable_entries(Index kept);
+  void shorten_log(Index upto, bool is_disk_short, Instant now);
+  void compact_log(Index base);
+
+  core::Core& core_;
+  const Retention retention_;
+  const Ports ports_;
+  lifecycle::MachineRunner& machine_;
+  Snapshots& snapshots_;
+  SnapshotSender& sender_;
+  Ended ended_;
+
+  LogSizes sizes_{retention_.snapshot_log_bytes};
+  bool compacting_ = false;
+  Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
+  Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
+  /// No read error is logged before then: a peer's heartbeats make the leader read again and again.
+  Instant no_read_error_before_{};
+  Index durable_requested_;
+};
+
+}  // namespace raft::replica
