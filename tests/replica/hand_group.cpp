@@ -21,13 +21,15 @@ MembershipPtr voters(std::uint64_t count) {
 }  // namespace
 
 void open_replica(HandNode& node, const GroupOptions& options) {
+  node.phase = {};
   GroupOptions own = options;
   if (own.group == GroupId{}) own.group = history_group;
   auto recovered = node.storage.store.recover();
   REQUIRE(recovered);
   auto opened = replica::Replica::open(
       {node.id, node.instance, BootNumber{1}, node.id.value}, own, *std::move(recovered),
-      *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
+      *node.machine,
+      {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, {}});
   REQUIRE(opened);
   node.replica = *std::move(opened);
 }

@@ -24,6 +24,7 @@ struct HandNode {
   HandTransport outbox;
   HandWorker worker;
   HandDriver driver;
+  replica::lifecycle::GroupPhase phase;
   HandStorage storage{disk.engine(), history_group};
   std::unique_ptr<replica::Replica> replica;
 };

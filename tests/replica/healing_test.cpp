@@ -222,7 +222,8 @@ TEST_CASE("a store that is behind its log heals, unless it is another node's", "
   options.group = history_group;
   const auto opened = replica::Replica::open(
       {node.id, InstanceId{7, 7}, BootNumber{2}}, options, node.storage.store.recover().value(),
-      *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
+      *node.machine,
+      {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, {}});
   CHECK(opened.code() == Errc::data_missing);
   CHECK_THAT(opened.error().detail, Contains("store has applied " + to_string(older.applied)));
   t.restart(t.follower);

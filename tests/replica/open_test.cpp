@@ -24,6 +24,7 @@ struct Start {
   HandTransport outbox;
   HandWorker worker;
   HandDriver driver;
+  replica::lifecycle::GroupPhase phase;
   HandStorage storage{disk.engine(), history_group};
   std::unique_ptr<Replica> replica;
 
@@ -44,9 +45,9 @@ struct Start {
     auto recovered = storage.store.recover();
     if (!recovered) return recovered.error();
     StateMachine& machine = durable ? static_cast<StateMachine&>(*durable) : *plain;
-    auto opened =
-        Replica::open({NodeId{1}, InstanceId{1, 1}, BootNumber{1}, 1}, options,
-                      *std::move(recovered), machine, {outbox, storage, worker, driver, files, {}});
+    auto opened = Replica::open({NodeId{1}, InstanceId{1, 1}, BootNumber{1}, 1}, options,
+                                *std::move(recovered), machine,
+                                {outbox, storage, worker, driver, files, phase, {}});
     if (!opened) return opened.error();
     replica = *std::move(opened);
     return {};

@@ -92,9 +92,9 @@ struct Follower {
     REQUIRE(recovered);
     GroupOptions options;
     options.group = history_group;
-    auto opened = Replica::open({node.id, node.instance, BootNumber{1}, 1}, options,
-                                *std::move(recovered), *node.machine,
-                                {node.outbox, storage, node.worker, node.driver, node.files, {}});
+    auto opened = Replica::open(
+        {node.id, node.instance, BootNumber{1}, 1}, options, *std::move(recovered), *node.machine,
+        {node.outbox, storage, node.worker, node.driver, node.files, node.phase, {}});
     REQUIRE(opened);
     node.replica = *std::move(opened);
   }

@@ -31,7 +31,7 @@ struct Heard {
         LogLevel::info);
     auto opened = Replica::open(
         {node.id, node.instance, BootNumber{1}, 1}, options, *std::move(recovered), *node.machine,
-        {node.outbox, node.storage, node.worker, node.driver, node.files, log});
+        {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, log});
     REQUIRE(opened);
     node.replica = *std::move(opened);
   }

@@ -23,7 +23,7 @@ struct Members {
     group.replica(leader).receive({in_name_of, leader, term, AppendAccepted{{}, Index{1'000'000}}});
     group.settle();
   }
-  const std::optional<Error>& failure(NodeId id) { return group.replica(id).failure(); }
+  std::optional<Error> failure(NodeId id) { return group.replica(id).failure(); }
   const std::vector<NodeId>& disconnected(NodeId id) { return group.node(id).outbox.disconnected; }
 };
 

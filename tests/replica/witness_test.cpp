@@ -170,7 +170,8 @@ TEST_CASE("a restart does not put a replica that differs back into service", "[h
   options.group = history_group;
   const auto opened = replica::Replica::open(
       {node.id, node.instance, BootNumber{2}}, options, node.storage.store.recover().value(),
-      *node.machine, {node.outbox, node.storage, node.worker, node.driver, node.files, {}});
+      *node.machine,
+      {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, {}});
   REQUIRE(opened.code() == Errc::corrupt);
   CHECK_THAT(opened.error().detail, Contains(".differs"));
 }

@@ -22,6 +22,10 @@ class SnapshotFiles;
 
 namespace raft::replica {
 
+namespace lifecycle {
+class GroupPhase;
+}
+
 /// The log on disk, of this group.
 class Storage {
  public:
@@ -110,6 +114,7 @@ struct Ports {
   Worker& worker;
   Driver& driver;
   storage::SnapshotFiles& files;
+  lifecycle::GroupPhase& phase;
   util::Log log;
 };
 

@@ -1,38 +1,17 @@
 #include "replica/replica.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <new>
 #include <utility>
 
 #include "core/describe.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/host/options_check.hpp"
-#include "replica/lifecycle/first_state.hpp"
+#include "replica/machine/backup.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {
 namespace {
-
-Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
-  return priority == 0 ? 5 * timing.election_timeout : Duration{0};
-}
-
-core::Options core_options(const Self& self, const GroupOptions& options) {
-  core::Options core;
-  core.id = self.id;
-  core.instance = self.instance;
-  core.boot = self.boot;
-  core.seed = self.seed;
-  core.timing = options.timing;
-  core.limits = options.limits;
-  core.pre_vote = options.pre_vote;
-  core.check_quorum = options.check_quorum;
-  core.lease_reads = options.lease_reads;
-  core.thrifty = options.thrifty;
-  core.campaign_delay = campaign_delay(options.priority, options.timing);
-  return core;
-}
 
 std::string in_milliseconds(Duration duration) {
   return std::to_string(duration / std::chrono::milliseconds(1)) + " ms";
@@ -79,36 +58,20 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
 Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog recovered,
                  std::unique_ptr<Machine> machine, const SnapshotMeta& applied,
                  lifecycle::FirstState first, const Ports& ports)
-    : self_(self),
-      options_(options),
-      ports_(ports),
-      core_(core_options(self, options), {std::move(recovered), first.applied}, ports.driver.now()),
-      files_queue_(ports.worker),
-      machine_(std::move(machine), std::move(first.condition), *this, ports, files_queue_),
-      sender_(transfer_limits(options), core_, ports.transport, options.group, ports.worker,
-              ports.driver, ports.files),
-      receiver_(self.id, transfer_limits(options), ports.transport, options.group, files_queue_,
-                ports.driver, ports.files,
-                [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
-                  snapshot_ended(wanted, result);
-                }),
-      versions_(self.id, self.instance, options, ports.transport, connected_),
-      comparisons_(options, core_, ports, files_queue_, std::move(first.marks)),
-      reached_(applied.last.index),
-      committed_at_start_(core_.commit()),
-      snapshots_(core_, options.retention, ports, machine_, files_queue_, sender_,
-                 [this](const Result<void>& result, Index upto) { snapshot_taken(result, upto); }),
-      compaction_(core_, options.retention, ports, machine_, snapshots_, sender_,
-                  [this](const Result<void>& result) { result ? wake() : fail(result.error()); }),
-      last_question_(core::Random(self.seed).next()),
-      callers_(last_question_ / 2 + 1),
-      looked_at_clock_(ports.driver.now()),
-      applied_membership_(applied.membership) {
-  compaction_.recovered(first.log_bytes);
-  if (first.newest) snapshots_.file_is_there(*first.newest);
-  if (machine_.state().healing() != nullptr) {
-    state_lost();
-  } else if (!machine_.state().follows_log()) {
+    : context_(self, options, ports, std::move(recovered), std::move(machine), first, *this),
+      versions_(self.id, self.instance, options, ports.transport, context_.connected),
+      sleep_(context_, versions_, [this](Instant now) { return is_quiet(now); }),
+      requests_(context_, sleep_, [this] { return repair_.refusal_without_state(); }),
+      snapshots_(context_, requests_, first,
+                 [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
+                   repair_.snapshot_ended(wanted, result);
+                 }),
+      repair_(context_, sleep_, requests_, snapshots_, standing_of(first.marks)) {
+  context_.applied = applied.last.index;
+  context_.applied_membership = applied.membership;
+  if (context_.is_healing()) {
+    repair_.state_lost();
+  } else if (!context_.machine.state().follows_log()) {
     core_.lose_machine();
     core_.replace_machine(first.applied);
   }
@@ -116,309 +79,233 @@ Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog rec
 
 Replica::~Replica() = default;
 
-// --- events ---
+// --- requests ---
 
-/// The present time; whatever is told to the core takes it from here. It is asked for at every tick
-/// at least: after a longer gap the process was suspended, and the core must know that first, or it
-/// takes the time for silence of the others.
-Instant Replica::now() {
-  if (asleep_since_) return ports_.driver.now();
-  const Duration usual = options_.timing.tick + options_.timing.heartbeat;
-  const Instant now = ports_.driver.now();
-  const Duration gap = now - std::exchange(looked_at_clock_, now);
-  if (gap > usual) core_.stood_still(gap - usual);
-  return now;
+Ticket Replica::propose(Command command, Instant deadline, Proposal::Done done,
+                        std::uint32_t machine_version) {
+  return submit(Proposal{std::move(command), nullptr, machine_version}, deadline, std::move(done));
 }
 
-void Replica::receive(const Message& message) try {
-  // No correct node gets that far ahead in one step; to adopt such a term would use up the numbers.
-  constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
-  // A peer that sends one may send thousands: one line per pause tells their count.
-  constexpr Duration absurd_term_log_pause = std::chrono::seconds(10);
-  if (message.term.value > core_.term().value + leap_max) {
-    ++counters_.absurd_terms;
-    ports_.transport.disconnect(message.from, "its term is absurd");
-    const Instant now = this->now();
-    if (absurd_term_logged_ && now - *absurd_term_logged_ < absurd_term_log_pause) return;
-    absurd_term_logged_ = now;
-    RAFT_LOG(ports_.log, error,
-             "ignored a message with an absurd term, the " +
-                 std::to_string(counters_.absurd_terms) + ". so far: " + describe(message));
-    return;
-  }
-  if (failure_) return;
-  // The last heartbeats are answered when the leader sleeps already.
-  const bool is_late = std::holds_alternative<HeartbeatReply>(message.body);
-  if (asleep_since_ && is_late && message.term == core_.term()) return;
-  sleep_asked_.reset();
-  wake_up(message.from);
-  const Instant now = this->now();
-  core_.receive(message, now, ports_.transport.is_proven(message.from));
-  if (message.from == core_.leader() && message.term == core_.term()) {
-    leader_clock_.heard(message, now);
-  }
-  wake();
-} catch (const std::bad_alloc&) {
-  out_of_memory();
+Ticket Replica::submit(Proposal&& proposal, Instant deadline, Proposal::Done done) {
+  return requests_.start({std::move(proposal), std::move(done), deadline});
 }
 
-/// A new connection may replace one whose end was never reported, for example after a power cut of
-/// the peer. Requests forwarded over the old one get no answer.
-void Replica::peer_connected(NodeId peer) {
-  wake_up();
-  core_.peer_connected(peer, now());
-  comparisons_.seek_confirmation();
-  borrowers_.erase(peer);
-  connected_.insert(peer);
-  versions_.forget(peer);
-  link_ended(peer);
-  wake();
+Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
+  return requests_.read(level, deadline, std::move(function), std::move(done));
 }
 
-void Replica::peer_lost(NodeId peer) {
-  wake_up();
-  core_.peer_lost(peer, now());
-  connected_.erase(peer);
-  versions_.forget(peer);
-  link_ended(peer);
-  wake();
+Ticket Replica::change_membership(MembershipChange change, Done done) {
+  return requests_.ask(Change{std::move(change)}, std::move(done));
 }
 
-/// The request that wakes a sleeping follower may be held up, too.
-void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up) {
-  if (failure_) return;
-  if (!asleep_since_) {
-    core_.peer_is_sending(peer, clock, at, now());
-  } else if (peer == core_.leader() && held_up >= 2 * options_.timing.heartbeat) {
-    core_.reassure_leader(now());
-  }
-  if (core_.has_ready()) wake();
+Ticket Replica::transfer_leadership(NodeId target, Done done) {
+  return requests_.ask(Transfer{target}, std::move(done));
 }
 
-/// A peer has refused this node's hello: this replica fails if its id is taken, or if it was
-/// removed, restored from an old copy, or is too old for the group.
-void Replica::refused(NodeId peer, const Refused& why) {
-  if (!core_.knows(peer)) return;
-  if (why.reason == Refusal::rolled_back) return fail({Errc::id_taken, why.detail});
-  if (why.reason == Refusal::version && why.membership > Index{} && why.group == group()) {
-    return fail({Errc::newer_format, why.detail});
-  }
-  if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
-  // Ignore peers with an older membership than ours. Ignore all of them while no committed entry
-  // names this node: it is still joining, and they may remember an earlier node with its id. The
-  // member that it asks to join tells it whether the id is free.
-  if (why.membership < core_.membership().index || !core_.was_named()) return;
-  fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
+Ticket Replica::take_snapshot(Done done) { return snapshots_.take(std::move(done)); }
+
+Ticket Replica::compare(Done done) { return repair_.compare(std::move(done)); }
+
+Ticket Replica::trust_state(NodeId trusted, Done done) {
+  return repair_.trust_state(trusted, std::move(done));
 }
+
+Ticket Replica::await_applied(Index index, Done done) {
+  return requests_.await_applied(index, std::move(done));
+}
+
+Ticket Replica::read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page,
+                         Done done) {
+  return requests_.read_log(from, bytes_max, std::move(page), std::move(done));
+}
+
+Ticket Replica::await_leadership(Proposal::Done done) {
+  return requests_.await({Awaited::leadership}, std::move(done));
+}
+
+Ticket Replica::await_leadership_end(Term term, Done done) {
+  return requests_.await({Awaited::abdication, term.value}, std::move(done));
+}
+
+Ticket Replica::await_membership(Index after, Done done) {
+  const Index least = std::max(after, after.next());  // No index is above the highest.
+  return requests_.await({Awaited::membership, least.value}, std::move(done));
+}
+
+std::unique_ptr<SnapshotReader> Replica::back_up() {
+  return std::make_unique<Backup>(context_.machine.capture_for_backup());
+}
+
+void Replica::cancel(Ticket ticket) { requests_.cancel(ticket); }
+
+void Replica::set_priority(std::uint32_t priority) { upkeep_.set_priority(priority); }
+
+// --- time ---
 
 void Replica::tick() try {
-  if (failure_ || (asleep_since_ && !needs_to_wake(ports_.driver.now()))) return;
-  wake_up();
-  machine_.look();
-  if (failure_) return;
-  const Instant now = this->now();
-  core_.disk_is_full(shortage().has_value(), now);
-  if (sender_.has_waiting() && machine_.state().is_capturing()) core_.captures_for_peer(now);
+  if (context_.has_failed() || (sleep_.since() && !needs_to_wake(context_.ports.driver.now())))
+    return;
+  sleep_.wake_up();
+  context_.machine.look();
+  if (context_.has_failed()) return;
+  const Instant now = sleep_.now();
+  core_.disk_is_full(context_.shortage().has_value(), now);
+  if (snapshots_.sender().has_waiting() && context_.machine.state().is_capturing())
+    core_.captures_for_peer(now);
   core_.tick(now);
-  expire();
-  machine_.go_on();
-  if (failure_) return;
+  requests_.expire();
+  context_.machine.go_on();
+  if (context_.has_failed()) return;
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
-  sender_.tick();
-  receiver_.tick();
-  tick_integrity(now);
-  if (failure_) return;
+  snapshots_.sender().tick();
+  snapshots_.receiver().tick();
+  repair_.tick(now);
+  if (context_.has_failed()) return;
   if (now - last_maintenance_ >= std::chrono::milliseconds(100)) {
     last_maintenance_ = now;
-    if (!healer_) maintain_log();
-    if (failure_) return;
-    tell_address();
-    maintain_version();
-    ask_for_comparison();
-    follow_preference();
+    if (!context_.is_healing()) snapshots_.maintain(repair_.comparisons().is_open(), sleep_.now());
+    if (context_.has_failed()) return;
+    upkeep_.tell_address();
+    upkeep_.maintain_version();
+    repair_.ask_for_comparison();
+    upkeep_.follow_preference();
     tell_trouble(now);
   }
-  if (core_.has_ready() || callers_.waiting_for({Awaited::leader})) wake();
+  if (core_.has_ready() || requests_.callers().waiting_for({Awaited::leader})) context_.wake();
 } catch (const std::bad_alloc&) {
   out_of_memory();
-}
-
-void Replica::maintain_version() {
-  const MembershipPtr membership = core_.membership().membership;
-  if (versions_.ask(*membership, now())) wake();
-  if (!leads()) return;
-  const ClusterVersion agreed = versions_.agreed(*membership);
-  if (agreed == membership->version || !core_.raise_version(agreed, now())) return;
-  RAFT_LOG(ports_.log, warning,
-           "raising the cluster version from " + to_string(membership->version) + " to " +
-               to_string(agreed) + ": earlier releases cannot run this cluster any more");
-}
-
-void Replica::tell_versions(NodeId peer) {
-  versions_.answer(peer, core_.health(), shortage().has_value());
 }
 
 /// What keeps a replica from serving goes into its log once a minute.
 void Replica::tell_trouble(Instant now) {
   const Health health = core_.health();
-  const Duration stuck = 10 * options_.timing.election_timeout;
+  const Duration stuck = 10 * context_.options.timing.election_timeout;
   std::string trouble;
-  if (const std::optional<Error> lost = damage()) {
+  if (const std::optional<Error> lost = repair_.damage()) {
     trouble = "this replica is still healing: " + lost->detail;
   } else if (health.sync_time >= stuck) {
     trouble = "a write of the log takes " + in_milliseconds(health.sync_time);
-  } else if (health.apply_delay >= stuck && !shortage()) {
+  } else if (health.apply_delay >= stuck && !context_.shortage()) {
     trouble = "entries wait " + in_milliseconds(health.apply_delay) + " for the state machine";
   }
   if (trouble.empty()) return tell_trouble_at_.reset();
-  if (!tell_trouble_at_) tell_trouble_at_ = healer_ ? now + stuck : now;
+  if (!tell_trouble_at_) tell_trouble_at_ = context_.is_healing() ? now + stuck : now;
   if (now < *tell_trouble_at_) return;
   tell_trouble_at_ = now + std::chrono::minutes(1);
-  RAFT_LOG(ports_.log, warning, trouble);
+  RAFT_LOG(context_.ports.log, warning, trouble);
 }
 
-void Replica::set_priority(std::uint32_t priority) {
-  if (failure_) return;
-  wake_up();
-  versions_.set_priority(priority);
-  core_.set_campaign_delay(campaign_delay(priority, options_.timing));
-  for (const NodeId peer : connected_) {
-    if (core_.knows(peer) && ports_.transport.version_with(peer) >= 2) tell_versions(peer);
-  }
-  wake();
+/// Nothing is under way that needs ticks.
+bool Replica::is_quiet(Instant now) const {
+  const Index last = core_.log().last_index();
+  const Callers& callers = requests_.callers();
+  return core_.commit() == last && context_.applied == last && !core_.waits_for_disk() &&
+         callers.only_wait() && callers.all(Awaited::comparison).empty() &&
+         callers.all(Awaited::ruling).empty() && !context_.is_stopping() &&
+         context_.machine.state().is_idle() && context_.files_queue.is_idle() &&
+         snapshots_.is_idle() && upkeep_.is_idle() && !needs_to_wake(now);
 }
 
-void Replica::follow_preference() {
-  if (core_.is_leader()) core_.avoid_as_successors(preference_.reluctant());
-  const auto ended = [this](const Result<void>& result) {
-    preference_.step_ended(result.has_value());
-  };
-  switch (preference_.next_step(!stopping_ && !healer_ && !shortage(), now())) {
-    case Preference::Step::probe:
-      read(ReadLevel::linearizable, now() + options_.timing.election_timeout, {}, ended);
-      break;
-    case Preference::Step::take_over:
-      RAFT_LOG(ports_.log, info, "asking for leadership, as this node is preferred");
-      transfer_leadership(self_.id, ended);
-      break;
-    case Preference::Step::none:
-      break;
-  }
+/// The host asks a sleeping replica this once a second.
+bool Replica::needs_to_wake(Instant now) const {
+  return context_.shortage() || context_.machine.has_trouble() ||
+         !repair_.comparisons().is_idle(now);
 }
 
 // --- the turn ---
 
 void Replica::pump() try {
-  is_pumping_ = true;
-  wake_peers();
-  if (!failure_) machine_.go_on();
-  while (!failure_) {
-    ask_leader();
+  context_.is_pumping = true;
+  sleep_.wake_peers();
+  if (!context_.has_failed()) context_.machine.go_on();
+  while (!context_.has_failed()) {
+    requests_.ask_leader();
     if (!core_.has_ready()) break;
-    core::Ready ready = core_.take_ready(now());
+    core::Ready ready = core_.take_ready(sleep_.now());
     // Checked before anything is sent or written, so that an error stays in this process.
     const auto violation = core::check_invariants(core_, previous_);
     RAFT_ASSERT(!violation, *violation);
     carry_out(ready);
   }
-  tell_waiting();
-  sleep_if_idle();
-  is_pumping_ = false;
+  requests_.tell_waiting();
+  sleep_.sleep_if_idle();
+  context_.is_pumping = false;
 } catch (const std::bad_alloc&) {
   out_of_memory();
 }
 
 void Replica::run_completions(std::size_t bytes_max) {
-  const auto tell = [](Completion& one) {
-    if (auto* proposed = std::get_if<Proposal::Done>(&one.done)) {
-      (*proposed)(std::move(one.result));
-    } else {
-      std::get<Done>(one.done)(one.result ? Result<void>() : one.result.error());
-    }
-  };
-  // A completion may make new requests; those are carried out in the next turn.
-  std::vector<Completion> due = std::exchange(completions_, {});
-  auto next = due.begin();
-  for (std::size_t told = 0; next != due.end() && told <= bytes_max; ++next) {
-    told += next->bytes();
-    untold_bytes_ -= next->bytes();
-    tell(*next);
-  }
-  const bool has_entries = machine_.state().has_entries() && !machine_.state().job();
-  if (next != due.end() || has_entries) wake();
-  completions_.insert(completions_.begin(), std::make_move_iterator(next),
-                      std::make_move_iterator(due.end()));
+  const bool has_more = requests_.results().deliver(bytes_max);
+  const lifecycle::MachineState& machine = context_.machine.state();
+  if (has_more || (machine.has_entries() && !machine.job())) context_.wake();
 }
 
 void Replica::carry_out(core::Ready& ready) {
   for (const core::Note& note : ready.notes) observe(note);
-  if (ready.needs_other_peers) ports_.driver.membership_changed();
+  if (ready.needs_other_peers) context_.ports.driver.membership_changed();
   if (ready.doubts_snapshot) snapshots_.verify_newest();
   for (const core::Note& accusation : ready.accusations) act_on(accusation);
   if (ready.handover) {
-    RAFT_LOG(ports_.log, warning,
+    RAFT_LOG(context_.ports.log, warning,
              "handing leadership over to node " + to_string(ready.handover->to) + ": " +
                  reason_of(*ready.handover));
   }
   if (ready.soft_state) soft_state_changed(*ready.soft_state);
   fail_if_too_old();
-  if (failure_) return;
+  if (context_.has_failed()) return;
   for (Message& message : ready.send) {
     message.clock = core_.now().time_since_epoch();
-    send(message);
+    // After a failure, above all of a sync, a replica sends nothing until its process restarts.
+    RAFT_ASSERT(!context_.has_failed(), "D5: a failed replica sends: " + describe(message));
+    context_.ports.transport.send(group(), message);
   }
   if (ready.persist) persist(*ready.persist);
-  if (failure_) return;
-  if (ready.restore) replace_state(snapshots_.take_received(ready.restore->last.index));
+  if (context_.has_failed()) return;
+  if (ready.restore) repair_.replace_state(snapshots_.take_received(ready.restore->last.index));
   // Before applying, so that a worker reads meanwhile.
   for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
-  if (!ready.apply.empty()) machine_.handle(lifecycle::EntriesCommitted{std::move(ready.apply)});
-  for (const core::ReadGrant& grant : ready.reads) granted(grant);
+  if (!ready.apply.empty())
+    context_.machine.handle(lifecycle::EntriesCommitted{std::move(ready.apply)});
+  for (const core::ReadGrant& grant : ready.reads) requests_.granted(grant);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
-    if (healer_) {
-      core_.snapshot_failed(wanted.to, now());
-    } else if (!sender_.send(wanted)) {
+    if (context_.is_healing()) {
+      core_.snapshot_failed(wanted.to, sleep_.now());
+    } else if (!snapshots_.sender().send(wanted)) {
       snapshots_.start();
     }
   }
   // An earlier transfer may have installed this snapshot since the offer. A second one could remove
   // the file from which the machine is restored.
   if (ready.snapshot_wanted && ready.snapshot_wanted->snapshot.meta.last.index > core_.commit()) {
-    fetch_snapshot(*ready.snapshot_wanted);
+    repair_.fetch_snapshot(*ready.snapshot_wanted);
   }
 }
 
-/// After a failure, above all of a sync, a replica sends nothing until its process restarts (D5).
-void Replica::send(const Message& message) {
-  RAFT_ASSERT(!failure_, "D5: a failed replica sends: " + describe(message));
-  ports_.transport.send(group(), message);
-}
-
 void Replica::persist(const PersistWork& work) {
-  if (!work.entries.empty()) counters_.batch_entries.record(work.entries.size());
+  if (!work.entries.empty()) context_.counters.batch_entries.record(work.entries.size());
   // Send first, so that followers write at the same time.
-  if (core_.is_leader() && ports_.driver.flushes_early()) ports_.transport.flush();
-  ports_.storage.write(work, [this, number = work.number](const Storage::Written& written) {
+  if (core_.is_leader() && context_.ports.driver.flushes_early()) context_.ports.transport.flush();
+  context_.ports.storage.write(work, [this, number = work.number](const Storage::Written& written) {
     persisted(number, written);
   });
 }
 
 void Replica::persisted(std::uint64_t number, const Storage::Written& written) {
-  if (failure_) return;
+  if (context_.has_failed()) return;
   if (!written.result) return fail(written.result.error());
-  if (written.took > Duration{0}) counters_.sync_us.record(microseconds(written.took));
-  core_.persisted(number, now());
-  wake();
+  if (written.took > Duration{0}) context_.counters.sync_us.record(microseconds(written.took));
+  core_.persisted(number, sleep_.now());
+  context_.wake();
 }
 
 void Replica::fetch(const core::LogFetch& wanted) {
   auto entries = std::make_shared<Result<std::vector<EntryPtr>>>(std::vector<EntryPtr>{});
-  ports_.worker.run(
+  context_.ports.worker.run(
       [this, wanted, entries] {
-        *entries = ports_.storage.read(wanted.first, wanted.last, wanted.bytes_max);
+        *entries = context_.ports.storage.read(wanted.first, wanted.last, wanted.bytes_max);
       },
       [this, wanted, entries] {
-        if (failure_) return;
+        if (context_.has_failed()) return;
         const bool is_missing = !wanted.peer && *entries && (*entries)->empty() &&
                                 core_.handed_out().next() == wanted.first;
         if (is_missing) {
@@ -427,10 +314,11 @@ void Replica::fetch(const core::LogFetch& wanted) {
         }
         if (!*entries) {
           if (!wanted.peer) return no_entries_to_apply(wanted, entries->error());
-          compaction_.no_entries_to_send(wanted.peer, entries->error(), now());
+          snapshots_.compaction().no_entries_to_send(wanted.peer, entries->error(), sleep_.now());
         }
-        core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{}, now());
-        wake();
+        core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{},
+                      sleep_.now());
+        context_.wake();
       });
 }
 
@@ -440,28 +328,54 @@ void Replica::no_entries_to_apply(const core::LogFetch& wanted, const Error& err
   if (wanted.first != core_.handed_out().next()) return;  // A snapshot has taken their place.
   if (error.code != Errc::storage_full) return fail(error);
   fetch_again_ = wanted;
-  fetch_again_at_ = now() + pause;
+  fetch_again_at_ = sleep_.now() + pause;
 }
 
 void Replica::soft_state_changed(const core::SoftState& soft) {
-  if (soft.leader != leader_) {
-    const Instant now = this->now();
-    if (leader_) leader_lost_at_ = leader_ == self_.id ? now : core_.last_leader_contact();
+  if (soft.leader != context_.told_leader) {
+    const Instant now = sleep_.now();
+    if (context_.told_leader)
+      leader_lost_at_ = context_.told_leader == core_.id() ? now : core_.last_leader_contact();
     elected_in_ = leader_lost_at_ ? now - *leader_lost_at_ : Duration{0};
     led_since_ = now;
-    leader_ = soft.leader;
-    RAFT_LOG(ports_.log, info,
-             leader_ ? "node " + to_string(leader_) + " leads in term " + to_string(core_.term())
-                     : "no leader in term " + to_string(core_.term()));
-    ports_.driver.leader_changed(group(), leader_, core_.term());
-    ask_again_at_ = {};
-    leave_former_leader();
+    context_.told_leader = soft.leader;
+    RAFT_LOG(context_.ports.log, info,
+             context_.told_leader ? "node " + to_string(context_.told_leader) + " leads in term " +
+                                        to_string(core_.term())
+                                  : "no leader in term " + to_string(core_.term()));
+    context_.ports.driver.leader_changed(group(), context_.told_leader, core_.term());
+    requests_.leave_former_leader();
   }
-  while (const auto ticket = callers_.waiting_for({Awaited::successor, leader_.value})) {
-    answer(*ticket, Applied{});
-  }
+  requests_.end_transfers();
   fail_if_removed();
 }
+
+void Replica::observe(const core::Note& note) {
+  using core::NoteKind;
+  switch (note.kind) {
+    case NoteKind::campaign:
+      ++context_.counters.elections_started;
+      break;
+    case NoteKind::became_leader:
+      ++context_.counters.elections_won;
+      break;
+    case NoteKind::stepped_down_without_quorum:
+      RAFT_LOG(context_.ports.log, warning,
+               "no longer leading: no majority has answered for " +
+                   in_milliseconds(context_.options.timing.election_timeout));
+      return;
+    case NoteKind::leader_denied:
+      RAFT_LOG(context_.ports.log, error,
+               "node " + to_string(note.peer) + " leads, but lacks entry " + to_string(note.index) +
+                   ", which is committed here, and is told so");
+      return;
+    default:
+      break;
+  }
+  RAFT_LOG(context_.ports.log, debug, "term " + to_string(note.term) + ": " + describe(note));
+}
+
+// --- the end ---
 
 /// Fails the replica once it knows that it was removed. If the removing entry is committed here, it
 /// is applied first, so that a caller who asked for the removal gets an answer.
@@ -471,9 +385,9 @@ void Replica::soft_state_changed(const core::SoftState& soft) {
 void Replica::fail_if_removed() {
   if (!core_.removed()) return;
   const LoggedMembership& last = core_.membership();
-  const bool is_to_be_applied = last.index <= core_.commit() && reached_ < last.index &&
-                                !last.membership->names(self_.id, self_.instance);
-  if (is_to_be_applied && !healer_) return;
+  const bool is_to_be_applied = last.index <= core_.commit() && context_.applied < last.index &&
+                                !last.membership->names(core_.id(), context_.self.instance);
+  if (is_to_be_applied && !context_.is_healing()) return;
   fail({Errc::removed, was_removed("this node", group())});
 }
 
@@ -481,117 +395,57 @@ void Replica::fail_if_removed() {
 /// cannot run.
 void Replica::fail_if_too_old() {
   const ClusterVersion cluster = core_.membership().membership->version;
-  const Result<void> fits = check_version(self_.id, newest_version(options_), cluster);
+  const Result<void> fits = check_version(core_.id(), newest_version(context_.options), cluster);
   if (!fits) fail(fits.error());
 }
 
-void Replica::observe(const core::Note& note) {
-  using core::NoteKind;
-  switch (note.kind) {
-    case NoteKind::campaign:
-      ++counters_.elections_started;
-      break;
-    case NoteKind::became_leader:
-      ++counters_.elections_won;
-      break;
-    case NoteKind::stepped_down_without_quorum:
-      RAFT_LOG(ports_.log, warning,
-               "no longer leading: no majority has answered for " +
-                   in_milliseconds(options_.timing.election_timeout));
-      return;
-    case NoteKind::leader_denied:
-      RAFT_LOG(ports_.log, error,
-               "node " + to_string(note.peer) + " leads, but lacks entry " + to_string(note.index) +
-                   ", which is committed here, and is told so");
-      return;
-    default:
-      break;
-  }
-  RAFT_LOG(ports_.log, debug, "term " + to_string(note.term) + ": " + describe(note));
-}
-
-// --- the end ---
-
-void Replica::act_on(const core::Note& note) {
-  using core::NoteKind;
-  switch (note.kind) {
-    case NoteKind::stranger_ignored:
-      return disconnect_stranger(note.peer,
-                                 "it is not a member, but sent a message that only members send");
-    case NoteKind::second_leader:
-      return contradicted(note.peer, "claims to lead in term " + to_string(note.term) + " too");
-    case NoteKind::entries_lost:
-      if (ports_.transport.is_proven(note.peer)) ports_.driver.judge_again(note.peer);
-      return ports_.transport.disconnect(
-          note.peer, "it has lost entry " + to_string(note.index) + ", which it had acknowledged");
-    case NoteKind::log_contradicted:
-      return contradicted(note.peer, "has another log than this node at " + to_string(note.index) +
-                                         ", where only one can have been committed: one of the two "
-                                         "has lost what was on its disk");
-    default:
-      RAFT_ASSERT(false, "this note accuses nobody");
-  }
-}
-
-/// Keeps the connection if another group needs it.
-void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
-  if (!ports_.driver.is_needed_beside(group(), peer)) ports_.transport.disconnect(peer, why);
-}
-
-/// A peer's claim contradicts what this node knows. If the peer is a proven member, one of the two
-/// disks has lost data, and the replica fails so that the damage does not spread. Else only the
-/// connection is closed.
-void Replica::contradicted(NodeId by, const std::string& how) {
-  const std::string what = "node " + to_string(by) + " " + how;
-  if (!core_.knows(by) || !ports_.transport.is_proven(by))
-    return ports_.transport.disconnect(by, what);
-  fail({Errc::corrupt, what + "; " + describe(core_)});
-}
-
-void Replica::fail(Error error) {
-  if (failure_) return;
-  wake_up();
-  failure_ = error;
-  comparisons_.abandon();
-  machine_.handle(lifecycle::Stopped{error});
+/// Runs once, when the machine's state has become Failed.
+void Replica::failed(const Error& why) {
+  sleep_.wake_up();
+  repair_.comparisons().abandon();
   snapshots_.abandon();
-  RAFT_LOG(ports_.log, error, "the group has failed: " + error.detail);
-  give_up_all(error);
-  ports_.driver.failed(group(), error);
-  wake();
+  RAFT_LOG(context_.ports.log, error, "the group has failed: " + why.detail);
+  requests_.give_up_all(why);
+  context_.ports.driver.failed(group(), why);
+  context_.wake();
 }
 
 /// A step was left half done, so the replica cannot go on. A failed replica throws instead: the
 /// step may have been fail() itself, and then its callers and its driver have not been told.
 void Replica::out_of_memory() {
-  is_pumping_ = false;
-  if (failure_) throw std::bad_alloc();
+  context_.is_pumping = false;
+  if (context_.has_failed()) throw std::bad_alloc();
   fail({Errc::machine_failed, "the process is out of memory"});
 }
 
-void Replica::stop() {
-  wake_up();
-  wake_peers();
-  stopping_ = true;
-  give_up_all({Errc::stopped, "the group is shutting down"});
+/// Requests that only wait have no deadline, so a node that stops does not wait for them.
+void Replica::wind_down() {
+  sleep_.wake_up();
+  context_.ports.phase.enter(lifecycle::GroupPhase::Phase::winding_down);
+  requests_.answer_all({Awaited::comparison, Awaited::ruling, Awaited::applied, Awaited::membership,
+                        Awaited::leadership, Awaited::abdication},
+                       Error{Errc::stopped, {}});
 }
 
-void Replica::wake() {
-  if (!is_pumping_) ports_.driver.wake(group());
+void Replica::stop() {
+  sleep_.wake_up();
+  sleep_.wake_peers();
+  context_.ports.phase.enter(lifecycle::GroupPhase::Phase::winding_down);
+  requests_.give_up_all({Errc::stopped, "the group is shutting down"});
 }
 
 // --- state ---
 
-bool Replica::is_idle() const { return callers_.empty() && !core_.waits_for_disk(); }
+bool Replica::is_idle() const { return requests_.callers().empty() && !core_.waits_for_disk(); }
 
 Standing Replica::standing() const {
   Index named_at;
   const auto look = [&](const LoggedMembership& logged) {
-    if (logged.membership->names(self_.id, self_.instance)) named_at = logged.index;
+    if (logged.membership->names(core_.id(), context_.self.instance)) named_at = logged.index;
   };
   look(core_.log().base().membership);
   for (const LoggedMembership& logged : core_.log().memberships()) look(logged);
-  return {options_.group, named_at, core_.term(), core_.log().stable()};
+  return {group(), named_at, core_.term(), core_.log().stable()};
 }
 
 }  // namespace raft::replica

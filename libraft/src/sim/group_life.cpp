@@ -379,7 +379,7 @@ void GroupLife::check_damage() {
 }
 
 void GroupLife::follow_verdict() {
-  const std::optional<Error>& failure = replica()->failure();
+  const std::optional<Error> failure = replica()->failure();
   const bool is_out = failure ? failure->code == Errc::corrupt : replica()->is_healing();
   if (!is_out) {
     verdict_age_ = {};

@@ -550,7 +550,7 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
 /// Whether a member may add this node to the group; the error says why not.
 Result<void> Beginning::admit(NodeId by, const Replica* replica) const {
   const std::string own = "node " + to_string(self().id);
-  if (const std::optional<Error>& failure = replica != nullptr ? replica->failure() : failure_) {
+  if (const std::optional<Error> failure = replica != nullptr ? replica->failure() : failure_) {
     return Error{Errc::conflict, "the replica on " + own + " has failed: " + failure->detail};
   }
   if (replica == nullptr) return {};

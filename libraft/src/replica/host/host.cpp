@@ -87,7 +87,7 @@ Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovere
                   host_.driver().home().address};
   return Replica::open(
       self, options_, std::move(recovered), parts_.machine,
-      {host_.driver().transport(), ports_, ports_, host_, parts_.files, host_.log(id())});
+      {host_.driver().transport(), ports_, ports_, host_, parts_.files, phase_, host_.log(id())});
 }
 
 void HostedGroup::install(std::unique_ptr<Replica> replica) {

@@ -15,10 +15,10 @@
 #include "protocol/transport.hpp"
 #include "replica/bootstrap/beginning.hpp"
 #include "replica/host/gatekeeper.hpp"
-#include "replica/host/node_heartbeats.hpp"
 #include "replica/lifecycle/group_phase.hpp"
 #include "replica/ports.hpp"
 #include "replica/replica.hpp"
+#include "replica/sleep/node_heartbeats.hpp"
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
 
@@ -57,7 +57,7 @@ class HostedGroup final {
   /// It may be destroyed while the host runs once it is closed.
   Phase phase() const { return phase_.get(); }
   bool is_asleep() const { return replica_ && replica_->is_asleep(); }
-  const std::optional<Error>& failure() const {
+  std::optional<Error> failure() const {
     return replica_ ? replica_->failure() : beginning_.failure();
   }
   /// Stops this group alone: winds it down, with time until the deadline for pending requests.

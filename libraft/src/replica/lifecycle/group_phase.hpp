@@ -22,6 +22,7 @@ class GroupPhase {
   };
 
   Phase get() const;
+  bool is_stopping() const { return entered_ >= Phase::winding_down; }
   /// When a group that stops alone gives up its pending requests.
   const std::optional<Instant>& deadline() const { return deadline_; }
 

@@ -6,6 +6,11 @@
 #include "storage/snapshot_files.hpp"
 
 namespace raft::replica::lifecycle {
+namespace {
+
+using Kind = Job::Kind;
+
+}  // namespace
 
 MachineRunner::MachineRunner(std::unique_ptr<Machine> machine, Condition first, Listener& listener,
                              const Ports& ports, SerialQueue& files_queue)
@@ -28,8 +33,9 @@ std::optional<Job> MachineRunner::change(Event event) {
     return std::pair(state_.condition().index(), state_.shortage() != nullptr);
   };
   const auto before = outline();
+  const bool was_healing = state_.healing() != nullptr;
   std::optional<Job> done = state_.handle(std::move(event), listener_.circumstances());
-  if (outline() != before) listener_.machine_changed();
+  if (outline() != before) listener_.machine_changed(was_healing);
   return done;
 }
 
@@ -56,7 +62,6 @@ void MachineRunner::go_on() {
 }
 
 void MachineRunner::start(const Job& job) {
-  using Kind = Job::Kind;
   listener_.prepare(job, piece_);
   const auto go_on_after_worker = [this] {
     is_driving_ = true;

@@ -38,7 +38,7 @@ class MachineRunner {
     /// The job has succeeded, and its result counts.
     virtual void job_done(const Job& job, Workpiece& piece) = 0;
     /// There is another condition or shortage. Comes before job_done().
-    virtual void machine_changed() = 0;
+    virtual void machine_changed(bool was_healing) = 0;
 
    protected:
     ~Listener() = default;

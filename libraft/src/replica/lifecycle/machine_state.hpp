@@ -160,6 +160,7 @@ class MachineState {
   const Condition& condition() const { return condition_; }
   const std::optional<Job>& job() const { return job_; }
   const Healing* healing() const { return std::get_if<Healing>(&condition_); }
+  const Failed* failed() const { return std::get_if<Failed>(&condition_); }
   /// The machine has a state that follows the log.
   bool follows_log() const { return wishes() != nullptr; }
   /// Healing, and all is done that comes before a snapshot is at hand.

@@ -13,26 +13,17 @@ namespace {
 
 using State = DigestReply::State;
 using Verdict = StateComparison::Verdict;
-using storage::StateMark;
 
 constexpr std::size_t own_digests_max = 8;
 constexpr int doubts_counted_max = 10;
 
 }  // namespace
 
-Comparisons::Comparisons(const GroupOptions& options, core::Core& core, const Ports& ports,
-                         SerialQueue& files_queue, std::set<StateMark> marks)
-    : group_(options.group),
-      integrity_(options.integrity),
-      timing_(options.timing),
-      core_(core),
-      ports_(ports),
-      files_queue_(files_queue),
-      last_at_start_(core.log().last()),
-      marks_(std::move(marks)) {
-  if (is_split() && integrity_.compare) {
+Comparisons::Comparisons(Context& context, StateStanding standing)
+    : context_(context), standing_(standing) {
+  if (is_split(standing_) && integrity_.compare) {
     last_.emplace().verdict = Verdict::split;
-    last_ended_at_ = core.now();
+    last_ended_at_ = core_.now();
   }
 }
 
@@ -46,12 +37,13 @@ void Comparisons::begin(Capture capture, NodeId trusted) {
   abandon();
   const Index index = capture.meta.last.index;
   MembershipPtr members = capture.meta.membership.membership;
-  Digest own(std::move(capture), integrity_.compare_bytes_per_second, ports_.worker, ports_.driver);
+  Digest own(std::move(capture), integrity_.compare_bytes_per_second, context_.ports.worker,
+             context_.ports.driver);
   Round& round =
-      round_.emplace(Round{index, std::move(members), std::move(own), ports_.driver.now()});
+      round_.emplace(Round{index, std::move(members), std::move(own), context_.ports.driver.now()});
   round.testimony.trusted = trusted;
-  round.testimony.is_split = is_split();
-  if (marks_.contains(StateMark::copy)) round.testimony.copies.insert(core_.id());
+  round.testimony.is_split = is_split(standing_);
+  if (is_copy(standing_)) round.testimony.copies.insert(core_.id());
 }
 
 void Comparisons::abandon() {
@@ -59,20 +51,28 @@ void Comparisons::abandon() {
   round_.reset();
 }
 
-// --- copies ---
+// --- the standing ---
 
-void Comparisons::state_may_be_copied() {
-  if (integrity_.compare) marks_.insert(StateMark::copy);
-}
-
-void Comparisons::state_was_copied() {
-  if (is_split()) set_mark(StateMark::replaced, true);
-  is_trusted_ = false;
-  seek_confirmation();
+/// If a write fails, the next start knows less: it doubts a confirmed copy, or shows no split until
+/// the next comparison.
+void Comparisons::handle(StandingEvent event) {
+  const StateStanding former = std::exchange(standing_, next(standing_, event));
+  for (const MarkChange change : mark_changes(former, standing_)) {
+    auto result = std::make_shared<Result<void>>();
+    context_.files_queue.run(
+        [this, change, result] {
+          *result = context_.ports.files.set_mark(change.mark, change.is_set);
+        },
+        [this, result] {
+          if (*result) return;
+          RAFT_LOG(context_.ports.log, warning,
+                   "cannot record a comparison: " + result->error().detail);
+        });
+  }
 }
 
 void Comparisons::seek_confirmation() {
-  if (!integrity_.compare || !marks_.contains(StateMark::copy)) return;
+  if (!integrity_.compare || !is_copy(standing_)) return;
   confirm_after_ = core_.log().last_index();
 }
 
@@ -81,19 +81,6 @@ void Comparisons::maintain() {
   if (core_.membership().membership->version.library < 2) return;
   confirm_after_ = std::min(*confirm_after_, core_.log().last_index());
   want(*confirm_after_);
-}
-
-/// If the write fails, the next start knows less: it doubts a confirmed copy, or shows no split
-/// until the next comparison.
-void Comparisons::set_mark(StateMark mark, bool is_set) {
-  if (is_set ? !marks_.insert(mark).second : marks_.erase(mark) == 0) return;
-  auto result = std::make_shared<Result<void>>();
-  files_queue_.run([this, mark, is_set, result] { *result = ports_.files.set_mark(mark, is_set); },
-                   [this, result] {
-                     if (*result) return;
-                     RAFT_LOG(ports_.log, warning,
-                              "cannot record a comparison: " + result->error().detail);
-                   });
 }
 
 // --- starting one ---
@@ -109,8 +96,9 @@ void Comparisons::want(Index after, NodeId trusted) {
 void Comparisons::received(const CompareRequest& request) {
   if (!core_.is_leader() || !integrity_.compare) return;
   if (request.trusted && core_.membership().membership->version.library < 3) return;
-  const bool has_ruling = led_ == core_.term() && appended_ruling_.trusted == request.trusted &&
-                          appended_ruling_.index > request.after;
+  const bool has_ruling = led_.term == core_.term() &&
+                          led_.appended_ruling.trusted == request.trusted &&
+                          led_.appended_ruling.index > request.after;
   if (request.trusted && has_ruling) return;
   if (!wanted_) wanted_ = request;
   wanted_->after = std::max(wanted_->after, request.after);
@@ -128,38 +116,33 @@ std::int64_t Comparisons::period_at(Instant now) const {
 bool Comparisons::is_idle(Instant now) const {
   if (round_ || confirm_after_) return false;
   if (!integrity_.compare || !core_.is_leader()) return true;
-  return !wanted_ && period_at(now) == period_;
+  return !wanted_ && period_at(now) == led_.period;
 }
 
 // One that is asked for may be needed to heal, so it begins also while the disks are short.
 void Comparisons::lead(Instant now) {
   const core::Leader& leader = *core_.leader_state();
-  if (std::exchange(led_, core_.term()) != core_.term()) {
-    period_ = period_at(leader.clock_at_start);
-    appended_ = {};
-    appended_ruling_ = {};
-  }
-  if (wanted_ && !wanted_->trusted && wanted_->after < appended_) wanted_.reset();
+  if (led_.term != core_.term()) led_ = {core_.term(), period_at(leader.clock_at_start)};
+  if (wanted_ && !wanted_->trusted && wanted_->after < led_.appended) wanted_.reset();
   const std::int64_t period = period_at(now);
-  if (!wanted_ && (period == period_ || !core_.has_space())) return;
-  const bool is_under_way = round_ || appended_ > core_.commit();
+  if (!wanted_ && (period == led_.period || !core_.has_space())) return;
+  const bool is_under_way = round_ || led_.appended > core_.commit();
   // The next comparison would replace a ruling on members that have yet to draw its conclusions.
   const bool has_just_ruled = ruling_.trusted && ruling_.index == ended() &&
-                              now - last_ended_at_ < 2 * timing_.election_timeout;
+                              now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_ruled || leader.transfer) return;
   if (core_.membership().membership->version.library < 2) return;
   const NodeId trusted = wanted_ ? wanted_->trusted : NodeId{};
   core_.begin_comparison(now, trusted);
-  appended_ = core_.log().last_index();
-  if (trusted) appended_ruling_ = {appended_, trusted};
-  period_ = period;
+  led_.appended = core_.log().last_index();
+  if (trusted) led_.appended_ruling = {led_.appended, trusted};
+  led_.period = period;
   wanted_.reset();
 }
 
 // --- carrying one out ---
 
-std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& connected,
-                                                      bool is_receiving, Instant now) {
+std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant now) {
   if (!integrity_.compare) return std::nullopt;
   if (core_.is_leader()) {
     lead(now);
@@ -174,7 +157,7 @@ std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& co
     if (!round.own.result()) return std::nullopt;
     if (std::optional<Finding> unreadable = finish_own(round, now)) return unreadable;
   }
-  const bool awaits_others = ask_others(round, connected, now);
+  const bool awaits_others = ask_others(round, now);
   StateComparison result = judge(round.testimony, *round.members);
   const bool differs =
       result.verdict == Verdict::outvoted && std::ranges::count(result.differing, self) > 0;
@@ -191,7 +174,7 @@ std::optional<Comparisons::Finding> Comparisons::tick(const std::set<NodeId>& co
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
   // The person may have looked at the state that was there before.
-  if (own && round.testimony.trusted == core_.id() && marks_.contains(StateMark::replaced)) {
+  if (own && round.testimony.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
   round.progress_at = now;
@@ -202,36 +185,37 @@ std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instan
   } else if (lifecycle::is_damage(own.error())) {
     return Finding{own.error()};
   } else {
-    RAFT_LOG(ports_.log, error, "cannot hash the state: " + own.error().detail);
+    RAFT_LOG(context_.ports.log, error, "cannot hash the state: " + own.error().detail);
   }
   return std::nullopt;
 }
 
 /// Returns whether an answer is still to be expected.
-bool Comparisons::ask_others(Round& round, const std::set<NodeId>& connected, Instant now) {
+bool Comparisons::ask_others(Round& round, Instant now) {
   const bool asks = now >= round.ask_at;
-  if (asks) round.ask_at = now + timing_.heartbeat;
+  if (asks) round.ask_at = now + context_.options.timing.heartbeat;
   bool awaits = false;
   for (const Member& member : round.members->members) {
-    if (round.testimony.digests.contains(member.id) || !connected.contains(member.id)) continue;
+    if (round.testimony.digests.contains(member.id) || !context_.connected.contains(member.id))
+      continue;
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  return awaits && now - round.progress_at < timing_.snapshot_patience;
+  return awaits && now - round.progress_at < context_.options.timing.snapshot_patience;
 }
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
   const auto answer = [&](State state, std::uint64_t value, const OwnDigest& about = {}) {
     send(from, DigestReply{request.index, core_.options().instance, state, value, about.is_copy,
-                           is_split(), about.is_void});
+                           is_split(standing_), about.is_void});
   };
   // An entry is applied only once it is on disk.
   const Health health = core_.health();
-  const bool is_stuck =
-      std::max(health.apply_delay, health.sync_time) >= 4 * timing_.election_timeout;
+  const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
+                        4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
     // An older release would take a copy for a witness.
-    const bool is_told = !own->second.is_copy || ports_.transport.version_with(from) >= 3;
+    const bool is_told = !own->second.is_copy || context_.ports.transport.version_with(from) >= 3;
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
   } else if (round_ && round_->index == request.index &&
              !round_->testimony.digests.contains(core_.id())) {
@@ -250,7 +234,7 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   const State state = round_->members->names(from, reply.instance) ? reply.state : State::absent;
   if (state == State::hashing) {
     const bool is_further = std::exchange(round_->hashed[from], reply.value) < reply.value;
-    if (is_further) round_->progress_at = ports_.driver.now();
+    if (is_further) round_->progress_at = context_.ports.driver.now();
     return;
   }
   Testimony& testimony = round_->testimony;
@@ -269,20 +253,20 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const Testimony& testimony = round.testimony;
   const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);
-  if (settled || result.verdict == Verdict::split) set_mark(StateMark::split, !settled);
-  if (settled) set_mark(StateMark::replaced, false);
-  if (is_split() && result.verdict != Verdict::split) {
+  const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
+  const bool is_kept = !is_receiving && !core_.is_restoring();
+  if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
+    handle(has_ruled && testimony.trusted == core_.id() ? StandingEvent::trusted
+                                                        : StandingEvent::confirmed);
+  } else if (settled || result.verdict == Verdict::split) {
+    handle(settled ? StandingEvent::settled : StandingEvent::split);
+  }
+  if (is_split(standing_) && result.verdict != Verdict::split) {
     result.verdict = Verdict::split;
     if (last_) result.differing = last_->differing;
   }
   has_open_copies_ = !settled && !testimony.copies.empty();
-  const bool is_kept = !is_receiving && !core_.is_restoring();
-  if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
-    set_mark(StateMark::copy, false);
-  }
-  if (confirm_after_ < round.index || !marks_.contains(StateMark::copy)) confirm_after_.reset();
-  const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
-  if (settled || is_split()) is_trusted_ = has_ruled && testimony.trusted == core_.id();
+  if (confirm_after_ < round.index || !is_copy(standing_)) confirm_after_.reset();
   if (!testimony.trusted) return;
   const NodeId trusted = testimony.trusted;
   const bool is_declined = testimony.digests.contains(trusted) && !testimony.digest_of(trusted) &&
@@ -292,7 +276,9 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   if (own != own_digests_.end()) own->second.is_void = !has_ruled;
 }
 
-bool Comparisons::is_open() const { return integrity_.compare && (is_split() || has_open_copies_); }
+bool Comparisons::is_open() const {
+  return integrity_.compare && (is_split(standing_) || has_open_copies_);
+}
 
 /// Without a majority, a state is confirmed only if no voter can have another one, or if a person
 /// has named it as right.
@@ -304,7 +290,8 @@ const char* Comparisons::doubt_after(const Round& round, const StateComparison& 
   const auto may_object = [&](NodeId member) {
     return round.members->is_voter(member) && !round.testimony.healing.contains(member);
   };
-  const bool is_open = result.verdict == Verdict::incomplete && !is_trusted_ &&
+  const bool is_open = result.verdict == Verdict::incomplete &&
+                       standing_ != StateStanding::trusted &&
                        std::ranges::any_of(result.absent, may_object);
   return is_open ? "too few voters confirm its state" : nullptr;
 }
@@ -312,15 +299,16 @@ const char* Comparisons::doubt_after(const Round& round, const StateComparison& 
 void Comparisons::end(const Round& round, StateComparison result, Instant now) {
   result.index = round.index;
   result.bytes = round.own.bytes();
-  doubt_ = doubt_after(round, result);
-  doubts_in_a_row_ = doubt_ == nullptr ? 0 : std::min(doubts_in_a_row_ + 1, doubts_counted_max);
-  doubt_rests_until_ = now + doubts_in_a_row_ * (now - round.begun + 4 * timing_.election_timeout);
-  if (result.differing.empty() && !is_split()) {
-    RAFT_LOG(ports_.log, info, in_words(result));
+  doubt_.why = doubt_after(round, result);
+  doubt_.in_a_row = doubt_.why == nullptr ? 0 : std::min(doubt_.in_a_row + 1, doubts_counted_max);
+  doubt_.rests_until =
+      now + doubt_.in_a_row * (now - round.begun + 4 * context_.options.timing.election_timeout);
+  if (result.differing.empty() && !is_split(standing_)) {
+    RAFT_LOG(context_.ports.log, info, in_words(result));
   } else {
-    RAFT_LOG(ports_.log, error, in_words(result));
+    RAFT_LOG(context_.ports.log, error, in_words(result));
   }
-  ++count_;
+  ++context_.counters.comparisons;
   last_ = std::move(result);
   last_ended_at_ = now;
 }
@@ -332,9 +320,9 @@ std::optional<StateComparison> Comparisons::last(Instant now) const {
 }
 
 void Comparisons::send(NodeId to, ServiceBody body) {
-  if (ports_.transport.version_with(to) < 2) return;
-  ports_.transport.send(group_, ServiceMessage{core_.id(), to, std::move(body)});
-  ports_.driver.wake(group_);
+  if (context_.ports.transport.version_with(to) < 2) return;
+  context_.send(to, std::move(body));
+  context_.ports.driver.wake(context_.options.group);
 }
 
 }  // namespace raft::replica

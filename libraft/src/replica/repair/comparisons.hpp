@@ -7,14 +7,10 @@
 #include <optional>
 #include <set>
 
-#include <libraft/options.hpp>
-#include <libraft/status.hpp>
-#include "core/core.hpp"
-#include "protocol/service.hpp"
+#include "replica/context.hpp"
 #include "replica/repair/digest.hpp"
+#include "replica/repair/standing.hpp"
 #include "replica/repair/verdict.hpp"
-#include "replica/serial_queue.hpp"
-#include "storage/snapshot_format.hpp"
 
 namespace raft::replica {
 
@@ -32,10 +28,14 @@ class Comparisons {
     bool has_digest = false;
     bool is_declined = false;  ///< By that member itself, and so for all.
   };
+  /// What the last comparison has left open about this replica's state.
+  struct Doubt {
+    const char* why = nullptr;  ///< Null: the state is confirmed.
+    int in_a_row = 0;
+    Instant rests_until{};  ///< No comparison is repeated earlier because of it.
+  };
 
-  /// `files_queue`: of all that changes snapshot files.
-  Comparisons(const GroupOptions& options, core::Core& core, const Ports& ports,
-              SerialQueue& files_queue, std::set<storage::StateMark> marks);
+  Comparisons(Context& context, StateStanding standing);
 
   /// Whether the state is to be captured after this entry. Entries that the log had at the start
   /// are old news.
@@ -45,9 +45,9 @@ class Comparisons {
   /// The state is lost or replaced, so its digest says nothing about it any more.
   void abandon();
 
-  /// A peer's snapshot is on its way, and SnapshotFiles::receive() marks the state as a copy.
-  void state_may_be_copied();
-  void state_was_copied();
+  StateStanding standing() const { return standing_; }
+  /// Changes the standing, and its marks on disk.
+  void handle(StandingEvent event);
   /// If the state is a copy, one more comparison is asked for that may confirm it.
   void seek_confirmation();
 
@@ -56,7 +56,7 @@ class Comparisons {
   /// Repeats the requests of this class itself. To be called now and then.
   void maintain();
   /// `is_receiving`: a peer's snapshot is on its way.
-  std::optional<Finding> tick(const std::set<NodeId>& connected, bool is_receiving, Instant now);
+  std::optional<Finding> tick(bool is_receiving, Instant now);
   void received(const CompareRequest& request);
   void received(NodeId from, const DigestRequest& request);
   void received(NodeId from, const DigestReply& reply);
@@ -66,17 +66,10 @@ class Comparisons {
   /// Of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
   const Ruling& last_ruling() const { return ruling_; }
-  bool is_split() const { return marks_.contains(storage::StateMark::split); }
-  /// The state may be the only right one.
-  bool is_disputed() const { return is_split() && !marks_.contains(storage::StateMark::replaced); }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
-  std::uint64_t count() const { return count_; }
-  /// Why the last comparison has not confirmed this replica's state. Null: it has.
-  const char* doubt() const { return doubt_; }
-  /// Not before this instant is a comparison repeated because of a doubt.
-  Instant doubt_rests_until() const { return doubt_rests_until_; }
+  const Doubt& doubt() const { return doubt_; }
 
  private:
   struct Round {
@@ -90,6 +83,13 @@ class Comparisons {
     Instant ask_at{};
     Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
+  /// What this replica has appended as the leader of a term.
+  struct Leading {
+    Term term{};
+    std::int64_t period = 0;  ///< The log's time at the last Compare entry, in compare_every.
+    Index appended{};
+    Ruling appended_ruling{};
+  };
   struct OwnDigest {
     std::uint64_t value = 0;
     bool is_copy = false;
@@ -99,22 +99,17 @@ class Comparisons {
   std::int64_t period_at(Instant now) const;
   void lead(Instant now);
   std::optional<Finding> finish_own(Round& round, Instant now);
-  bool ask_others(Round& round, const std::set<NodeId>& connected, Instant now);
+  bool ask_others(Round& round, Instant now);
   const char* doubt_after(const Round& round, const StateComparison& result) const;
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
   void end(const Round& round, StateComparison result, Instant now);
-  void set_mark(storage::StateMark mark, bool is_set);
   void send(NodeId to, ServiceBody body);
 
-  const GroupId group_;
-  const Integrity integrity_;
-  const Timing timing_;
-  core::Core& core_;
-  const Ports ports_;
-  SerialQueue& files_queue_;
-  const EntryId last_at_start_;
-  std::set<storage::StateMark> marks_;
-  bool is_trusted_ = false;  ///< By a person, in a dispute that no later comparison has closed.
+  Context& context_;
+  core::Core& core_ = context_.core;
+  const Integrity& integrity_ = context_.options.integrity;
+  const EntryId last_at_start_ = core_.log().last();
+  StateStanding standing_;
   std::optional<Index> confirm_after_;  ///< A comparison above it is to confirm the copy.
   std::optional<Round> round_;
   std::map<Index, OwnDigest> own_digests_;  ///< The newest few, for slower members.
@@ -123,16 +118,9 @@ class Comparisons {
   Instant last_ended_at_{};
   bool has_open_copies_ = false;
   Ruling ruling_{};
-  std::uint64_t count_ = 0;
-  const char* doubt_ = nullptr;
-  int doubts_in_a_row_ = 0;
-  Instant doubt_rests_until_{};
+  Doubt doubt_{};
 
-  // As the leader of `led_`.
-  Term led_;
-  std::int64_t period_ = 0;  ///< The log's time at the last Compare entry, in compare_every.
-  Index appended_;
-  Ruling appended_ruling_{};
+  Leading led_{};
   std::optional<CompareRequest> wanted_;
 };
 

@@ -5,10 +5,7 @@
 #include <optional>
 #include <string>
 
-#include <libraft/options.hpp>
-#include "core/core.hpp"
-#include "protocol/service.hpp"
-#include "protocol/transport.hpp"
+#include "replica/context.hpp"
 
 namespace raft::replica {
 
@@ -16,8 +13,10 @@ namespace raft::replica {
 /// the leader sends meanwhile goes first, and heals as well.
 class Healer {
  public:
-  Healer(const GroupOptions& options, const core::Core& core, Transport& transport);
+  explicit Healer(const Context& context) : context_(context) {}
 
+  /// The state is lost, and a new search begins.
+  void begin();
   /// While the machine needs a snapshot and none is on its way. Returns the received one once the
   /// machine may be restored from it.
   std::optional<SnapshotInfo> tick(Instant now);
@@ -29,22 +28,24 @@ class Healer {
   std::string obstacle() const;
 
  private:
+  struct Search {
+    Index last_at_damage{};
+    NodeId source{};
+    bool wants_other_source = true;
+    Instant heard{};
+    Instant ask_at{};
+    Duration pause{};                          ///< Grows while members refuse or transfers fail.
+    std::map<NodeId, std::string> refusals{};  ///< The last one of each member.
+    std::optional<SnapshotInfo> file{};
+  };
+
   void ask(Instant now);
   void pass_over(const std::string& why, Instant now);
 
-  const GroupId group_;
-  const Timing timing_;
-  const core::Core& core_;
-  Transport& transport_;
-  const Index last_at_damage_;
-
-  NodeId source_;
-  bool wants_other_source_ = true;
-  Instant heard_{};
-  Instant ask_at_{};
-  Duration pause_{};                        ///< Grows while members refuse or transfers fail.
-  std::map<NodeId, std::string> refusals_;  ///< The last one of each member.
-  std::optional<SnapshotInfo> file_;
+  const Context& context_;
+  const core::Core& core_ = context_.core;
+  const Timing& timing_ = context_.options.timing;
+  Search search_{};
 };
 
 }  // namespace raft::replica

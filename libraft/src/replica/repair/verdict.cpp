@@ -8,6 +8,8 @@
 namespace raft::replica {
 namespace {
 
+using Verdict = StateComparison::Verdict;
+
 /// The digest that may overwrite others. A voter that is a majority by itself needs a second
 /// witness.
 std::optional<std::uint64_t> ruling_digest(const Testimony& testimony,
@@ -45,7 +47,6 @@ std::optional<std::uint64_t> Testimony::trusted_digest(const Membership& members
 }
 
 StateComparison judge(const Testimony& testimony, const Membership& membership) {
-  using Verdict = StateComparison::Verdict;
   const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership);
   StateComparison result;
   std::set<std::uint64_t> distinct;
@@ -86,7 +87,6 @@ std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
 }
 
 std::string in_words(const StateComparison& result) {
-  using Verdict = StateComparison::Verdict;
   std::string text = "compared the states at index " + to_string(result.index) + ": ";
   switch (result.verdict) {
     case Verdict::equal:

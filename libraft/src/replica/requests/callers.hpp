@@ -137,7 +137,7 @@ struct Event {
 
 struct Caller {
   Request request;
-  AnyDone done;  ///< Called once; see Replica::give_up_all() for other nodes' callers.
+  AnyDone done;  ///< Called once; see Requests::give_up_all() for other nodes' callers.
   Instant deadline = never;
   NodeId from{};  ///< The node that forwarded the request; 0: asked here.
   Event event{};  ///< Changed by Callers only.
@@ -147,6 +147,12 @@ struct Caller {
   std::size_t bytes = 0;        ///< Counted by Callers.
   std::uint64_t chain = 0;      ///< In which a proposal of this node is under way; set by Callers.
 };
+
+/// The term to whose leader the request is bound; 0: none.
+inline Term bound_term(const Caller& caller) {
+  const auto* proposal = std::get_if<Proposal>(&caller.request);
+  return proposal != nullptr ? proposal->term : Term{};
+}
 
 /// Keeps this node's proposals in order by chains. Those of one chain go to one leader, which logs
 /// them in order and refuses all that follow a refused one. So a proposal that has to be sent again
@@ -161,6 +167,8 @@ class Callers {
   /// Null: the request is completed.
   Caller* find(Ticket ticket);
   Caller& at(Ticket ticket) { return callers_.at(ticket).caller; }
+  const Caller& at(Ticket ticket) const { return callers_.at(ticket).caller; }
+  bool is_pending(Ticket ticket) const { return callers_.contains(ticket); }
   void remove(Ticket ticket);
 
   void wait_for(Ticket ticket, Event event);

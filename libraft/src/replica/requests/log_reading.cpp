@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/replica.hpp"
+#include "replica/requests/requests.hpp"
 
 namespace raft::replica {
 namespace {
@@ -28,18 +28,18 @@ Result<void> fill_page(const LogRead& read, const Storage& storage, LogPage& pag
 
 }  // namespace
 
-Ticket Replica::read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page,
-                         Done done) {
+Ticket Requests::read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page,
+                          Done done) {
   from = std::max(from, Index{1});
   page->next = from;
   Caller caller{LogRead{from, bytes_max, std::move(page)}, std::move(done)};
   caller.event = {Awaited::applied, from.value};
   const Ticket ticket = start(std::move(caller));
-  if (callers_.find(ticket) != nullptr && from <= reached_) serve(ticket);
+  if (callers_.find(ticket) != nullptr && from <= context_.applied) serve(ticket);
   return ticket;
 }
 
-util::UniqueFunction<void(const Machine&)> Replica::find_skipped(const LogRead& read) {
+util::UniqueFunction<void(const Machine&)> Requests::find_skipped(const LogRead& read) {
   return [from = read.from, known = read.known](const Machine& machine) {
     known->is_recorded = machine.applied().membership.membership->version.library >= 3;
     known->after = machine.skipped().known_after();
@@ -51,7 +51,7 @@ util::UniqueFunction<void(const Machine&)> Replica::find_skipped(const LogRead& 
   };
 }
 
-void Replica::read_entries(Ticket ticket) {
+void Requests::read_entries(Ticket ticket) {
   const LogRead& read = std::get<LogRead>(callers_.at(ticket).request);
   const auto end = [this, ticket, read](const Result<void>& result) {
     if (!result && result.code() == Errc::compacted) {
@@ -67,8 +67,10 @@ void Replica::read_entries(Ticket ticket) {
   }
   // The caller may have its own page back before the worker is done.
   auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
-  ports_.worker.run(
-      [this, read, filled] { filled->first = fill_page(read, ports_.storage, filled->second); },
+  context_.ports.worker.run(
+      [this, read, filled] {
+        filled->first = fill_page(read, context_.ports.storage, filled->second);
+      },
       [this, ticket, page = read.page, filled, end] {
         if (callers_.find(ticket) == nullptr) return;
         if (filled->first) *page = std::move(filled->second);

@@ -1,9 +1,8 @@
-// Requests of callers. A leader starts them at once. Other nodes forward them to the leader at the
-// end of the turn, or keep them until there is one.
+#include "replica/requests/requests.hpp"
+
 #include <utility>
 
 #include "core/membership_change.hpp"
-#include "replica/replica.hpp"
 
 namespace raft::replica {
 namespace {
@@ -26,52 +25,25 @@ Error refusal_after(const Error& failure, const core::Core& core) {
   }
 }
 
-/// The term to whose leader the request is bound; 0: none.
-Term bound_term(const Caller& caller) {
-  const auto* proposal = std::get_if<Proposal>(&caller.request);
-  return proposal != nullptr ? proposal->term : Term{};
-}
-
-/// Whether the request may be sent twice without harm.
-bool is_repeatable(const Caller& caller) {
-  const auto* proposal = std::get_if<Proposal>(&caller.request);
-  if (proposal == nullptr) return !std::holds_alternative<Change>(caller.request);
-  if (bound_term(caller) != Term{}) return false;
-  const Command& command = proposal->entry ? *proposal->entry->command() : proposal->command;
-  return !command.client.empty();
-}
-
-/// Errors of a node that does not lead. The request was not carried out and may be sent again.
-bool says_ask_again(Errc code) {
-  return code == Errc::not_leader || code == Errc::transferring || code == Errc::dropped;
-}
-
-/// Whether the transfer has reached its aim: `leader` is the one that it asked for.
-bool is_handed_over(const Caller& caller, NodeId leader) {
-  const auto* transfer = std::get_if<Transfer>(&caller.request);
-  // A transfer to the present leader goes there once, for it ends a pending one.
-  if (transfer == nullptr || !caller.asked_node) return false;
-  return transfer->target ? transfer->target == leader : caller.asked_node != leader;
-}
-
 }  // namespace
 
-// --- requests ---
+Requests::Requests(Context& context, Sleep& sleep, Refusal without_state)
+    : context_(context),
+      sleep_(sleep),
+      refusal_without_state_(std::move(without_state)),
+      last_question_(core::Random(context.self.seed).next()) {}
 
-Ticket Replica::propose(Command command, Instant deadline, Proposal::Done done,
-                        std::uint32_t machine_version) {
-  return submit(Proposal{std::move(command), nullptr, machine_version}, deadline, std::move(done));
+// --- the start ---
+
+Ticket Requests::ask(Request request, AnyDone done, NodeId from) {
+  return start({std::move(request), std::move(done), sleep_.now() + default_deadline, from});
 }
 
-Ticket Replica::submit(Proposal&& proposal, Instant deadline, Proposal::Done done) {
-  return start({std::move(proposal), std::move(done), deadline});
-}
-
-Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
+Ticket Requests::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
   Caller caller{Read{level == ReadLevel::lease, std::move(function)}, std::move(done), deadline};
   if (level != ReadLevel::stale) return start(std::move(caller));
   // A replica that replays its log shows nothing older than what it knew to be committed.
-  const bool is_replaying = reached_ < committed_at_start_;
+  const bool is_replaying = context_.applied < committed_at_start_;
   caller.event = {Awaited::function};
   if (is_replaying) caller.event = {Awaited::machine, committed_at_start_.value};
   const Ticket ticket = start(std::move(caller));
@@ -79,25 +51,11 @@ Ticket Replica::read(ReadLevel level, Instant deadline, Read::Function function,
   return ticket;
 }
 
-Ticket Replica::change_membership(MembershipChange change, Done done) {
-  return start({Change{std::move(change)}, std::move(done), default_deadline_from_now()});
-}
-
-Ticket Replica::transfer_leadership(NodeId target, Done done) {
-  return start({Transfer{target}, std::move(done), default_deadline_from_now()});
-}
-
-Instant Replica::default_deadline_from_now() { return now() + default_deadline; }
-
-void Replica::cancel(Ticket ticket) {
-  if (callers_.find(ticket) != nullptr) give_up(ticket, {Errc::timed_out, "cancelled"});
-}
-
-Ticket Replica::start(Caller&& caller) {
-  wake_up();
+Ticket Requests::start(Caller&& caller) {
+  sleep_.wake_up();
   const bool begins = caller.event.what == Awaited::leader && may_begin_at_once(caller);
   std::optional<Error> refusal = reason_to_refuse(caller, begins);
-  caller.asked = busy_at_ = now();
+  caller.asked = sleep_.request_arrived();
   if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
   if (refusal) {
@@ -106,19 +64,19 @@ Ticket Replica::start(Caller&& caller) {
     begin(ticket);
     if (!core_.has_ready()) return ticket;
   }
-  wake();
+  context_.wake();
   return ticket;
 }
 
 /// A proposal of this node never passes an earlier one that waits or may be sent again.
-bool Replica::may_begin_at_once(const Caller& caller) {
+bool Requests::may_begin_at_once(const Caller& caller) {
   if (!core_.is_leader()) return false;
   if (caller.from || !std::holds_alternative<Proposal>(caller.request)) return true;
   return !callers_.waiting_for({Awaited::leader}) && may_send_proposals();
 }
 
 /// See Callers. An entry that is committed keeps its place, however long the machine takes.
-bool Replica::may_send_proposals() {
+bool Requests::may_send_proposals() {
   if (std::exchange(chain_term_, core_.term()) != core_.term()) callers_.end_chain();
   if (!callers_.has_former_chain()) return true;
   for (const Ticket ticket : callers_.all(Awaited::entry)) {
@@ -132,30 +90,32 @@ bool Replica::may_send_proposals() {
   return !callers_.has_former_chain();
 }
 
-std::optional<Error> Replica::reason_to_refuse(const Caller& caller, bool begins) const {
+std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begins) const {
   const Request& request = caller.request;
-  if (caller.from && !leads()) return not_leading();
-  if (failure_) return refusal_after(*failure_, core_);
+  if (caller.from && !context_.leads()) return not_leading();
+  if (context_.has_failed()) return refusal_after(*context_.failure(), core_);
   // A node that stops transfers its leadership.
   if (std::holds_alternative<Transfer>(request)) return std::nullopt;
-  if (stopping_) return Error{Errc::stopped, "the group is shutting down"};
+  if (context_.is_stopping()) return Error{Errc::stopped, "the group is shutting down"};
   if (std::holds_alternative<Wait>(request)) return std::nullopt;
-  if (healer_) return refusal_without_state();
-  if (const Term term = bound_term(caller); term != Term{} && (!leads() || term != core_.term())) {
+  if (context_.is_healing()) return refusal_without_state_();
+  if (const Term term = bound_term(caller);
+      term != Term{} && (!context_.leads() || term != core_.term())) {
     return Error{Errc::not_leader, "this node does not lead in term " + to_string(term)};
   }
   if (std::holds_alternative<TakeSnapshot>(request) || only_waits(request)) return std::nullopt;
   if (std::holds_alternative<Read>(request)) {
     const bool is_stale = caller.event.what == Awaited::function;
-    if (is_stale || callers_.reads() < options_.limits.pending_reads_max) return std::nullopt;
+    if (is_stale || callers_.reads() < context_.options.limits.pending_reads_max)
+      return std::nullopt;
     return Error{Errc::busy, "too many reads are waiting"};
   }
   // A node without disk space still forwards requests, and leads while a majority has space.
   const auto* proposal = std::get_if<Proposal>(&request);
   if (!core_.has_space() && (proposal == nullptr || !proposal->frees_space)) {
-    return shortage().value_or(Error{Errc::storage_full, "too few members have space"});
+    return context_.shortage().value_or(Error{Errc::storage_full, "too few members have space"});
   }
-  if (callers_.writes() >= options_.limits.pending_proposals_max) {
+  if (callers_.writes() >= context_.options.limits.pending_proposals_max) {
     return Error{Errc::busy, "too many writes are waiting"};
   }
   if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
@@ -163,22 +123,17 @@ std::optional<Error> Replica::reason_to_refuse(const Caller& caller, bool begins
   return checked ? std::nullopt : std::optional(checked.error());
 }
 
-std::optional<Error> Replica::shortage() const {
-  const lifecycle::Shortage* const lack = machine_.state().shortage();
-  return lack != nullptr ? lack->error : ports_.storage.shortage();
-}
-
-std::optional<Error> Replica::reason_to_refuse(const Command& command, bool begins) const {
+std::optional<Error> Requests::reason_to_refuse(const Command& command, bool begins) const {
   if (command.client.size() > client_bytes_max) {
     return Error{Errc::invalid_argument, "a client's name has at most 64 bytes"};
   }
   if (!command.client.empty() && command.sequence == 0) {
     return Error{Errc::invalid_argument, "the requests of a session are numbered from 1"};
   }
-  if (command.bytes.size() > options_.limits.command_bytes_max) {
+  if (command.bytes.size() > context_.options.limits.command_bytes_max) {
     return Error{Errc::too_large, "the command has " + std::to_string(command.bytes.size()) +
                                       " bytes, and command_bytes_max is " +
-                                      std::to_string(options_.limits.command_bytes_max)};
+                                      std::to_string(context_.options.limits.command_bytes_max)};
   }
   const bool is_logged_at_once = begins && !core_.leader_state()->transfer;
   if (!is_logged_at_once && !callers_.has_room(command.bytes.size())) {
@@ -187,76 +142,68 @@ std::optional<Error> Replica::reason_to_refuse(const Command& command, bool begi
   return std::nullopt;
 }
 
-// --- on the leader ---
-
-void Replica::begin(Ticket ticket) {
-  std::visit([&](auto& request) { begin(ticket, request); }, callers_.at(ticket).request);
+/// It is not_leader whatever the trouble is: callers of another node would take any other error for
+/// that node's own. A failed replica sends it too, or the caller would wait until the deadline.
+Error Requests::not_leading() const {
+  return {Errc::not_leader,
+          context_.has_failed() ? "node " + to_string(core_.id()) + " has failed" : ""};
 }
 
-void Replica::begin(Ticket ticket, Proposal& proposal) {
+// --- on the leader ---
+
+void Requests::begin(Ticket ticket) {
+  Request& request = callers_.at(ticket).request;
+  if (auto* proposal = std::get_if<Proposal>(&request)) return begin(ticket, *proposal);
+  if (auto* read = std::get_if<Read>(&request)) return begin(ticket, *read);
+  if (auto* change = std::get_if<Change>(&request)) return begin(ticket, *change);
+  begin(ticket, std::get<Transfer>(request));
+}
+
+void Requests::begin(Ticket ticket, Proposal& proposal) {
   if (core_.leader_state()->transfer) return refused(ticket, {Errc::transferring, {}});
   // The version need not be committed: the command follows its entry, and commits only with it.
   if (proposal.machine_version > core_.membership().membership->version.machine) {
     return answer(ticket, Errc::version_too_old);
   }
   if (proposal.is_behind_refused) return refused(ticket, {Errc::dropped, {}});
-  const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), now());
+  const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), sleep_.now());
   if (!entry) return answer(ticket, entry.error());
   proposal.entry = core_.log().entry(entry->index);
   callers_.wait_for(ticket, {Awaited::entry, entry->index.value});
 }
 
-void Replica::begin(Ticket ticket, Read& read) {
-  const Result<std::uint64_t> asked = core_.request_read(read.lease, now());
+void Requests::begin(Ticket ticket, Read& read) {
+  const Result<std::uint64_t> asked = core_.request_read(read.lease, sleep_.now());
   if (!asked) return refused(ticket, asked.error());
   callers_.wait_for(ticket, {Awaited::read_index, *asked});
 }
 
-void Replica::begin(Ticket ticket, Change& change) {
+void Requests::begin(Ticket ticket, Change& change) {
   const Index last = core_.log().last_index();
-  const Result<EntryId> entry = core_.change_membership(change.what, now());
+  const Result<EntryId> entry = core_.change_membership(change.what, sleep_.now());
   if (!entry) return refused(ticket, entry.error());
   // The membership is already as the change wants it, unless this node has been deposed. An empty
   // entry finds that out.
-  if (entry->index <= last) core_.record_time(now());
+  if (entry->index <= last) core_.record_time(sleep_.now());
   if (core_.log().last_index() == last) return refused(ticket, {Errc::transferring, {}});
   const Index awaited = entry->index <= last ? core_.log().last_index() : entry->index;
   change.term = core_.term();
   callers_.wait_for(ticket, {Awaited::entry, awaited.value});
 }
 
-void Replica::begin(Ticket ticket, Transfer& transfer) {
-  const Instant now = this->now();
+void Requests::begin(Ticket ticket, Transfer& transfer) {
+  const Instant now = sleep_.now();
   // The next leader continues from the time of the last entry, also after a restart of this node.
-  if (transfer.target != self_.id && core_.has_space() && !shortage()) core_.record_time(now);
+  if (transfer.target != core_.id() && core_.has_space() && !context_.shortage())
+    core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);
   if (!successor) return refused(ticket, successor.error());
-  if (*successor == self_.id) return answer(ticket, Applied{});
+  if (*successor == core_.id()) return answer(ticket, Applied{});
   callers_.wait_for(ticket, {Awaited::successor, successor->value});
-  callers_.hurry(ticket, now + 2 * options_.timing.election_timeout);
+  callers_.hurry(ticket, now + 2 * context_.options.timing.election_timeout);
 }
 
-/// The entry that a request waits for was applied, or another one at its index.
-void Replica::entry_applied(Ticket ticket, Outcome& outcome) {
-  const Request& request = callers_.at(ticket).request;
-  if (const auto* proposal = std::get_if<Proposal>(&request)) {
-    if (proposal->entry->term != outcome.id.term) return refused(ticket, {Errc::dropped, {}});
-    if (!outcome.reply) return answer(ticket, outcome.reply.error());
-    return answer(ticket, Applied{*std::move(outcome.reply), outcome.id});
-  }
-  if (std::get<Change>(request).term != outcome.id.term)
-    return refused(ticket, {Errc::dropped, {}});
-  callers_.wait_for(ticket, {Awaited::simple_again});
-  tell_if_simple_again();
-}
-
-void Replica::tell_if_simple_again() {
-  if (applied_membership_.membership->is_joint()) return;
-  while (const auto ticket = callers_.waiting_for({Awaited::simple_again}))
-    answer(*ticket, Applied{});
-}
-
-void Replica::granted(const core::ReadGrant& grant) {
+void Requests::granted(const core::ReadGrant& grant) {
   while (const auto ticket = callers_.waiting_for({Awaited::read_index, grant.ticket})) {
     if (grant.index) {
       granted(*ticket, *grant.index);
@@ -267,178 +214,135 @@ void Replica::granted(const core::ReadGrant& grant) {
 }
 
 /// The leader has confirmed that a read at `index` is up to date.
-void Replica::granted(Ticket ticket, Index index) {
+void Requests::granted(Ticket ticket, Index index) {
   Caller& caller = callers_.at(ticket);
   if (caller.from) {
     core_.tell_commit(caller.from);
     return answer(ticket, Applied{{}, {core_.term(), index}});
   }
   std::get<Read>(caller.request).index = index;
-  if (index <= reached_) return serve(ticket);
+  if (index <= context_.applied) return serve(ticket);
   callers_.wait_for(ticket, {Awaited::machine, index.value});
 }
 
+// --- the machine ---
+
+// Several callers may wait for this index, with entries of different terms. At most one was
+// applied.
+void Requests::applied(const Entry& entry, Outcome& outcome) {
+  while (const auto ticket = callers_.waiting_for({Awaited::entry, entry.index.value})) {
+    entry_applied(*ticket, outcome);
+  }
+}
+
+/// The entry that a request waits for was applied, or another one at its index.
+void Requests::entry_applied(Ticket ticket, Outcome& outcome) {
+  const Request& request = callers_.at(ticket).request;
+  if (const auto* proposal = std::get_if<Proposal>(&request)) {
+    if (proposal->entry->term != outcome.id.term) return refused(ticket, {Errc::dropped, {}});
+    if (!outcome.reply) return answer(ticket, outcome.reply.error());
+    return answer(ticket, Applied{*std::move(outcome.reply), outcome.id});
+  }
+  if (std::get<Change>(request).term != outcome.id.term)
+    return refused(ticket, {Errc::dropped, {}});
+  callers_.wait_for(ticket, {Awaited::simple_again});
+  membership_applied();
+}
+
+void Requests::membership_applied() {
+  if (context_.applied_membership.membership->is_joint()) return;
+  while (const auto ticket = callers_.waiting_for({Awaited::simple_again}))
+    answer(*ticket, Applied{});
+}
+
+/// Terms never fall along a log. So behind an applied entry no entry of an earlier term will be
+/// applied, and callers that wait for one may ask the next leader at once.
+void Requests::drop_overtaken(EntryId applied) {
+  if (applied.term == std::exchange(applied_term_, applied.term)) return;
+  for (const Ticket ticket : callers_.all(Awaited::entry)) {
+    const Request& request = callers_.at(ticket).request;
+    const auto* proposal = std::get_if<Proposal>(&request);
+    const Term term = proposal != nullptr ? proposal->entry->term : std::get<Change>(request).term;
+    if (term < applied.term) refused(ticket, {Errc::dropped, {}});
+  }
+}
+
+void Requests::machine_advanced() {
+  for (const Awaited what : {Awaited::machine, Awaited::applied}) {
+    while (const auto ticket = callers_.waiting_up_to({what, context_.applied.value}))
+      serve(*ticket);
+  }
+}
+
 /// The machine has applied what the caller has waited for.
-void Replica::serve(Ticket ticket) {
+void Requests::serve(Ticket ticket) {
   const Request& request = callers_.at(ticket).request;
   if (std::holds_alternative<Wait>(request)) return answer(ticket, Applied{});
-  if (std::optional<Error> refusal = refusal_without_state()) {
+  if (std::optional<Error> refusal = refusal_without_state_()) {
     return answer(ticket, *std::move(refusal));
   }
   const auto* read = std::get_if<Read>(&request);
   if (read != nullptr && !read->function) return answer(ticket, Applied{});
   callers_.wait_for(ticket, {Awaited::function});
-  machine_.handle(lifecycle::ReadAsked{ticket});
+  context_.machine.handle(lifecycle::ReadAsked{ticket});
 }
 
-// --- without a leader, and with another one ---
-
-/// Starts the requests that wait for a leader, or forwards them to it.
-void Replica::ask_leader() {
-  if (!callers_.waiting_for({Awaited::leader})) return;
-  const NodeId leader = core_.leader_at_hand();
-  if (!leader || now() < ask_again_at_) return;
-  if (core_.is_leader() && (core_.leader_state()->transfer || healer_)) return;
-  std::vector<Ticket> readers;
-  ReadRequest question{{}, true};
-  bool sends_proposals = may_send_proposals();
-  for (const Ticket ticket : callers_.all(Awaited::leader)) {
-    const Caller& caller = callers_.at(ticket);
-    const Term term = bound_term(caller);
-    if (is_handed_over(caller, leader)) {
-      answer(ticket, Applied{});
-    } else if (term != Term{} && (!core_.is_leader() || term != core_.term())) {
-      answer(ticket, Errc::not_leader);
-    } else if (!sends_proposals && std::holds_alternative<Proposal>(caller.request)) {
-      continue;
-    } else if (core_.is_leader()) {
-      begin(ticket);
-      if (core_.leader_state()->transfer) sends_proposals = false;
-    } else if (const auto* read = std::get_if<Read>(&caller.request)) {
-      readers.push_back(ticket);
-      question.lease = question.lease && read->lease;
-    } else if (ports_.transport.has_room(leader)) {
-      pass_on(ticket, leader);
-    }
-  }
-  if (readers.empty()) return;
-  question.id = {self_.boot, ++last_question_};
-  ports_.transport.send(group(), ServiceMessage{self_.id, leader, question});
-  for (const Ticket ticket : readers) wait_for_answer(ticket, leader);
-}
-
-void Replica::pass_on(Ticket ticket, NodeId leader) {
-  Request& request = callers_.at(ticket).request;
-  ServiceMessage message{self_.id, leader, {}};
-  const RequestId id{self_.boot, ++last_question_};
-  const Expiry expiry = leader_clock_.expiry_of(callers_.at(ticket).deadline, core_.term());
-  if (auto* proposal = std::get_if<Proposal>(&request)) {
-    if (proposal->machine_version > 1 && ports_.transport.version_with(leader) == 1) {
-      return answer(ticket, Errc::version_too_old);
-    }
-    ProposeRequest& question = std::get<ProposeRequest>(message.body);
-    question = {id,
-                std::exchange(proposal->command, {}),
-                proposal->machine_version,
-                expiry,
-                proposal->frees_space,
-                callers_.chain()};
-    ports_.transport.send(group(), message);
-    proposal->command = std::move(question.command);  // Another leader may have to be asked.
-  } else if (const auto* change = std::get_if<Change>(&request)) {
-    message.body = ChangeRequest{id, change->what, expiry};
-    ports_.transport.send(group(), message);
-  } else {
-    message.body = TransferRequest{id, std::get<Transfer>(request).target, expiry};
-    ports_.transport.send(group(), message);
-  }
-  wait_for_answer(ticket, leader);
-}
-
-/// Waits for the reply to the request that was sent last.
-void Replica::wait_for_answer(Ticket ticket, NodeId leader) {
-  callers_.at(ticket).asked_node = leader;
-  callers_.wait_for(ticket, {Awaited::answer, last_question_});
-}
-
-/// The request was refused without being carried out. It waits for a leader again if another
-/// attempt can succeed. If another node refused it, the next attempt is a heartbeat later.
-void Replica::refused(Ticket ticket, Error error) {
-  const Caller& caller = callers_.at(ticket);
-  if (caller.from || !says_ask_again(error.code)) return answer(ticket, std::move(error));
-  if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
-  if (caller.event.what == Awaited::answer) {
-    ask_again_at_ = now() + options_.timing.heartbeat;
-  }
-  wait_for_leader(ticket);
-}
-
-void Replica::wait_for_leader(Ticket ticket) {
-  auto* proposal = std::get_if<Proposal>(&callers_.at(ticket).request);
-  if (proposal != nullptr && proposal->entry) {
-    const Command& command = *proposal->entry->command();
-    if (!callers_.has_room(command.bytes.size())) return answer(ticket, Errc::busy);
-    proposal->command = command;
-    proposal->entry.reset();
-  }
-  callers_.wait_for(ticket, {Awaited::leader});
-}
-
-/// The answer to the request is lost. It is sent again if that does no harm.
-void Replica::lost(Ticket ticket, const char* why) {
-  Caller& caller = callers_.at(ticket);
-  if (caller.from || !is_repeatable(caller)) return give_up(ticket, {Errc::timed_out, why});
-  caller.may_be_applied = caller.may_be_applied || is_write(caller.request);
-  wait_for_leader(ticket);
-}
-
-/// The connection to `node` has ended: requests forwarded over it get no answer.
-void Replica::link_ended(NodeId node) {
-  for (const Ticket ticket : callers_.all(Awaited::answer)) {
-    if (callers_.at(ticket).asked_node == node) lost(ticket, "the connection to the leader broke");
-  }
-}
-
-/// Ends the waiting for a former leader's answers. Requests that may be repeated go to the next
-/// leader. For the others, a deposed leader that still runs answers within two heartbeats.
-void Replica::leave_former_leader() {
-  const Instant latest = now() + 2 * options_.timing.heartbeat;
-  for (const Ticket ticket : callers_.all(Awaited::answer)) {
-    const Caller& caller = callers_.at(ticket);
-    if (caller.asked_node == leader_) continue;
-    if (is_repeatable(caller)) {
-      lost(ticket, "the leader changed");
-    } else if (leader_) {
-      callers_.hurry(ticket, latest);
+void Requests::prepare_reads(const lifecycle::Tickets& tickets, lifecycle::Workpiece& piece) {
+  for (const Ticket ticket : tickets) {
+    Caller* const caller = callers_.find(ticket);
+    if (caller == nullptr) continue;  // Cancelled or timed out.
+    if (auto* read = std::get_if<Read>(&caller->request)) {
+      piece.reads.push_back({ticket, [run = std::exchange(*read, {})](const Machine&) mutable {
+                               run.function(run.index);
+                             }});
+    } else {
+      piece.reads.push_back({ticket, find_skipped(std::get<LogRead>(caller->request))});
     }
   }
 }
 
-// --- the replica's own request ---
+void Requests::reads_done(const lifecycle::Workpiece& piece) {
+  for (const lifecycle::Workpiece::Reading& read : piece.reads) {
+    const Caller* const caller = callers_.find(read.ticket);
+    if (caller == nullptr) continue;
+    if (read.result && std::holds_alternative<LogRead>(caller->request)) {
+      read_entries(read.ticket);
+    } else {
+      answer(read.ticket, read.result ? Result<Applied>(Applied{}) : read.result.error());
+    }
+  }
+}
 
-/// After each start a member writes its address and attributes into the membership if they differ.
-/// What an operator changes there later stays until the next start.
-void Replica::tell_address() {
-  const Instant now = this->now();
-  if (is_address_told_ || now < no_address_before_ || !core_.leader_at_hand()) return;
-  const LoggedMembership& current = core_.membership();
-  const Member* own = current.membership->find(self_.id);
-  if (own == nullptr || own->instance != self_.instance || current.index > core_.commit()) return;
-  is_address_told_ = own->address == self_.address && own->attributes == options_.attributes;
-  if (is_address_told_ || self_.address.empty()) return;
-  no_address_before_ = now + std::chrono::seconds(1);
-  RAFT_LOG(ports_.log, info, "telling the cluster that this node is now at " + self_.address);
-  MembershipChange change;
-  change.update.push_back({self_.id, self_.address, options_.attributes});
-  change_membership(std::move(change), [this](const Result<void>& result) {
-    is_address_told_ = is_address_told_ || result.has_value();
-  });
+void Requests::snapshot_replaces(Index upto) {
+  while (const auto ticket = callers_.waiting_up_to({Awaited::entry, upto.value})) {
+    lost(*ticket, "a snapshot took the place of the entry");
+  }
+}
+
+// The node that has forwarded a write gets no answer: it asks the next leader.
+void Requests::state_lost() {
+  for (const Awaited what : {Awaited::entry, Awaited::simple_again}) {
+    for (const Ticket ticket : callers_.all(what)) {
+      if (callers_.at(ticket).from) {
+        callers_.remove(ticket);
+      } else {
+        lost(ticket, "this replica's state is damaged");
+      }
+    }
+  }
+  answer_all({Awaited::machine, Awaited::function, Awaited::snapshot, Awaited::durability,
+              Awaited::comparison, Awaited::ruling},
+             refusal_without_state_().value());
 }
 
 // --- completion ---
 
-void Replica::expire() {
-  const Instant now = this->now();
+void Requests::cancel(Ticket ticket) {
+  if (callers_.find(ticket) != nullptr) give_up(ticket, {Errc::timed_out, "cancelled"});
+}
+
+void Requests::expire() {
+  const Instant now = sleep_.now();
   while (const auto ticket = callers_.due(now)) {
     const bool found_no_leader = callers_.at(*ticket).event.what == Awaited::leader;
     give_up(*ticket, found_no_leader ? no_leader()
@@ -446,9 +350,25 @@ void Replica::expire() {
   }
 }
 
+/// The error of a request that found no leader before its deadline.
+Error Requests::no_leader() const {
+  if (context_.told_leader)
+    return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
+  const auto [reached, needed] = context_.voters_in_reach();
+  if (needed == 0) return {Errc::no_leader, "this node is not a member yet"};
+  return {Errc::no_leader, "a leader needs " + std::to_string(needed) +
+                               " voters, and this node reaches " + std::to_string(reached)};
+}
+
+void Requests::answer_all(std::initializer_list<Awaited> events, const Error& error) {
+  for (const Awaited what : events) {
+    for (const Ticket ticket : callers_.all(what)) answer(ticket, error);
+  }
+}
+
 /// Completes all requests. A write that another node has forwarded gets no answer: it may still be
 /// applied, and that node will ask the next leader.
-void Replica::give_up_all(const Error& error) {
+void Requests::give_up_all(const Error& error) {
   while (const auto ticket = callers_.due(never)) {
     const Caller& caller = callers_.at(*ticket);
     if (!caller.from) {
@@ -463,38 +383,34 @@ void Replica::give_up_all(const Error& error) {
 
 /// Completes a request before its result is known: with `error`, or with unknown_outcome if it is a
 /// write that may still be applied.
-void Replica::give_up(Ticket ticket, Error error) {
+void Requests::give_up(Ticket ticket, Error error) {
   Caller& caller = callers_.at(ticket);
   if (is_write(caller.request) && caller.event.what != Awaited::leader)
     caller.may_be_applied = true;
   answer(ticket, std::move(error));
 }
 
-void Replica::answer(Ticket ticket, Result<Applied>&& result) {
+void Requests::answer(Ticket ticket, Result<Applied>&& result) {
   Caller& caller = callers_.at(ticket);
   // An earlier attempt may still be applied, even if the last one was refused.
   if (caller.may_be_applied && !result) {
     result = Error{Errc::unknown_outcome, result.error().detail};
   }
-  if (std::holds_alternative<Proposal>(caller.request)) count(caller, result);
+  if (std::holds_alternative<Proposal>(caller.request)) {
+    Counters& counters = context_.counters;
+    ++counters.proposals[result ? 0 : static_cast<std::size_t>(result.code())];
+    if (result) counters.propose_to_applied_us.record(microseconds(sleep_.now() - caller.asked));
+  }
   // If memory runs out, the caller must still have its function.
-  if (completions_.size() == completions_.capacity())
-    completions_.reserve(2 * completions_.size() + 1);
+  results_.reserve_one();
   AnyDone done = std::move(caller.done);
   callers_.remove(ticket);
   complete(std::move(done), std::move(result));
 }
 
-void Replica::count(const Caller& caller, const Result<Applied>& result) {
-  ++counters_.proposals[result ? 0 : static_cast<std::size_t>(result.code())];
-  if (!result) return;
-  counters_.propose_to_applied_us.record(microseconds(now() - caller.asked));
-}
-
-void Replica::complete(AnyDone done, Result<Applied>&& result) {
-  completions_.push_back({std::move(done), std::move(result)});
-  untold_bytes_ += completions_.back().bytes();
-  wake();
+void Requests::complete(AnyDone done, Result<Applied>&& result) {
+  results_.add(std::move(done), std::move(result));
+  context_.wake();
 }
 
 }  // namespace raft::replica

@@ -5,18 +5,9 @@
 #include <cstdint>
 #include <utility>
 
-namespace raft::replica {
+#include "replica/snapshots/snapshots.hpp"
 
-Compaction::Compaction(core::Core& core, const Retention& retention, const Ports& ports,
-                       lifecycle::MachineRunner& machine, Snapshots& snapshots,
-                       SnapshotSender& sender, Ended ended)
-    : core_(core),
-      retention_(retention),
-      ports_(ports),
-      machine_(machine),
-      snapshots_(snapshots),
-      sender_(sender),
-      ended_(std::move(ended)) {}
+namespace raft::replica {
 
 // The entries that will be applied again are counted then.
 void Compaction::recovered(std::uint64_t bytes) {
@@ -28,9 +19,9 @@ void Compaction::recovered(std::uint64_t bytes) {
 }
 
 void Compaction::maintain(const Needs& needs, Instant now) {
-  if (machine_.is_durable()) request_durable_if_due();
-  const Index kept = snapshots_.maintain(sizes_, needs.snapshot);
-  if (!machine_.state().follows_log()) return;
+  if (context_.machine.is_durable()) request_durable_if_due();
+  const Index kept = snapshots_.take_if_due(sizes_, needs.snapshot);
+  if (!context_.machine.state().follows_log()) return;
   const Index base = core_.log().base().last.index;
   if (unreadable_ > base) drop_unreadable_entries(kept);
   const bool holds =
@@ -39,7 +30,7 @@ void Compaction::maintain(const Needs& needs, Instant now) {
 }
 
 void Compaction::request_durable_if_due() {
-  const Index from = std::max(machine_.durable_index(), durable_requested_);
+  const Index from = std::max(context_.machine.durable_index(), durable_requested_);
   const Index applied = core_.applied_index();
   if (applied <= from) return;
   if (sizes_.bytes_since(from) > retention_.snapshot_log_bytes ||
@@ -51,7 +42,7 @@ void Compaction::request_durable_if_due() {
 // Between the machine's other calls: while a database writes, even the request may wait.
 void Compaction::request_durable(Index upto) {
   durable_requested_ = upto;
-  machine_.handle(lifecycle::FlushAsked{upto});
+  context_.machine.handle(lifecycle::FlushAsked{upto});
 }
 
 void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now) {
@@ -65,7 +56,7 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
     return;
   }
   no_read_error_before_ = now + std::chrono::seconds(1);
-  RAFT_LOG(ports_.log, error,
+  RAFT_LOG(context_.ports.log, error,
            "cannot read old entries for node " + to_string(peer) + ": " + error.detail +
                (is_corrupt ? "; a snapshot will replace them" : ""));
 }
@@ -74,7 +65,7 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
 void Compaction::drop_unreadable_entries(Index kept) {
   if (kept >= unreadable_) {
     if (!compacting_) compact_log(unreadable_);
-  } else if (machine_.is_durable()) {
+  } else if (context_.machine.is_durable()) {
     request_durable(unreadable_);
   } else if (snapshots_.may_start()) {
     snapshots_.start();
@@ -95,10 +86,10 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
         std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
     if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
       for (NodeId holder : core_.compaction_holders()) {
-        RAFT_LOG(ports_.log, warning,
+        RAFT_LOG(context_.ports.log, warning,
                  "node " + to_string(holder) +
                      " catches up too slowly behind its snapshot: the log grew too long for it");
-        sender_.stop(holder);
+        snapshots_.sender().stop(holder);
         core_.snapshot_failed(holder, now);
       }
     }
@@ -113,13 +104,13 @@ void Compaction::compact_log(Index base) {
   const core::Log& log = core_.log();
   compacting_ = true;
   const SnapshotMeta meta{{*log.term_at(base), base}, log.last_time(), log.membership_at(base)};
-  ports_.storage.compact(meta, [this, meta](const Storage::Written& written) {
+  context_.ports.storage.compact(meta, [this, meta](const Storage::Written& written) {
     compacting_ = false;
     if (written.result) {
       core_.compacted(meta);
       sizes_.forget(meta.last.index);
     }
-    ended_(written.result);
+    written.result ? context_.wake() : context_.fail(written.result.error());
   });
 }
 

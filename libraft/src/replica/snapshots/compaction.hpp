@@ -1,9 +1,12 @@
 // Shortens a replica's log, once a snapshot or a durable machine has what it held.
 #pragma once
 
-#include "replica/snapshots/snapshots.hpp"
+#include "replica/context.hpp"
+#include "replica/snapshots/log_sizes.hpp"
 
 namespace raft::replica {
+
+class Snapshots;
 
 class Compaction {
  public:
@@ -13,12 +16,8 @@ class Compaction {
     /// A member that is away may have the only right state: it should not need a snapshot.
     bool whole_log = false;
   };
-  /// A compaction has been written, or has failed for good.
-  using Ended = util::UniqueFunction<void(const Result<void>&)>;
 
-  Compaction(core::Core& core, const Retention& retention, const Ports& ports,
-             lifecycle::MachineRunner& machine, Snapshots& snapshots, SnapshotSender& sender,
-             Ended ended);
+  Compaction(Context& context, Snapshots& snapshots) : context_(context), snapshots_(snapshots) {}
 
   /// `bytes`: of the whole log at the start.
   void recovered(std::uint64_t bytes);
@@ -37,13 +36,10 @@ class Compaction {
   void shorten_log(Index upto, bool is_disk_short, Instant now);
   void compact_log(Index base);
 
-  core::Core& core_;
-  const Retention retention_;
-  const Ports ports_;
-  lifecycle::MachineRunner& machine_;
+  Context& context_;
+  core::Core& core_ = context_.core;
+  const Retention& retention_ = context_.options.retention;
   Snapshots& snapshots_;
-  SnapshotSender& sender_;
-  Ended ended_;
 
   LogSizes sizes_{retention_.snapshot_log_bytes};
   bool compacting_ = false;

@@ -41,30 +41,83 @@ struct Snapshots::OwnSnapshot {
   }
 };
 
-Snapshots::Snapshots(const core::Core& core, const Retention& retention, const Ports& ports,
-                     lifecycle::MachineRunner& machine, SerialQueue& files_queue,
-                     SnapshotSender& sender, Taken taken)
-    : core_(core),
-      retention_(retention),
-      ports_(ports),
-      machine_(machine),
-      files_queue_(files_queue),
-      sender_(sender),
-      taken_(std::move(taken)) {}
+Snapshots::Snapshots(Context& context, Requests& requests, const lifecycle::FirstState& first,
+                     SnapshotReceiver::Ended received)
+    : context_(context),
+      requests_(requests),
+      sender_(transfer_limits(context.options), context.core, context.ports.transport,
+              context.options.group, context.ports.worker, context.ports.driver,
+              context.ports.files),
+      receiver_(context.self.id, transfer_limits(context.options), context.ports.transport,
+                context.options.group, context.files_queue, context.ports.driver,
+                context.ports.files, std::move(received)) {
+  compaction_.recovered(first.log_bytes);
+  if (first.newest) file_is_there(*first.newest);
+}
+
+// --- callers ---
+
+Ticket Snapshots::take(Done done) {
+  Caller caller{TakeSnapshot{}, std::move(done)};
+  caller.event = {Awaited::snapshot, context_.applied.value};
+  if (context_.machine.is_durable()) caller.event = {Awaited::durability, context_.applied.value};
+  const Ticket ticket = requests_.start(std::move(caller));
+  if (!requests_.callers().is_pending(ticket)) return ticket;
+  if (context_.machine.is_durable()) {
+    context_.machine.look();
+    tell_durable_callers();
+  } else {
+    start();
+  }
+  return ticket;
+}
+
+void Snapshots::tell_callers(const Result<void>& result, Index upto) {
+  while (const auto ticket = requests_.callers().waiting_up_to({Awaited::snapshot, upto.value})) {
+    requests_.answer(*ticket, result ? Result<Applied>(Applied{}) : result.error());
+  }
+  context_.wake();
+}
+
+/// Completes calls of take_snapshot() on a durable machine, once what was applied at the call is on
+/// disk. Requests the flush again, since one may have failed.
+void Snapshots::tell_durable_callers() {
+  const Event durable{Awaited::durability, context_.machine.durable_index().value};
+  while (const auto ticket = requests_.callers().waiting_up_to(durable))
+    requests_.answer(*ticket, Applied{});
+  const auto next =
+      requests_.callers().waiting_up_to({Awaited::durability, context_.applied.value});
+  if (next) compaction_.request_durable(Index{requests_.callers().at(*next).event.number});
+}
+
+void Snapshots::maintain(bool keeps_log, Instant now) {
+  if (context_.machine.is_durable()) tell_durable_callers();
+  const lifecycle::Shortage* const lack = context_.machine.state().shortage();
+  if (core_.is_restoring() && lack != nullptr) tell_callers(lack->error, context_.applied);
+  const auto asking =
+      requests_.callers().waiting_up_to({Awaited::snapshot, context_.applied.value});
+  compaction_.maintain({asking.has_value(), context_.shortage().has_value(), keeps_log}, now);
+}
+
+bool Snapshots::is_idle() const {
+  const bool has_spare_file = newest_ && context_.machine.is_durable();
+  return !writing_ && !has_spare_file && compaction_.is_idle() && sender_.is_idle() &&
+         receiver_.is_idle();
+}
 
 // --- taking ---
 
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
 void Snapshots::start() {
-  if (!writing_) machine_.handle(lifecycle::CaptureAsked{});
+  if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
 
 void Snapshots::captured(Capture capture) {
   const EntryId last = capture.meta.last;
   if (last.index.value == 0) {
     sender_.have_none();
-    return taken_(Error{Errc::conflict, "nothing is applied yet"}, Index{});
+    return tell_callers(Error{Errc::conflict, "nothing is applied yet"}, Index{});
   }
   if (newest_ && newest_->meta.last == last) return snapshot_is_there(*newest_);
   writing_ = std::make_shared<OwnSnapshot>(
@@ -74,7 +127,8 @@ void Snapshots::captured(Capture capture) {
 
 void Snapshots::abandon() {
   // To remove the file may take long.
-  if (writing_) files_queue_.run([own = std::exchange(writing_, nullptr)] { *own = {}; }, [] {});
+  if (writing_)
+    context_.files_queue.run([own = std::exchange(writing_, nullptr)] { *own = {}; }, [] {});
   newest_.reset();
   sender_.forget();
   sender_.have_none();
@@ -82,9 +136,10 @@ void Snapshots::abandon() {
 
 void Snapshots::write_on() {
   auto written = std::make_shared<Result<std::optional<SnapshotInfo>>>(Errc::stopped);
-  files_queue_.run(
+  context_.files_queue.run(
       [this, own = writing_, written] {
-        *written = own->write_some(ports_.files, core_.options().limits.snapshot_chunk_bytes);
+        *written =
+            own->write_some(context_.ports.files, core_.options().limits.snapshot_chunk_bytes);
         if (!*written || **written) *own = {};
       },
       [this, own = writing_, written] {
@@ -93,18 +148,18 @@ void Snapshots::write_on() {
         writing_.reset();
         if (!*written) return no_snapshot(written->error());
         const SnapshotInfo& file = ***written;
-        ++count_;
-        RAFT_LOG(ports_.log, info,
+        ++context_.counters.snapshots_taken;
+        RAFT_LOG(context_.ports.log, info,
                  "snapshot at " + to_string(file.meta.last) + ", " + std::to_string(file.bytes) +
                      " bytes");
         snapshot_is_there(file);
       });
 }
 
-/// maintain() starts another snapshot for callers that asked when more was applied.
+/// take_if_due() starts another snapshot for callers that asked when more was applied.
 void Snapshots::snapshot_is_there(const SnapshotInfo& file) {
   pause_ = {};
-  taken_({}, file.meta.last.index);
+  tell_callers({}, file.meta.last.index);
   file_is_there(file);
   remove_old_files();
 }
@@ -113,18 +168,18 @@ void Snapshots::snapshot_is_there(const SnapshotInfo& file) {
 /// each attempt may fill the disk before it fails.
 void Snapshots::no_snapshot(const Error& error) {
   pause_ = lifecycle::longer(pause_);
-  no_start_before_ = ports_.driver.now() + pause_;
-  RAFT_LOG(ports_.log, error, "cannot write a snapshot: " + error.detail);
-  taken_(error, core_.applied_index());
+  no_start_before_ = context_.ports.driver.now() + pause_;
+  RAFT_LOG(context_.ports.log, error, "cannot write a snapshot: " + error.detail);
+  tell_callers(error, core_.applied_index());
   sender_.have_none();
 }
 
 // --- when ---
 
-Index Snapshots::maintain(const LogSizes& sizes, bool is_asked_for) {
-  if (machine_.is_durable()) {
+Index Snapshots::take_if_due(const LogSizes& sizes, bool is_asked_for) {
+  if (context_.machine.is_durable()) {
     if (sender_.is_idle() && !writing_) remove_old_files();
-    return machine_.durable_index();
+    return context_.machine.durable_index();
   }
   if (is_asked_for || (may_start() && is_due(sizes))) start();
   return newest_ ? newest_->meta.last.index : Index{};
@@ -142,8 +197,10 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
     return static_cast<double>(amount) > share * static_cast<double>(limit);
   };
   return exceeds(sizes.bytes_since(last),
-                 std::max<std::uint64_t>(retention_.snapshot_log_bytes, newest_bytes())) ||
-         exceeds(distance(last, core_.applied_index()), retention_.snapshot_log_entries);
+                 std::max<std::uint64_t>(context_.options.retention.snapshot_log_bytes,
+                                         newest_bytes())) ||
+         exceeds(distance(last, core_.applied_index()),
+                 context_.options.retention.snapshot_log_entries);
 }
 
 // --- the files ---
@@ -165,20 +222,21 @@ void Snapshots::file_is_there(const SnapshotInfo& file) {
 /// A transfer has failed. If this node's file is the cause, every further one would fail too, and
 /// so might this node's next start.
 void Snapshots::verify_newest() {
-  const Instant now = ports_.driver.now();
+  const Instant now = context_.ports.driver.now();
   if (!newest_ || now < no_verifying_before_) return;
   no_verifying_before_ = now + lifecycle::longest_pause;
   auto result = std::make_shared<Result<void>>();
-  files_queue_.run([this, result, file = *newest_] { *result = ports_.files.verify(file); },
-                   [this, result, last = newest_->meta.last] {
-                     if (*result || result->code() == Errc::storage_full) return;
-                     if (!newest_ || newest_->meta.last != last) return;
-                     RAFT_LOG(ports_.log, error,
-                              "writing a new snapshot in place of " + result->error().detail);
-                     newest_.reset();
-                     sender_.forget();
-                     start();
-                   });
+  context_.files_queue.run(
+      [this, result, file = *newest_] { *result = context_.ports.files.verify(file); },
+      [this, result, last = newest_->meta.last] {
+        if (*result || result->code() == Errc::storage_full) return;
+        if (!newest_ || newest_->meta.last != last) return;
+        RAFT_LOG(context_.ports.log, error,
+                 "writing a new snapshot in place of " + result->error().detail);
+        newest_.reset();
+        sender_.forget();
+        start();
+      });
 }
 
 // A volatile machine keeps the newest file and those being sent. A durable one keeps files only for
@@ -187,9 +245,9 @@ void Snapshots::remove_old_files() {
   if (!newest_) return;
   Index keep = newest_->meta.last.index;
   if (const auto needed = sender_.oldest_needed()) keep = std::min(keep, *needed);
-  if (machine_.is_durable()) {
+  if (context_.machine.is_durable()) {
     const Index base = core_.log().base().last.index;
-    if (machine_.durable_index() >= base && sender_.is_idle()) {
+    if (context_.machine.durable_index() >= base && sender_.is_idle()) {
       // Snapshots that are being received are newer and stay.
       keep = newest_->meta.last.index.next();
       newest_.reset();
@@ -199,13 +257,14 @@ void Snapshots::remove_old_files() {
     }
   }
   auto result = std::make_shared<Result<void>>();
-  files_queue_.run([this, keep, result] { *result = ports_.files.remove_below(keep); },
-                   [this, result] {
-                     if (!*result) {
-                       RAFT_LOG(ports_.log, warning,
-                                "cannot remove old snapshots: " + result->error().detail);
-                     }
-                   });
+  context_.files_queue.run(
+      [this, keep, result] { *result = context_.ports.files.remove_below(keep); },
+      [this, result] {
+        if (!*result) {
+          RAFT_LOG(context_.ports.log, warning,
+                   "cannot remove old snapshots: " + result->error().detail);
+        }
+      });
 }
 
 }  // namespace raft::replica

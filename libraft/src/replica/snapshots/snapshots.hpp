@@ -1,4 +1,5 @@
-// A replica's snapshot files: when it writes one, which one is the newest, and when they go.
+// A replica's snapshots: when it writes one, which is the newest, when they go, their transfers,
+// and the compaction of the log behind them.
 #pragma once
 
 #include <cstdint>
@@ -6,28 +7,29 @@
 #include <memory>
 #include <optional>
 
-#include "replica/lifecycle/machine_runner.hpp"
-#include "replica/snapshots/log_sizes.hpp"
+#include "replica/requests/requests.hpp"
+#include "replica/snapshots/compaction.hpp"
+#include "replica/snapshots/snapshot_receiver.hpp"
 #include "replica/snapshots/snapshot_sender.hpp"
 
 namespace raft::replica {
 
 class Snapshots {
  public:
-  /// An attempt at a snapshot has ended, for those who asked when at most `upto` was applied.
-  using Taken = util::UniqueFunction<void(const Result<void>&, Index upto)>;
+  Snapshots(Context& context, Requests& requests, const lifecycle::FirstState& first,
+            SnapshotReceiver::Ended received);
 
-  Snapshots(const core::Core& core, const Retention& retention, const Ports& ports,
-            lifecycle::MachineRunner& machine, SerialQueue& files_queue, SnapshotSender& sender,
-            Taken taken);
-
+  /// Completes once a snapshot, or a durable machine's store, has all that is applied now.
+  Ticket take(Done done);
+  /// To be called now and then. `keeps_log`: see Compaction::Needs::whole_log.
+  void maintain(bool keeps_log, Instant now);
   /// Asks for a capture, unless a snapshot is being written.
   void start();
   void captured(Capture capture);
   /// The state is lost: its snapshots are neither finished nor offered.
   void abandon();
   /// Takes and removes what is due. Returns how far the machine gets without the log at a restart.
-  Index maintain(const LogSizes& sizes, bool is_asked_for);
+  Index take_if_due(const LogSizes& sizes, bool is_asked_for);
 
   /// Keeps a peer's file until the core has it installed.
   void received(const SnapshotInfo& file) { received_[file.meta.last.index] = file; }
@@ -38,34 +40,39 @@ class Snapshots {
   /// Replaces the newest file if it is corrupt.
   void verify_newest();
 
-  /// No file is being written, and a durable machine has none that maintain() must remove.
-  bool is_idle() const { return writing_ == nullptr && !(newest_ && machine_.is_durable()); }
+  /// No file is being written, sent or received, and maintain() has none to remove.
+  bool is_idle() const;
   /// False during the pause after a failed attempt.
-  bool may_start() const { return ports_.driver.now() >= no_start_before_; }
+  bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
   std::uint64_t newest_bytes() const { return newest_ ? newest_->bytes : 0; }
-  std::uint64_t count() const { return count_; }
+  SnapshotSender& sender() { return sender_; }
+  const SnapshotSender& sender() const { return sender_; }
+  SnapshotReceiver& receiver() { return receiver_; }
+  const SnapshotReceiver& receiver() const { return receiver_; }
+  Compaction& compaction() { return compaction_; }
 
  private:
   struct OwnSnapshot;
 
+  /// An attempt has ended, for the callers that asked when at most `upto` was applied.
+  void tell_callers(const Result<void>& result, Index upto);
+  void tell_durable_callers();
   void write_on();
   void snapshot_is_there(const SnapshotInfo& file);
   void no_snapshot(const Error& error);
   bool is_due(const LogSizes& sizes) const;
 
-  const core::Core& core_;
-  const Retention retention_;
-  const Ports ports_;
-  lifecycle::MachineRunner& machine_;
-  SerialQueue& files_queue_;
-  SnapshotSender& sender_;
-  Taken taken_;
+  Context& context_;
+  const core::Core& core_ = context_.core;
+  Requests& requests_;
+  SnapshotSender sender_;
+  SnapshotReceiver receiver_;
+  Compaction compaction_{context_, *this};
 
   std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
   std::shared_ptr<OwnSnapshot> writing_;
-  std::uint64_t count_ = 0;  ///< Written here.
-  Duration pause_{};         ///< Grows while own snapshots fail.
+  Duration pause_{};  ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
 };

@@ -1,4 +1,4 @@
-#include "replica/host/node_heartbeats.hpp"
+#include "replica/sleep/node_heartbeats.hpp"
 
 #include <algorithm>
 #include <utility>

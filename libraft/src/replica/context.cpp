@@ -1,0 +1,63 @@
+#include "replica/context.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace raft::replica {
+namespace {
+
+core::Options core_options(const Self& self, const GroupOptions& options) {
+  core::Options core;
+  core.id = self.id;
+  core.instance = self.instance;
+  core.boot = self.boot;
+  core.seed = self.seed;
+  core.timing = options.timing;
+  core.limits = options.limits;
+  core.pre_vote = options.pre_vote;
+  core.check_quorum = options.check_quorum;
+  core.lease_reads = options.lease_reads;
+  core.thrifty = options.thrifty;
+  core.campaign_delay = campaign_delay(options.priority, options.timing);
+  return core;
+}
+
+}  // namespace
+
+Context::Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
+                 std::unique_ptr<Machine> state, lifecycle::FirstState& first,
+                 lifecycle::MachineRunner::Listener& listener)
+    : self(std::move(own)),
+      options(std::move(chosen)),
+      ports(std::move(given)),
+      core(core_options(self, options), {std::move(recovered), first.applied}, ports.driver.now()),
+      files_queue(ports.worker),
+      machine(std::move(state), std::move(first.condition), listener, ports, files_queue) {}
+
+std::optional<Error> Context::failure() const {
+  const lifecycle::Failed* const failed = machine.state().failed();
+  return failed != nullptr ? std::optional(failed->why) : std::nullopt;
+}
+
+std::optional<Error> Context::shortage() const {
+  const lifecycle::Shortage* const lack = machine.state().shortage();
+  return lack != nullptr ? lack->error : ports.storage.shortage();
+}
+
+std::pair<std::size_t, std::size_t> Context::voters_in_reach() const {
+  const Membership& membership = *core.membership().membership;
+  if (membership.members.empty()) return {0, 0};
+  const auto count = [&](const std::vector<NodeId>& voters) {
+    const auto reached = std::count_if(voters.begin(), voters.end(), [&](NodeId id) {
+      return id == self.id || connected.contains(id);
+    });
+    return std::pair(static_cast<std::size_t>(reached), voters.size() / 2 + 1);
+  };
+  const auto incoming = count(membership.voters());
+  if (!membership.is_joint()) return incoming;
+  const auto outgoing = count(membership.outgoing);
+  const bool lacks_more = outgoing.first + incoming.second < incoming.first + outgoing.second;
+  return lacks_more ? outgoing : incoming;
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,75 @@
+#include "replica/members/upkeep.hpp"
+
+#include <utility>
+
+namespace raft::replica {
+
+/// After each start a member writes its address and attributes into the membership if they differ.
+/// What an operator changes there later stays until the next start.
+void Upkeep::tell_address() {
+  const Instant now = sleep_.now();
+  if (is_address_told_ || now < no_address_before_ || !core_.leader_at_hand()) return;
+  const LoggedMembership& current = core_.membership();
+  const Member* own = current.membership->find(core_.id());
+  if (own == nullptr || own->instance != context_.self.instance || current.index > core_.commit())
+    return;
+  is_address_told_ =
+      own->address == context_.self.address && own->attributes == context_.options.attributes;
+  if (is_address_told_ || context_.self.address.empty()) return;
+  no_address_before_ = now + std::chrono::seconds(1);
+  RAFT_LOG(context_.ports.log, info,
+           "telling the cluster that this node is now at " + context_.self.address);
+  MembershipChange change;
+  change.update.push_back({core_.id(), context_.self.address, context_.options.attributes});
+  requests_.ask(Change{std::move(change)}, Done([this](const Result<void>& result) {
+                  is_address_told_ = is_address_told_ || result.has_value();
+                }));
+}
+
+void Upkeep::maintain_version() {
+  const MembershipPtr membership = core_.membership().membership;
+  if (versions_.ask(*membership, sleep_.now())) context_.wake();
+  if (!context_.leads()) return;
+  const ClusterVersion agreed = versions_.agreed(*membership);
+  if (agreed == membership->version || !core_.raise_version(agreed, sleep_.now())) return;
+  RAFT_LOG(context_.ports.log, warning,
+           "raising the cluster version from " + to_string(membership->version) + " to " +
+               to_string(agreed) + ": earlier releases cannot run this cluster any more");
+}
+
+void Upkeep::follow_preference() {
+  if (core_.is_leader()) core_.avoid_as_successors(preference_.reluctant());
+  const auto ended = [this](const Result<void>& result) {
+    preference_.step_ended(result.has_value());
+  };
+  switch (preference_.next_step(
+      !context_.is_stopping() && !context_.is_healing() && !context_.shortage(), sleep_.now())) {
+    case Preference::Step::probe:
+      requests_.read(ReadLevel::linearizable,
+                     sleep_.now() + context_.options.timing.election_timeout, {}, ended);
+      break;
+    case Preference::Step::take_over:
+      RAFT_LOG(context_.ports.log, info, "asking for leadership, as this node is preferred");
+      requests_.ask(Transfer{core_.id()}, Done(ended));
+      break;
+    case Preference::Step::none:
+      break;
+  }
+}
+
+void Upkeep::tell_versions(NodeId peer) {
+  versions_.answer(peer, core_.health(), context_.shortage().has_value());
+}
+
+void Upkeep::set_priority(std::uint32_t priority) {
+  if (context_.has_failed()) return;
+  sleep_.wake_up();
+  versions_.set_priority(priority);
+  core_.set_campaign_delay(campaign_delay(priority, context_.options.timing));
+  for (const NodeId peer : context_.connected) {
+    if (core_.knows(peer) && context_.ports.transport.version_with(peer) >= 2) tell_versions(peer);
+  }
+  context_.wake();
+}
+
+}  // namespace raft::replica

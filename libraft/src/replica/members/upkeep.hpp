@@ -1,0 +1,40 @@
+// What a replica does for its membership unasked: it raises the version, announces its address, and
+// follows the priorities.
+#pragma once
+
+#include <cstdint>
+
+#include "replica/members/preference.hpp"
+#include "replica/members/versions.hpp"
+#include "replica/requests/requests.hpp"
+
+namespace raft::replica {
+
+class Upkeep {
+ public:
+  Upkeep(Context& context, Sleep& sleep, Requests& requests, Versions& versions)
+      : context_(context), sleep_(sleep), requests_(requests), versions_(versions) {}
+
+  // These three are to be called now and then.
+  void tell_address();
+  void maintain_version();
+  void follow_preference();
+
+  void tell_versions(NodeId peer);
+  void set_priority(std::uint32_t priority);
+  bool is_idle() const {
+    return (is_address_told_ || context_.self.address.empty()) && !preference_.outranks_leader();
+  }
+
+ private:
+  Context& context_;
+  core::Core& core_ = context_.core;
+  Sleep& sleep_;
+  Requests& requests_;
+  Versions& versions_;
+  Preference preference_{context_.options, core_, versions_};
+  bool is_address_told_ = false;
+  Instant no_address_before_{};  ///< An update is under way.
+};
+
+}  // namespace raft::replica

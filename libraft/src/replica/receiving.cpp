@@ -1,0 +1,207 @@
+// What reaches a replica from its peers, and the part that gets it.
+#include <new>
+#include <utility>
+
+#include "core/describe.hpp"
+#include "replica/replica.hpp"
+#include "util/assert.hpp"
+
+namespace raft::replica {
+
+// --- messages ---
+
+void Replica::receive(const Message& message) try {
+  // No correct node gets that far ahead in one step; to adopt such a term would use up the numbers.
+  constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
+  // A peer that sends one may send thousands: one line per pause tells their count.
+  constexpr Duration absurd_term_log_pause = std::chrono::seconds(10);
+  if (message.term.value > core_.term().value + leap_max) {
+    ++context_.counters.absurd_terms;
+    context_.ports.transport.disconnect(message.from, "its term is absurd");
+    const Instant now = sleep_.now();
+    if (absurd_term_logged_ && now - *absurd_term_logged_ < absurd_term_log_pause) return;
+    absurd_term_logged_ = now;
+    RAFT_LOG(context_.ports.log, error,
+             "ignored a message with an absurd term, the " +
+                 std::to_string(context_.counters.absurd_terms) + ". so far: " + describe(message));
+    return;
+  }
+  if (context_.has_failed()) return;
+  // The last heartbeats are answered when the leader sleeps already.
+  const bool is_late = std::holds_alternative<HeartbeatReply>(message.body);
+  if (sleep_.since() && is_late && message.term == core_.term()) return;
+  sleep_.forget_request();
+  sleep_.wake_up(message.from);
+  const Instant now = sleep_.now();
+  core_.receive(message, now, context_.ports.transport.is_proven(message.from));
+  if (message.from == core_.leader() && message.term == core_.term()) {
+    context_.leader_clock.heard(message, now);
+  }
+  context_.wake();
+} catch (const std::bad_alloc&) {
+  out_of_memory();
+}
+
+void Replica::receive(ServiceMessage message, Reply reply) try {
+  const NodeId from = message.from;
+  if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
+    sleep_.received(from, *sleep);
+    return context_.wake();
+  }
+  sleep_.wake_up(from);
+  if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
+  // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
+  // it a snapshot or ask for its versions. The reply to that may come after a removal.
+  const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
+                               std::holds_alternative<Chunk>(message.body) ||
+                               std::holds_alternative<VersionRequest>(message.body) ||
+                               std::holds_alternative<VersionReply>(message.body);
+  const bool is_stranger = !core_.knows(from) && from != core_.leader();
+  // Replicas that are compared may be far apart in the log, and so know different members.
+  if (const auto* asked = std::get_if<DigestRequest>(&message.body);
+      asked != nullptr && (is_stranger || context_.has_failed())) {
+    context_.send(from, DigestReply{asked->index, {}});
+    return context_.wake();
+  }
+  if (!may_be_stranger && is_stranger) {
+    if (std::holds_alternative<DigestReply>(message.body)) return;
+    return disconnect_stranger(
+        from, std::string("it is not a member, but sent a ") + name_of(message.body));
+  }
+  dispatch(from, message.body, std::move(reply));
+  context_.wake();
+} catch (const std::bad_alloc&) {
+  out_of_memory();
+}
+
+void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
+  if (auto* propose = std::get_if<ProposeRequest>(&body)) {
+    forwarded_.received(from, std::move(*propose));
+  } else if (auto* proposed = std::get_if<ProposeReply>(&body)) {
+    requests_.received(from, std::move(*proposed));
+  } else if (auto* read = std::get_if<ReadRequest>(&body)) {
+    forwarded_.received(from, *read);
+  } else if (auto* granted = std::get_if<ReadReply>(&body)) {
+    requests_.received(from, *granted);
+  } else if (auto* change = std::get_if<ChangeRequest>(&body)) {
+    forwarded_.received(from, std::move(*change), std::move(reply));
+  } else if (auto* transfer = std::get_if<TransferRequest>(&body)) {
+    forwarded_.received(from, *transfer, std::move(reply));
+  } else if (auto* answered = std::get_if<ServiceReply>(&body)) {
+    requests_.received(from, std::move(*answered));
+  } else if (auto* join = std::get_if<JoinRequest>(&body)) {
+    forwarded_.received(from, std::move(*join), std::move(reply));
+  } else if (context_.has_failed()) {
+    return;
+  } else if (auto* wanted = std::get_if<ChunkRequest>(&body)) {
+    snapshots_.sender().received(from, *wanted);
+  } else if (auto* chunk = std::get_if<Chunk>(&body)) {
+    snapshots_.receiver().received(from, std::move(*chunk));
+  } else if (std::holds_alternative<VersionRequest>(body)) {
+    upkeep_.tell_versions(from);
+  } else if (const auto* versions = std::get_if<VersionReply>(&body)) {
+    versions_.answered(from, *versions);
+  } else if (const auto* compare = std::get_if<CompareRequest>(&body)) {
+    repair_.comparisons().received(*compare);
+  } else if (const auto* asked = std::get_if<DigestRequest>(&body)) {
+    repair_.comparisons().received(from, *asked);
+  } else if (const auto* digest = std::get_if<DigestReply>(&body)) {
+    repair_.comparisons().received(from, *digest);
+  } else if (const auto* damaged = std::get_if<HealRequest>(&body)) {
+    context_.send(from, repair_.help_to_heal(from, *damaged));
+  } else if (const auto* help = std::get_if<HealReply>(&body)) {
+    repair_.received(from, *help);
+  }
+}
+
+// --- connections ---
+
+/// A new connection may replace one whose end was never reported, for example after a power cut of
+/// the peer. Requests forwarded over the old one get no answer.
+void Replica::peer_connected(NodeId peer) {
+  sleep_.wake_up();
+  core_.peer_connected(peer, sleep_.now());
+  repair_.peer_connected(peer);
+  context_.connected.insert(peer);
+  versions_.forget(peer);
+  requests_.link_ended(peer);
+  context_.wake();
+}
+
+void Replica::peer_lost(NodeId peer) {
+  sleep_.wake_up();
+  core_.peer_lost(peer, sleep_.now());
+  context_.connected.erase(peer);
+  versions_.forget(peer);
+  requests_.link_ended(peer);
+  context_.wake();
+}
+
+/// The request that wakes a sleeping follower may be held up, too.
+void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up) {
+  if (context_.has_failed()) return;
+  if (!sleep_.since()) {
+    core_.peer_is_sending(peer, clock, at, sleep_.now());
+  } else if (peer == core_.leader() && held_up >= 2 * context_.options.timing.heartbeat) {
+    core_.reassure_leader(sleep_.now());
+  }
+  if (core_.has_ready()) context_.wake();
+}
+
+/// A peer has refused this node's hello: this replica fails if its id is taken, or if it was
+/// removed, restored from an old copy, or is too old for the group.
+void Replica::refused(NodeId peer, const Refused& why) {
+  if (!core_.knows(peer)) return;
+  if (why.reason == Refusal::rolled_back) return fail({Errc::id_taken, why.detail});
+  if (why.reason == Refusal::version && why.membership > Index{} && why.group == group()) {
+    return fail({Errc::newer_format, why.detail});
+  }
+  if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
+  // Ignore peers with an older membership than ours. Ignore all of them while no committed entry
+  // names this node: it is still joining, and they may remember an earlier node with its id. The
+  // member that it asks to join tells it whether the id is free.
+  if (why.membership < core_.membership().index || !core_.was_named()) return;
+  fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
+}
+
+// --- peers that break the rules ---
+
+void Replica::act_on(const core::Note& note) {
+  using core::NoteKind;
+  switch (note.kind) {
+    case NoteKind::stranger_ignored:
+      return disconnect_stranger(note.peer,
+                                 "it is not a member, but sent a message that only members send");
+    case NoteKind::second_leader:
+      return contradicted(note.peer, "claims to lead in term " + to_string(note.term) + " too");
+    case NoteKind::entries_lost:
+      if (context_.ports.transport.is_proven(note.peer))
+        context_.ports.driver.judge_again(note.peer);
+      return context_.ports.transport.disconnect(
+          note.peer, "it has lost entry " + to_string(note.index) + ", which it had acknowledged");
+    case NoteKind::log_contradicted:
+      return contradicted(note.peer, "has another log than this node at " + to_string(note.index) +
+                                         ", where only one can have been committed: one of the two "
+                                         "has lost what was on its disk");
+    default:
+      RAFT_ASSERT(false, "this note accuses nobody");
+  }
+}
+
+/// Keeps the connection if another group needs it.
+void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
+  if (!context_.ports.driver.is_needed_beside(group(), peer))
+    context_.ports.transport.disconnect(peer, why);
+}
+
+/// A peer's claim contradicts what this node knows. If the peer is a proven member, one of the two
+/// disks has lost data, and the replica fails so that the damage does not spread. Else only the
+/// connection is closed.
+void Replica::contradicted(NodeId by, const std::string& how) {
+  const std::string what = "node " + to_string(by) + " " + how;
+  if (!core_.knows(by) || !context_.ports.transport.is_proven(by))
+    return context_.ports.transport.disconnect(by, what);
+  fail({Errc::corrupt, what + "; " + describe(core_)});
+}
+
+}  // namespace raft::replica

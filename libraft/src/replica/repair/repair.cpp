@@ -1,0 +1,225 @@
+#include "replica/repair/repair.hpp"
+
+#include <algorithm>
+#include <string>
+
+namespace raft::replica {
+
+// --- callers ---
+
+Ticket Repair::compare(Done done) {
+  const Ticket ticket =
+      requests_.await({Awaited::comparison, core_.commit().next().value}, std::move(done));
+  if (!requests_.callers().is_pending(ticket)) return ticket;
+  if (!context_.options.integrity.compare) {
+    requests_.answer(ticket, Error{Errc::invalid_argument, "integrity.compare is off"});
+  } else if (std::optional<Error> refusal = refusal_without_state()) {
+    requests_.answer(ticket, *std::move(refusal));
+  }
+  return ticket;
+}
+
+Ticket Repair::trust_state(NodeId trusted, Done done) {
+  const Ticket ticket = requests_.await({Awaited::ruling, core_.commit().next().value},
+                                        std::move(done), Wait{trusted});
+  if (!requests_.callers().is_pending(ticket)) return ticket;
+  const Membership& membership = *core_.membership().membership;
+  if (!context_.options.integrity.compare) {
+    requests_.answer(ticket, Error{Errc::invalid_argument, "integrity.compare is off"});
+  } else if (membership.find(trusted) == nullptr) {
+    requests_.answer(ticket,
+                     Error{Errc::invalid_argument, "node " + to_string(trusted) + " is no member"});
+  } else if (std::optional<Error> refusal = refusal_without_state()) {
+    requests_.answer(ticket, *std::move(refusal));
+  } else if (core_.log().membership_at(core_.commit()).membership->version.library < 3) {
+    requests_.answer(ticket, Errc::version_too_old);
+  } else if (!is_split(comparisons_.standing())) {
+    requests_.answer(ticket,
+                     Error{Errc::conflict, "this node knows of no comparison with a split"});
+  }
+  return ticket;
+}
+
+void Repair::ask_for_comparison() {
+  comparisons_.maintain();
+  for (const Ticket ticket : requests_.callers().all(Awaited::ruling)) {
+    const Caller& caller = requests_.callers().at(ticket);
+    comparisons_.want(Index{caller.event.number}.prev(), std::get<Wait>(caller.request).trusted);
+  }
+  for (const Ticket ticket : requests_.callers().all(Awaited::comparison)) {
+    const ClusterVersion version = core_.membership().membership->version;
+    if (version.library < 2 && core_.leader_at_hand() &&
+        context_.applied == core_.log().last_index()) {
+      requests_.answer(ticket, Errc::version_too_old);
+    } else {
+      comparisons_.want(Index{requests_.callers().at(ticket).event.number}.prev());
+    }
+  }
+}
+
+/// Before this replica may lose its state by that comparison.
+void Repair::tell_rulings() {
+  const Comparisons::Ruling& ruling = comparisons_.last_ruling();
+  while (const auto ticket =
+             requests_.callers().waiting_up_to({Awaited::ruling, ruling.index.value})) {
+    const std::string node = "node " + to_string(ruling.trusted);
+    if (std::get<Wait>(requests_.callers().at(*ticket).request).trusted != ruling.trusted) {
+      requests_.answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
+    } else if (ruling.is_declined) {
+      requests_.answer(*ticket,
+                       Error{Errc::conflict, node + " gave no digest: it has no state, or one that "
+                                                    "was replaced during the dispute"});
+    } else if (!ruling.has_digest) {
+      requests_.answer(*ticket,
+                       Error{Errc::unknown_outcome, "this node has no digest of " + node +
+                                                        " or of a majority, but others may have"});
+    } else {
+      requests_.answer(*ticket, Applied{});
+    }
+  }
+}
+
+// --- a peer's snapshot ---
+
+void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
+  if (context_.options.integrity.compare) comparisons_.handle(StandingEvent::transfer_begun);
+  snapshots_.receiver().start(wanted);
+}
+
+void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result) {
+  if (context_.has_failed()) return;
+  if (wanted.term == Term{}) {
+    if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
+    return;
+  }
+  if (result) {
+    snapshots_.received(wanted.snapshot);
+  } else {
+    RAFT_LOG(context_.ports.log, warning,
+             "declined the snapshot at " + to_string(wanted.snapshot.meta.last) + " of node " +
+                 to_string(wanted.from) + ": " + result.error().detail);
+  }
+  core_.snapshot_received(wanted, result.has_value(), sleep_.now());
+}
+
+// The log on disk already begins after the snapshot: after a crash, recovery repeats this restore.
+// A state that may be the only right one is kept, as one that differs is.
+void Repair::replace_state(const SnapshotInfo& file) {
+  requests_.snapshot_replaces(file.meta.last.index);
+  comparisons_.abandon();
+  context_.machine.look();
+  if (is_disputed(comparisons_.standing()) && context_.options.integrity.heal) {
+    const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
+    context_.machine.handle(lifecycle::TroubleFound{why, true});
+  }
+  context_.machine.handle(lifecycle::SnapshotArrived{file});
+}
+
+void Repair::state_replaced() {
+  comparisons_.handle(StandingEvent::restored);
+  comparisons_.seek_confirmation();
+}
+
+// --- healing ---
+
+void Repair::tick(Instant now) {
+  const Index ended = comparisons_.ended();
+  const auto finding = comparisons_.tick(!snapshots_.receiver().is_idle(), now);
+  tell_rulings();
+  // A restore that is about to begin replaces the state that was judged.
+  if (finding && !core_.is_restoring()) {
+    context_.machine.handle(lifecycle::TroubleFound{finding->why, finding->differs});
+  }
+  if (comparisons_.ended() != ended && !context_.has_failed()) {
+    const Event upto{Awaited::comparison, comparisons_.ended().value};
+    while (const auto ticket = requests_.callers().waiting_up_to(upto))
+      requests_.answer(*ticket, Applied{});
+    snapshots_.verify_newest();
+  }
+  if (!context_.is_healing()) return;
+  context_.wake();
+  if (!context_.machine.state().needs_snapshot() || !snapshots_.receiver().is_idle()) return;
+  if (const std::optional<SnapshotInfo> file = healer_.tick(now)) {
+    core_.replace_machine(file->meta.last.index);
+    replace_state(*file);
+  }
+}
+
+void Repair::state_lost() {
+  const lifecycle::Healing& healing = *context_.machine.state().healing();
+  if (!healing.is_final) {
+    RAFT_LOG(context_.ports.log, error,
+             "this replica serves no requests until it has the snapshot of a sound member: " +
+                 healing.why.detail);
+  }
+  if (healing.is_marked) comparisons_.handle(StandingEvent::taken_out);
+  healer_.begin();
+  core_.lose_machine();
+  comparisons_.abandon();
+  snapshots_.abandon();
+  requests_.state_lost();
+}
+
+std::optional<Error> Repair::damage() const {
+  const lifecycle::Healing* const healing = context_.machine.state().healing();
+  if (healing == nullptr || healing->is_final) return std::nullopt;
+  const std::string obstacle = healing->shortage
+                                   ? "waiting for space: " + healing->shortage->error.detail
+                               : healing->file ? "restoring the snapshot of a sound member"
+                                               : healer_.obstacle();
+  return Error{healing->why.code, healing->why.detail + "; " + obstacle};
+}
+
+std::optional<Error> Repair::refusal_without_state() const {
+  const lifecycle::Healing* const healing = context_.machine.state().healing();
+  if (healing == nullptr) return std::nullopt;
+  return healing->is_final ? healing->why
+                           : Error{Errc::healing, damage().value_or(healing->why).detail};
+}
+
+void Repair::received(NodeId from, const HealReply& reply) {
+  if (!context_.machine.state().needs_snapshot()) return;
+  if (healer_.received(from, reply, sleep_.now()) && snapshots_.receiver().is_idle()) {
+    fetch_snapshot({from, {}, {}, reply.snapshot.value()});
+  }
+}
+
+/// A replica lends its state only after a comparison that began after the peer's first request, so
+/// that a wrong state is not spread. One that cannot get there says so, and the peer asks another.
+HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
+  const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
+  if (core_.is_restoring()) return refuse("its own state is being replaced");
+  if (context_.shortage()) return refuse("it waits for disk space");
+  const Health health = core_.health();
+  const Duration stuck = 2 * context_.options.timing.election_timeout;
+  if (health.apply_delay >= stuck) return refuse("its state machine is stuck or far behind");
+  if (health.sync_time >= stuck) return refuse("its disk is stuck");
+  const Index last = core_.log().last_index();
+  auto& [asked_with, after] =
+      borrowers_.try_emplace(peer, request.confirmed_after, last).first->second;
+  if (std::exchange(asked_with, request.confirmed_after) != request.confirmed_after) after = last;
+  after = std::min(after, last);
+  const Index confirmed_after = std::max(after, request.confirmed_after);
+  const bool compares = context_.options.integrity.compare;
+  if (context_.applied < request.minimum || (compares && comparisons_.ended() <= confirmed_after)) {
+    if (!core_.leader_at_hand()) return refuse("it knows no leader");
+    if (compares) comparisons_.want(confirmed_after);
+    return {};
+  }
+  if (const char* const doubt = comparisons_.doubt().why) {
+    if (sleep_.now() >= comparisons_.doubt().rests_until) comparisons_.want(comparisons_.ended());
+    return refuse(doubt);
+  }
+  std::optional<SnapshotInfo> file = snapshots_.sender().lend(peer, request.minimum);
+  if (file) return {{}, std::move(file)};
+  if (!snapshots_.may_start()) return refuse("it cannot write one");
+  snapshots_.start();
+  return {};
+}
+
+void Repair::peer_connected(NodeId peer) {
+  comparisons_.seek_confirmation();
+  borrowers_.erase(peer);
+}
+
+}  // namespace raft::replica

@@ -1,0 +1,65 @@
+// Finds out whether a replica's state is right, decides when it is overwritten, and lends it to
+// peers whose own is lost.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "replica/repair/comparisons.hpp"
+#include "replica/repair/healer.hpp"
+#include "replica/snapshots/snapshots.hpp"
+
+namespace raft::replica {
+
+class Repair {
+ public:
+  Repair(Context& context, Sleep& sleep, Requests& requests, Snapshots& snapshots,
+         StateStanding standing)
+      : context_(context),
+        sleep_(sleep),
+        requests_(requests),
+        snapshots_(snapshots),
+        comparisons_(context, standing) {}
+
+  // --- callers ---
+  Ticket compare(Done done);
+  Ticket trust_state(NodeId trusted, Done done);
+  /// Repeats the requests for comparisons. To be called now and then.
+  void ask_for_comparison();
+
+  // --- a peer's snapshot ---
+  void fetch_snapshot(const core::SnapshotWanted& wanted);
+  void snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result);
+  void replace_state(const SnapshotInfo& file);
+  void state_replaced();
+
+  // --- healing ---
+  void tick(Instant now);
+  void state_lost();
+  /// See Status::damage.
+  std::optional<Error> damage() const;
+  /// The error for a request that needs the state while that is lost; absent: it is not.
+  std::optional<Error> refusal_without_state() const;
+  void received(NodeId from, const HealReply& reply);
+  HealReply help_to_heal(NodeId peer, const HealRequest& request);
+  void peer_connected(NodeId peer);
+
+  Comparisons& comparisons() { return comparisons_; }
+  const Comparisons& comparisons() const { return comparisons_; }
+
+ private:
+  void tell_rulings();
+
+  Context& context_;
+  core::Core& core_ = context_.core;
+  Sleep& sleep_;
+  Requests& requests_;
+  Snapshots& snapshots_;
+  Comparisons comparisons_;
+  Healer healer_{context_};
+  /// Peers that heal: HealRequest::confirmed_after, and this log's end when they first asked so.
+  std::map<NodeId, std::pair<Index, Index>> borrowers_;
+};
+
+}  // namespace raft::replica

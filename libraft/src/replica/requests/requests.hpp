@@ -1,0 +1,121 @@
+// The requests of a replica, from their start to their result. A leader starts them at once. Other
+// nodes forward them to the leader at the end of the turn, or keep them until there is one.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <initializer_list>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "replica/context.hpp"
+#include "replica/requests/callers.hpp"
+#include "replica/requests/results.hpp"
+#include "replica/sleep/sleep.hpp"
+
+namespace raft::replica {
+
+class Requests {
+ public:
+  /// The error for a request that needs the state while that is lost; absent: it is not.
+  using Refusal = std::function<std::optional<Error>()>;
+
+  Requests(Context& context, Sleep& sleep, Refusal without_state);
+
+  /// Refuses the request, begins it, or lets it wait for its event.
+  Ticket start(Caller&& caller);
+  Ticket await(Event event, AnyDone done, Wait wait = {});
+  Ticket read(ReadLevel level, Instant deadline, Read::Function function, Done done);
+  Ticket await_applied(Index index, Done done);
+  Ticket read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page, Done done);
+  /// Starts a request that has the default deadline. `from`: the node that has forwarded it.
+  Ticket ask(Request request, AnyDone done, NodeId from = {});
+  void cancel(Ticket ticket);
+  void answer(Ticket ticket, Result<Applied>&& result);
+  /// For a request that was never started.
+  void complete(AnyDone done, Result<Applied>&& result);
+  /// The answer to a forwarded request that is refused.
+  Error not_leading() const;
+
+  // --- the machine ---
+  void applied(const Entry& entry, Outcome& outcome);
+  void membership_applied();
+  /// The machine has applied this entry, or a snapshot that ends with it.
+  void drop_overtaken(EntryId applied);
+  /// Serves the requests that wait for Context::applied.
+  void machine_advanced();
+  void snapshot_replaces(Index upto);
+  void state_lost();
+  void prepare_reads(const lifecycle::Tickets& tickets, lifecycle::Workpiece& piece);
+  void reads_done(const lifecycle::Workpiece& piece);
+
+  // --- the leader ---
+  void granted(const core::ReadGrant& grant);
+  /// Starts the requests that wait for a leader, or forwards them to it.
+  void ask_leader();
+  void received(NodeId from, ProposeReply reply);
+  void received(NodeId from, const ReadReply& reply);
+  void received(NodeId from, ServiceReply reply);
+  void link_ended(NodeId node);
+  void leave_former_leader();
+  void end_transfers();
+
+  // --- time, and the end ---
+  /// Ends the requests whose deadline has passed.
+  void expire();
+  /// At the end of a turn.
+  void tell_waiting();
+  void answer_all(std::initializer_list<Awaited> events, const Error& error);
+  void give_up_all(const Error& error);
+
+  const Callers& callers() const { return callers_; }
+  Results& results() { return results_; }
+
+ private:
+  // requests.cpp
+  bool may_begin_at_once(const Caller& caller);
+  bool may_send_proposals();
+  std::optional<Error> reason_to_refuse(const Caller& caller, bool begins) const;
+  std::optional<Error> reason_to_refuse(const Command& command, bool begins) const;
+  void begin(Ticket ticket);
+  void begin(Ticket ticket, Proposal& proposal);
+  void begin(Ticket ticket, Read& read);
+  void begin(Ticket ticket, Change& change);
+  void begin(Ticket ticket, Transfer& transfer);
+  void entry_applied(Ticket ticket, Outcome& outcome);
+  void granted(Ticket ticket, Index index);
+  void serve(Ticket ticket);
+  Error no_leader() const;
+  void give_up(Ticket ticket, Error error);
+
+  // forwarding.cpp
+  void pass_on(Ticket ticket, NodeId leader);
+  void wait_for_answer(Ticket ticket, NodeId leader);
+  template <class... Kinds>
+  std::optional<Ticket> answered_by(NodeId from, RequestId id);
+  void refused(Ticket ticket, Error error);
+  void wait_for_leader(Ticket ticket);
+  void lost(Ticket ticket, const char* why);
+
+  // log_reading.cpp
+  static util::UniqueFunction<void(const Machine&)> find_skipped(const LogRead& read);
+  void read_entries(Ticket ticket);
+
+  Context& context_;
+  core::Core& core_ = context_.core;
+  Sleep& sleep_;
+  const Refusal refusal_without_state_;
+  const Index committed_at_start_ = core_.commit();
+
+  /// Number of the last request to another node. Begins at random: with a new directory boots are
+  /// counted anew, and answers to the former one must fit no request.
+  std::uint64_t last_question_;
+  Callers callers_{last_question_ / 2 + 1};
+  Results results_;
+  Term chain_term_;         ///< Of the present chain of proposals.
+  Term applied_term_;       ///< Of the last applied entry.
+  Instant ask_again_at_{};  ///< After a forwarded request was refused.
+};
+
+}  // namespace raft::replica

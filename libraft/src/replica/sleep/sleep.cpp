@@ -1,0 +1,111 @@
+#include "replica/sleep/sleep.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/quorum.hpp"
+
+namespace raft::replica {
+
+/// The time is asked for at every tick at least. After a longer gap the process was suspended,
+/// and the core must know that first, or it takes the time for silence of the others.
+Instant Sleep::now() {
+  if (asleep_since_) return context_.ports.driver.now();
+  const Duration usual = context_.options.timing.tick + context_.options.timing.heartbeat;
+  const Instant now = context_.ports.driver.now();
+  const Duration gap = now - std::exchange(looked_at_clock_, now);
+  if (gap > usual) core_.stood_still(gap - usual);
+  return now;
+}
+
+/// Each peer has the whole log and sends node heartbeats, or is gone and will speak up when it is
+/// back.
+bool Sleep::may_peers_sleep(Instant now) const {
+  const core::Leader& leader = *core_.leader_state();
+  const Membership& membership = *core_.membership().membership;
+  if (leader.transfer || membership.is_joint() || membership.version.library < 2) return false;
+  // Its answers would be dropped, and the first read after the sleep would wait for a heartbeat.
+  if (leader.reads.under_way()) return false;
+  if (versions_.agreed(membership) != membership.version) return false;
+  for (const auto& [id, peer] : leader.peers) {
+    const Member* const member = membership.find(id);
+    if (member == nullptr) return false;
+    if (is_gone(peer, context_.options.timing, now)) {
+      if (context_.connected.contains(id) && peer.match < core_.commit()) return false;
+      continue;
+    }
+    // Answers that come during the sleep are dropped, and its silence goes on afterwards.
+    if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
+    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(id);
+    if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
+    if (!versions_.priority_of(id)) return false;  // Its versions are still to be asked for.
+    if (member->promote && member->role == Role::learner) return false;
+  }
+  return core::has_quorum(membership, [&](NodeId id) {
+    return id == core_.id() || !is_gone(leader.peers.at(id), context_.options.timing, now);
+  });
+}
+
+void Sleep::received(NodeId from, const SleepRequest& request) {
+  if (from == core_.leader()) sleep_asked_ = request;
+  if (context_.has_failed()) to_wake_.push_back(from);  // Its leader must not count on it.
+}
+
+void Sleep::sleep_if_idle() {
+  if (context_.has_failed() || asleep_since_) return;
+  const Instant now = looked_at_clock_;
+  if (!core_.is_leader()) {
+    const std::optional<SleepRequest> asked = std::exchange(sleep_asked_, std::nullopt);
+    const NodeId leader = core_.leader_at_hand();
+    if (!asked || asked->term != core_.term() || !leader) return;
+    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(leader);
+    const bool knows_leader = heard && !heard->is_silent && versions_.priority_of(leader);
+    if (asked->last == core_.commit() && knows_leader && is_quiet_(now)) {
+      asleep_since_ = now;
+    } else {
+      context_.send(leader, WakeRequest{});
+    }
+    return;
+  }
+  const Index last = core_.log().last_index();
+  if (std::exchange(last_when_busy_, last) != last) busy_at_ = now;
+  if (now - busy_at_ < 2 * context_.options.timing.election_timeout ||
+      !context_.ports.driver.shares_heartbeats())
+    return;
+  if (!is_quiet_(now) || !may_peers_sleep(now)) return;
+  asleep_since_ = now;
+  const SleepRequest request{core_.term(), core_.commit()};
+  for (const auto& [id, peer] : core_.leader_state()->peers) {
+    if (context_.connected.contains(id) && !is_gone(peer, context_.options.timing, now))
+      context_.send(id, request);
+  }
+}
+
+/// The timers go on from where they stood: on a follower, as of the last heartbeat of the leader's
+/// node.
+void Sleep::wake_up(NodeId by) {
+  const std::optional<Instant> since = std::exchange(asleep_since_, std::nullopt);
+  if (!since) return;
+  const Instant now = busy_at_ = looked_at_clock_ = context_.ports.driver.now();
+  if (const core::Leader* leader = core_.leader_state()) {
+    core_.stood_still(now - *since);
+    for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
+  } else {
+    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(core_.leader());
+    core_.stood_still(std::max(heard ? heard->silent_since : now, *since) - *since);
+    if (heard) context_.leader_clock.heard(core_.term(), heard->clock, heard->at);
+    to_wake_.push_back(core_.leader());
+  }
+  std::erase(to_wake_, by);
+  context_.wake();
+}
+
+/// Also after a failure, of which sleeping peers would never learn otherwise.
+void Sleep::wake_peers() {
+  for (const NodeId peer : std::exchange(to_wake_, {})) {
+    if (context_.ports.transport.version_with(peer) < 2) continue;
+    context_.send(peer, WakeRequest{});
+  }
+}
+
+}  // namespace raft::replica
