@@ -11,6 +11,7 @@
 
 #include <libraft/node.hpp>
 #include "kvserver/cache/refusal.hpp"
+#include "kvserver/kv/features.hpp"
 #include "kvserver/kv/store.hpp"
 
 namespace kv {
@@ -44,7 +45,7 @@ class Backend {
 
   /// Whether writes that are proposed together take effect in order. An earlier release as the
   /// leader may let one pass another that it has refused.
-  virtual bool keeps_order() { return store().state().version >= 3; }
+  virtual bool keeps_order() { return has(store().state().version, Feature::ordered_writes); }
   /// May be some milliseconds old; asked for with every reply, so it must be cheap.
   virtual Position position() const = 0;
   /// Where clients reach a member: "host:port". Empty: unknown.

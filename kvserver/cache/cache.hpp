@@ -22,6 +22,7 @@
 #include "kvserver/cache/read_marks.hpp"
 #include "kvserver/cache/turnstile.hpp"
 #include "kvserver/cache/watchers.hpp"
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 
@@ -38,7 +39,7 @@ struct CacheLimits {
   /// admitted.
   std::uint64_t limit_for(const State& state, std::uint32_t version) const {
     if (former_bytes_max == 0) return data_bytes_max;
-    if (version < 2) return former_bytes_max;
+    if (!has(version, Feature::present_limit)) return former_bytes_max;
     const bool holds_more = state.limit > data_bytes_max && state.bytes > data_bytes_max;
     return holds_more ? std::min(state.limit, former_bytes_max) : data_bytes_max;
   }

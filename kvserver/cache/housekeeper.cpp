@@ -16,6 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "kvserver/kv/features.hpp"
+
 namespace kv {
 namespace {
 
@@ -130,7 +132,7 @@ asio::awaitable<void> Housekeeper::tick() {
     if (is_new_leader) awaited = backend_.status().last_index;
     if (awaited && backend_.status().applied >= *awaited) awaited.reset();
     const State state = store.state();
-    const std::uint32_t version = state.version >= 2
+    const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
     // A default depends on how much the cache holds, which a store that lags does not show.

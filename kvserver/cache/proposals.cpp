@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kvserver/cache/cache.hpp"
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -19,14 +20,16 @@ constexpr auto session_lifetime = std::chrono::hours(1);
 // empty command under that name gets the replies of the first attempt, if there was one. Otherwise
 // it takes the number, so that an attempt which is still under way there is not executed.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
-  const auto is_raised = [this] { return backend_.status().version.machine >= 3; };
+  const auto is_raised = [this] {
+    return has(backend_.status().version.machine, Feature::renamed_sessions);
+  };
   if (!is_raised() && !(shape.frees_space && backend_.status().storage_full)) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
   }
   if (!is_raised()) co_return true;
   const State state = store_.state();
   const raft::Duration now(static_cast<std::int64_t>(state.time));
-  if (!renamed_by_ && state.version >= 3) renamed_by_ = now;
+  if (!renamed_by_ && has(state.version, Feature::renamed_sessions)) renamed_by_ = now;
   if (renamed_by_ && now - *renamed_by_ > session_lifetime) co_return false;
   raft::ProposeOptions options(raft::Session(access.former_client, 1), access.time_left());
   options.frees_space = shape.frees_space;

@@ -9,6 +9,7 @@
 #include <libraft/bytes.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/cache/cache.hpp"
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -94,7 +95,8 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
 
 // Both versions are committed ones, so the leader need not check the command's.
 bool takes_fingerprints(Backend& backend) {
-  return backend.store().state().version >= 2 || backend.status().version.machine >= 2;
+  return has(backend.store().state().version, Feature::fingerprints) ||
+         has(backend.status().version.machine, Feature::fingerprints);
 }
 
 // It deletes, and stores nothing.

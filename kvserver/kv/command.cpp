@@ -17,6 +17,7 @@
 #include <limits>
 
 #include <libraft/bytes.hpp>
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -129,7 +130,8 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
   if (in.ok() && format != command_format) return newer_command("format", format, version);
-  if (in.ok() && version >= 2 && begins_with_request(bytes.substr(1))) in.take(request_bytes);
+  if (in.ok() && has(version, Feature::fingerprints) && begins_with_request(bytes.substr(1)))
+    in.take(request_bytes);
   Command command;
   while (in.ok() && !in.done()) {
     if (command.size() == operations_max)

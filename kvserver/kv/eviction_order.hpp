@@ -7,6 +7,7 @@
 #include <optional>
 
 #include <libraft/ordered_map.hpp>
+#include "kvserver/kv/features.hpp"
 #include "kvserver/kv/records.hpp"
 
 namespace kv {
@@ -68,7 +69,10 @@ class EvictionOrder {
   EvictionOrder(raft::OrderedMap& map, State& state) : map_(map), state_(state) {}
 
   /// Whether keys that are used enter the queues.
-  bool is_kept() const { return state_.version >= 2 && (queued() != 0 || state_.is_near_limit()); }
+  bool is_kept() const {
+    return has(state_.version, Feature::eviction_order) &&
+           (queued() != 0 || state_.is_near_limit());
+  }
 
   /// Takes a key out of its queue, if it is in one; `record` is its deadline's key. Returns that
   /// queue. The caller then erases or rewrites that record.
@@ -99,7 +103,9 @@ class EvictionOrder {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
   /// What a scan is measured in: one key, those in probation, and all that may be evicted.
-  std::uint64_t weight_of(std::uint64_t cost) const { return state_.version >= 3 ? cost : 1; }
+  std::uint64_t weight_of(std::uint64_t cost) const {
+    return has(state_.version, Feature::weighed_eviction) ? cost : 1;
+  }
   std::uint64_t probation_weight() const;
   std::uint64_t total_weight() const;
 

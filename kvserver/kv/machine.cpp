@@ -8,6 +8,7 @@
 #include <vector>
 
 #include <libraft/offline.hpp>
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -86,7 +87,7 @@ void Machine::note_restored(Index last) {
                        last.value >> 32 != 0 && last.value % raft::skipped_indexes_min == 0;
   if (!is_skip) return;
   state_.applied = last;
-  if (state_.version >= 2) state_.founded_at = last;
+  if (has(state_.version, Feature::founding_index)) state_.founded_at = last;
   publish_state();
   history_.begin(last);
 }
@@ -112,7 +113,9 @@ Bytes Machine::apply(const raft::AppliedEntry& entry) {
     throw raft::NewerFormat(command.error().detail);
   }
   const std::uint64_t bytes_before = state_.bytes;
-  if (std::exchange(state_.version, version) < 3 && version >= 3) order_.begin_to_weigh();
+  if (!has(std::exchange(state_.version, version), Feature::weighed_eviction) &&
+      has(version, Feature::weighed_eviction))
+    order_.begin_to_weigh();
   state_.applied = entry.index;
   state_.time = nanoseconds(entry.time);
   const Replies replies = command ? execute(*command) : Replies{Reply{}};
@@ -209,7 +212,8 @@ void Machine::mark_read(BytesView marks) {
     const auto place = map_.find(record);
     if (!place) continue;
     std::uint64_t cost = EvictionOrder::cost_in(*place);
-    if (cost == 0 && state_.version >= 3) cost = cost_of(key, find(key).value_or(ItemView()));
+    if (cost == 0 && has(state_.version, Feature::weighed_eviction))
+      cost = cost_of(key, find(key).value_or(ItemView()));
     move_deadline(key, expires, expires, Use::again, cost);
   }
 }
@@ -246,9 +250,11 @@ void Machine::make_room(std::uint64_t bytes_before, const Command* command) {
   // From the middle between two multiples it takes a while to pass the next one.
   bytes_owed_ = has_grown ? state_.bytes - bytes_before + growth_step / 2 : 0;
   // From version 2 on, a full store may always look whether that is still so.
-  removals_left_ = is_tick || (state_.full != 0 && state_.version >= 2) ? removed_at_once : 0;
+  removals_left_ = is_tick || (state_.full != 0 && has(state_.version, Feature::eviction_order))
+                       ? removed_at_once
+                       : 0;
   expire();
-  if (state_.version == 1) return evict_by_deadline();
+  if (!has(state_.version, Feature::eviction_order)) return evict_by_deadline();
   evict_by_use(command != nullptr ? std::span(*command) : std::span<const Operation>());
 }
 
@@ -317,7 +323,7 @@ void Machine::evict_by_use(std::span<const Operation> command) {
   state_.full = 0;
   EvictionOrder::Candidates candidates(order_,
                                        later(state_.time, protected_time + raft::Duration(1)));
-  if (evict_from(candidates) || state_.version == 2) return;
+  if (evict_from(candidates) || !has(state_.version, Feature::certain_room)) return;
   // The search is bounded, but from version 3 on a write makes room anyway, with worse victims.
   if (bytes_owed_ != 0) {
     candidates.skip_sweep();
@@ -342,7 +348,8 @@ bool Machine::evict_from(EvictionOrder::Candidates& candidates) {
       ++spared;
       continue;
     }
-    may_remove(state_.version >= 3 ? cost_of(candidate->key, *item) : cost_min_of(candidate->key));
+    may_remove(has(state_.version, Feature::weighed_eviction) ? cost_of(candidate->key, *item)
+                                                              : cost_min_of(candidate->key));
     remove(candidate->key, *item, Event::evict);
     order_.note_evicted(*candidate);
   }
@@ -452,7 +459,7 @@ void Machine::remove(BytesView key, const ItemView& item, Event event) {
 
 // With its deadline, a key's place in the eviction order changes.
 void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use, std::uint64_t cost) {
-  const bool is_ordered = state_.version >= 2 && is_evictable(to);
+  const bool is_ordered = has(state_.version, Feature::eviction_order) && is_evictable(to);
   const bool enters = is_ordered && order_.is_kept();
   if (is_ordered && !enters) order_.note_unqueued();
   if (from == to && !enters) return;

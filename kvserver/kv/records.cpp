@@ -14,6 +14,7 @@
 
 #include <libraft/bytes.hpp>
 #include "kvserver/kv/command.hpp"
+#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -29,13 +30,13 @@ void for_each_number(AnyState& state, Visit visit) {
         &state.expiring, &state.expired, &state.evicted, &state.limit, &state.full}) {
     visit(*number);
   }
-  if (state.version == 1) return;
+  if (!has(state.version, Feature::eviction_order)) return;
   auto& order = state.order;
   for (auto* number : {&order.queued[0], &order.queued[1], &order.heads[0], &order.heads[1],
                        &order.ghost_records, &order.patience, &order.unused_run, &order.sweep}) {
     visit(*number);
   }
-  if (state.version == 2) return;
+  if (!has(state.version, Feature::weighed_eviction)) return;
   for (auto& number : order.queued_bytes) visit(number);
 }
 
@@ -85,7 +86,7 @@ Result<State> decode_state(BytesView bytes) {
     return raft::Error{raft::Errc::newer_format, "the data was written by a newer version"};
   }
   for_each_number(state, [&in](std::uint64_t& number) { number = in.u64(); });
-  if (state.version >= 2 && !in.done()) state.founded_at = {in.u64()};
+  if (has(state.version, Feature::founding_index) && !in.done()) state.founded_at = {in.u64()};
   if (state.version == 0 || !in.done()) {
     return raft::Error{raft::Errc::corrupt, "malformed state record"};
   }

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "kvserver/kv/features.hpp"
+
 namespace kv {
 namespace {
 
@@ -57,7 +59,8 @@ std::unique_ptr<raft::SnapshotReader> comparable_bytes(raft::OrderedMap& map) {
 }
 
 Bytes remembered_part(const raft::AppliedEntry& entry, BytesView replies) {
-  return entry.version.machine >= 2 ? abridge(entry.command, replies) : Bytes(replies);
+  return has(entry.version.machine, Feature::short_replies) ? abridge(entry.command, replies)
+                                                            : Bytes(replies);
 }
 
 // All records are freed before the first is allocated again: then the allocator joins their gaps,

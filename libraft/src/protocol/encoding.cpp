@@ -14,6 +14,7 @@
 
 #include <libraft/bytes.hpp>
 #include "protocol/durable.hpp"
+#include "protocol/features.hpp"
 #include "protocol/hello.hpp"
 #include "protocol/kinds.hpp"
 #include "protocol/limits.hpp"
@@ -180,7 +181,7 @@ static std::uint32_t version_needed(const Is<ProposeReply, ServiceReply, ReadRep
 // --- what is valid ---
 
 static bool is_valid(const ClusterVersion& version) {
-  return version.library >= 2 ? version.machine >= 1 : version == ClusterVersion{};
+  return has(version, Feature::versions) ? version.machine >= 1 : version == ClusterVersion{};
 }
 
 static bool is_valid(const Is<Term, Index> auto& number) { return number.value < term_limit; }
@@ -453,7 +454,7 @@ class Decoder {
     get<Hello>(hello);
     if (in_.remaining() == 0) return;
     get(hello.dial);
-    if (hello.version_max > 1) {
+    if (has(hello.version_max, Feature::extensible_hello)) {
       in_.take(in_.remaining());
     } else if (hello.dial == 0) {
       in_.fail();

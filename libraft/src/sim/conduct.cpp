@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/quorum.hpp"
+#include "protocol/features.hpp"
 #include "sim/world.hpp"
 
 namespace raft::sim {
@@ -184,7 +185,7 @@ void Conduct::restarts(GroupId group, const std::function<void()>& start) {
   answers_.reset();
   replica::Host& host = node_.process->host();
   const auto listens = [&](const auto& peer) {
-    return host.driver().transport().version_with(peer.first) >= 2;
+    return has(host.driver().transport().version_with(peer.first), Feature::versions);
   };
   require(
       has_told || !world_.works(node_.id, group) || std::ranges::none_of(host.connected(), listens),
@@ -287,8 +288,8 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
       return id == node_.id ||
              now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
     };
-    is_idle = is_idle && !leader->transfer && !members.is_joint() && members.version.library >= 2 &&
-              core::has_quorum(members, is_heard);
+    is_idle = is_idle && !leader->transfer && !members.is_joint() &&
+              has(members.version, Feature::sleep) && core::has_quorum(members, is_heard);
     for (const auto& [id, peer] : leader->peers) {
       const Member* const member = members.find(id);
       is_idle = is_idle && member != nullptr &&

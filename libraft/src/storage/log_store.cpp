@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "protocol/encoding.hpp"
+#include "protocol/features.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_records.hpp"
 #include "storage/record.hpp"
@@ -104,7 +105,8 @@ std::size_t count_of_next_record(std::span<const EntryPtr> entries) {
   for (const EntryPtr& entry : entries) {
     bytes += size_of(*entry);
     const MembershipPtr* membership = entry->membership();
-    const bool is_later = membership != nullptr && (*membership)->version.library > 1;
+    const bool is_later =
+        membership != nullptr && has((*membership)->version, Feature::versioned_records);
     if ((bytes > shared_record_bytes_max || is_later) && count > 0) break;
     ++count;
   }

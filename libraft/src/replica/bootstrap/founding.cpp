@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/features.hpp"
 #include "replica/members/versions.hpp"
 #include "util/assert.hpp"
 
@@ -185,7 +186,7 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
                                      to_string(theirs) + ", not to " + to_string(ours)};
   }
   // Version 1 agrees even while it runs the group that this node has erased.
-  if (was_erased_ && peer.version_max < 2) {
+  if (was_erased_ && !has(peer.version_max, Feature::erasure)) {
     return Error{Errc::not_leader, "its release cannot found a group again that was erased"};
   }
   return {};

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica {
 namespace {
 
@@ -222,7 +224,7 @@ void Host::opened(HostedGroup& group) {
   // The answer also wakes a sleeping leader, which an erased replica does not know.
   if (stopped_.erase(group.id()) > 0 || group.replica()->core().hard_state().erased) {
     for (const auto& [peer, directory] : connected_) {
-      if (driver_.transport().version_with(peer) < 2) continue;
+      if (!has(driver_.transport().version_with(peer), Feature::versions)) continue;
       group.receive({peer, identity_.identity()->node, VersionRequest{}}, {});
     }
   }
@@ -340,7 +342,7 @@ void Host::tell_inflows() {
 void Host::send_heartbeats(Instant now) {
   const NodeId own = identity_.identity()->node;
   for (const auto& [peer, directory] : connected_) {
-    if (driver_.transport().version_with(peer) < 2) continue;
+    if (!has(driver_.transport().version_with(peer), Feature::sleep)) continue;
     driver_.transport().send({}, ServiceMessage{own, peer, NodeHeartbeat{now.time_since_epoch()}});
   }
   driver_.wake();

@@ -3,6 +3,8 @@
 #include <string>
 #include <utility>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica::lifecycle {
 namespace {
 
@@ -83,7 +85,8 @@ Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadE
 }
 
 bool may_heal(const GroupOptions& options, const Membership& membership) {
-  return options.integrity.heal && membership.version.library >= 2 && membership.members.size() > 1;
+  return options.integrity.heal && has(membership.version, Feature::healing) &&
+         membership.members.size() > 1;
 }
 
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,

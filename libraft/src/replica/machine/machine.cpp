@@ -6,6 +6,7 @@
 
 #include <libraft/bytes.hpp>
 #include "protocol/encoding.hpp"
+#include "protocol/features.hpp"
 #include "replica/machine/guarded.hpp"
 #include "util/assert.hpp"
 #include "util/printable.hpp"
@@ -109,7 +110,8 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
       if (const Command* command = entry->command()) {
         outcome.reply = execute(*entry, *command);
       } else if (const MembershipPtr* membership = entry->membership()) {
-        if (version().library < 3 && (*membership)->version.library >= 3) {
+        if (!has(version(), Feature::log_reading) &&
+            has((*membership)->version, Feature::log_reading)) {
           skipped_.begin_after(entry->index.prev(), records_);
         }
         applied_.membership = {entry->index, *membership};
@@ -126,8 +128,8 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
 }
 
 void Machine::follow_version() {
-  if (version().library >= 2) sessions_.raise();
-  if (version().library >= 3) sessions_.count_newcomers_apart();
+  if (has(version(), Feature::more_sessions)) sessions_.raise();
+  if (has(version(), Feature::newcomers_apart)) sessions_.count_newcomers_apart();
 }
 
 void Machine::expect(std::span<const EntryPtr> entries) {
@@ -146,7 +148,7 @@ Result<std::vector<Outcome>> Machine::commit() {
 Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
   if (command.client.empty()) return apply_one(entry, command);
   const Sessions::Verdict verdict = sessions_.judge(command, entry.time);
-  if (verdict != Sessions::Verdict::fresh && version().library >= 3) {
+  if (verdict != Sessions::Verdict::fresh && has(version(), Feature::log_reading)) {
     skipped_.add(entry.index, records_);
   }
   switch (verdict) {
@@ -187,7 +189,8 @@ Result<std::vector<Outcome>> Machine::write_out() {
   if (durable_) {
     records_.push_back(applied_record(applied_));
     if (std::exchange(membership_changed_, false)) {
-      if (version().library > 1) records_.push_back({membership_key, std::nullopt});
+      if (has(version(), Feature::versioned_records))
+        records_.push_back({membership_key, std::nullopt});
       records_.push_back(membership_record(applied_));
     }
     sessions_.take_changes(records_);

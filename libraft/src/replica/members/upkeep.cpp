@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica {
 
 /// After each start a member writes its address and attributes into the membership if they differ.
@@ -67,7 +69,8 @@ void Upkeep::set_priority(std::uint32_t priority) {
   versions_.set_priority(priority);
   core_.set_campaign_delay(campaign_delay(priority, context_.options.timing));
   for (const NodeId peer : context_.connected) {
-    if (core_.knows(peer) && context_.ports.transport.version_with(peer) >= 2) tell_versions(peer);
+    if (core_.knows(peer) && has(context_.ports.transport.version_with(peer), Feature::versions))
+      tell_versions(peer);
   }
   context_.wake();
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica {
 namespace {
 
@@ -34,7 +36,7 @@ ClusterVersion accepted_version(const GroupOptions& options) {
 // Version 1 of the library has no place for the version of the machine.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
   const std::uint32_t library = std::min(a.library, b.library);
-  return {library, library == 1 ? 1 : std::min(a.machine, b.machine)};
+  return {library, !has(library, Feature::versions) ? 1 : std::min(a.machine, b.machine)};
 }
 
 ClusterVersion newer_of(ClusterVersion a, ClusterVersion b) {
@@ -70,7 +72,7 @@ bool Versions::ask(const Membership& membership, Instant now) {
   });
   bool has_asked = false;
   for (const Member& member : membership.members) {
-    if (member.id == id_ || transport_.version_with(member.id) < 2) continue;
+    if (member.id == id_ || !has(transport_.version_with(member.id), Feature::versions)) continue;
     Peer& peer = peers_[member.id];
     if ((peer.reply && !probes_) || now < peer.ask_again_at) continue;
     ++peer.unanswered;
@@ -109,7 +111,7 @@ const VersionReply* Versions::probed(NodeId peer) const {
 
 MemberVersion Versions::of(const Member& member) const {
   if (member.id == id_) return {member.id, own_.newest, own_.accepted};
-  if (transport_.version_with(member.id) == 1) {
+  if (transport_.version_with(member.id) == first_library_version) {
     return {member.id, ClusterVersion{}, ClusterVersion{}};
   }
   const auto peer = peers_.find(member.id);
@@ -142,7 +144,7 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
 }
 
 std::optional<std::uint32_t> Versions::priority_of(NodeId peer) const {
-  if (transport_.version_with(peer) == 1) return VersionReply{}.priority;
+  if (transport_.version_with(peer) == first_library_version) return VersionReply{}.priority;
   const auto asked = peers_.find(peer);
   if (asked == peers_.end() || !asked->second.reply) return std::nullopt;
   return asked->second.reply->priority;

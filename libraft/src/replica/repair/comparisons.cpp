@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/features.hpp"
 #include "replica/lifecycle/machine_state.hpp"
 #include "storage/snapshot_files.hpp"
 
@@ -78,7 +79,7 @@ void Comparisons::seek_confirmation() {
 
 void Comparisons::maintain() {
   if (!confirm_after_ || core_.is_restoring()) return;
-  if (core_.membership().membership->version.library < 2) return;
+  if (!has(core_.membership().membership->version, Feature::comparisons)) return;
   confirm_after_ = std::min(*confirm_after_, core_.log().last_index());
   want(*confirm_after_);
 }
@@ -95,7 +96,7 @@ void Comparisons::want(Index after, NodeId trusted) {
 
 void Comparisons::received(const CompareRequest& request) {
   if (!core_.is_leader() || !integrity_.compare) return;
-  if (request.trusted && core_.membership().membership->version.library < 3) return;
+  if (request.trusted && !has(core_.membership().membership->version, Feature::trust)) return;
   const bool has_ruling = led_.term == core_.term() &&
                           led_.appended_ruling.trusted == request.trusted &&
                           led_.appended_ruling.index > request.after;
@@ -131,7 +132,7 @@ void Comparisons::lead(Instant now) {
   const bool has_just_ruled = ruling_.trusted && ruling_.index == ended() &&
                               now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_ruled || leader.transfer) return;
-  if (core_.membership().membership->version.library < 2) return;
+  if (!has(core_.membership().membership->version, Feature::comparisons)) return;
   const NodeId trusted = wanted_ ? wanted_->trusted : NodeId{};
   core_.begin_comparison(now, trusted);
   led_.appended = core_.log().last_index();
@@ -215,7 +216,8 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
     // An older release would take a copy for a witness.
-    const bool is_told = !own->second.is_copy || context_.ports.transport.version_with(from) >= 3;
+    const bool is_told =
+        !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
   } else if (round_ && round_->index == request.index &&
              !round_->testimony.digests.contains(core_.id())) {
@@ -320,7 +322,7 @@ std::optional<StateComparison> Comparisons::last(Instant now) const {
 }
 
 void Comparisons::send(NodeId to, ServiceBody body) {
-  if (context_.ports.transport.version_with(to) < 2) return;
+  if (!has(context_.ports.transport.version_with(to), Feature::comparisons)) return;
   context_.send(to, std::move(body));
   context_.ports.driver.wake(context_.options.group);
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica {
 
 void Healer::begin() { search_ = {core_.log().last_index()}; }
@@ -26,7 +28,9 @@ void Healer::ask(Instant now) {
     NodeId first;
     NodeId next;
     for (const Member& member : core_.membership().membership->members) {
-      if (member.id == core_.id() || context_.ports.transport.version_with(member.id) < 2) continue;
+      if (member.id == core_.id() ||
+          !has(context_.ports.transport.version_with(member.id), Feature::healing))
+        continue;
       if (!first) first = member.id;
       if (!next && member.id > search_.source) next = member.id;
     }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "protocol/features.hpp"
+
 namespace raft::replica {
 
 // --- callers ---
@@ -31,7 +33,7 @@ Ticket Repair::trust_state(NodeId trusted, Done done) {
                      Error{Errc::invalid_argument, "node " + to_string(trusted) + " is no member"});
   } else if (std::optional<Error> refusal = refusal_without_state()) {
     requests_.answer(ticket, *std::move(refusal));
-  } else if (core_.log().membership_at(core_.commit()).membership->version.library < 3) {
+  } else if (!has(core_.log().membership_at(core_.commit()).membership->version, Feature::trust)) {
     requests_.answer(ticket, Errc::version_too_old);
   } else if (!is_split(comparisons_.standing())) {
     requests_.answer(ticket,
@@ -48,7 +50,7 @@ void Repair::ask_for_comparison() {
   }
   for (const Ticket ticket : requests_.callers().all(Awaited::comparison)) {
     const ClusterVersion version = core_.membership().membership->version;
-    if (version.library < 2 && core_.leader_at_hand() &&
+    if (!has(version, Feature::comparisons) && core_.leader_at_hand() &&
         context_.applied == core_.log().last_index()) {
       requests_.answer(ticket, Errc::version_too_old);
     } else {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "protocol/features.hpp"
 #include "protocol/limits.hpp"
 #include "replica/bootstrap/founding.hpp"
 
@@ -77,7 +78,8 @@ void Forwarded::received(NodeId from, JoinRequest request, Reply reply) {
   const ClusterVersion cluster = core_.membership().membership->version;
   if (const auto fits = check_version(newcomer.id, request.newest, cluster); !fits) {
     // A node of version 1 would keep asking after newer_format.
-    const Errc code = request.newest.library == 1 ? Errc::invalid_argument : fits.code();
+    const Errc code =
+        !has(request.newest, Feature::versions) ? Errc::invalid_argument : fits.code();
     return requests_.complete(std::move(done), Error{code, fits.error().detail});
   }
   const Member* present = core_.membership().membership->find(newcomer.id);

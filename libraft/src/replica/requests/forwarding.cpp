@@ -1,6 +1,7 @@
 // Requests that this node forwards to the leader, and the answers to them.
 #include <utility>
 
+#include "protocol/features.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -69,7 +70,8 @@ void Requests::pass_on(Ticket ticket, NodeId leader) {
   const RequestId id{context_.self.boot, ++last_question_};
   const Expiry expiry = context_.leader_clock.expiry_of(callers_.at(ticket).deadline, core_.term());
   if (auto* proposal = std::get_if<Proposal>(&request)) {
-    if (proposal->machine_version > 1 && context_.ports.transport.version_with(leader) == 1) {
+    if (proposal->machine_version > 1 &&
+        context_.ports.transport.version_with(leader) == first_library_version) {
       return answer(ticket, Errc::version_too_old);
     }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/features.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -41,7 +42,8 @@ Ticket Requests::read_log(Index from, std::size_t bytes_max, std::shared_ptr<Log
 
 util::UniqueFunction<void(const Machine&)> Requests::find_skipped(const LogRead& read) {
   return [from = read.from, known = read.known](const Machine& machine) {
-    known->is_recorded = machine.applied().membership.membership->version.library >= 3;
+    known->is_recorded =
+        has(machine.applied().membership.membership->version, Feature::log_reading);
     known->after = machine.skipped().known_after();
     known->applied = std::min(machine.applied().last.index, Index{from.value + page_entries_max});
     const std::set<Index>& skipped = machine.skipped().indexes();

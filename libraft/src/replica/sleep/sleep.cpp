@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/quorum.hpp"
+#include "protocol/features.hpp"
 
 namespace raft::replica {
 
@@ -23,7 +24,8 @@ Instant Sleep::now() {
 bool Sleep::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
-  if (leader.transfer || membership.is_joint() || membership.version.library < 2) return false;
+  if (leader.transfer || membership.is_joint() || !has(membership.version, Feature::sleep))
+    return false;
   // Its answers would be dropped, and the first read after the sleep would wait for a heartbeat.
   if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
@@ -103,7 +105,7 @@ void Sleep::wake_up(NodeId by) {
 /// Also after a failure, of which sleeping peers would never learn otherwise.
 void Sleep::wake_peers() {
   for (const NodeId peer : std::exchange(to_wake_, {})) {
-    if (context_.ports.transport.version_with(peer) < 2) continue;
+    if (!has(context_.ports.transport.version_with(peer), Feature::sleep)) continue;
     context_.send(peer, WakeRequest{});
   }
 }

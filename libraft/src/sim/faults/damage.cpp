@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "protocol/features.hpp"
 #include "sim/world.hpp"
 #include "storage/snapshot_format.hpp"
 
@@ -30,7 +31,7 @@ bool can_be_damaged(const World& world, NodeId id, GroupId group) {
   if (!world.works(id, group) || world.node(id).damage_of(group).is_trusted) return false;
   const core::Core& core = world.replica(id, group)->core();
   const Membership& committed = *core.log().membership_at(core.commit()).membership;
-  return committed.version.library >= 2 && committed.voters().size() >= 3;
+  return has(committed.version, Feature::comparisons) && committed.voters().size() >= 3;
 }
 
 void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable) {

@@ -1,0 +1,25 @@
+// What each version of the cache's state machine has added.
+#pragma once
+
+#include <cstdint>
+
+namespace kv {
+
+/// The value of each is the first version that has it.
+enum class Feature : std::uint8_t {
+  eviction_order = 2,    ///< Keys are evicted by their use, and not by their deadlines.
+  present_limit = 2,     ///< The default limit on data is that of this release.
+  fingerprints = 2,      ///< A command may begin with the fingerprint of its request.
+  short_replies = 2,     ///< Sessions remember replies without their values.
+  founding_index = 2,    ///< The state records the index at which its cluster was founded.
+  weighed_eviction = 3,  ///< The order counts bytes, and not keys.
+  certain_room = 3,      ///< A write makes room even if the search finds no good victim.
+  renamed_sessions = 3,  ///< Sessions have their present names.
+  ordered_writes = 3,    ///< The writes of one connection keep their order without waiting.
+};
+
+constexpr bool has(std::uint64_t version, Feature feature) {
+  return version >= static_cast<std::uint64_t>(feature);
+}
+
+}  // namespace kv
