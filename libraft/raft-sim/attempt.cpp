@@ -8,7 +8,7 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "sim/last_lines.hpp"
+#include "sim/run/last_lines.hpp"
 #include "subject.hpp"
 #include "summary_text.hpp"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "replica/ports.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/log_store.hpp"
 
 namespace raft::test {

@@ -1,6 +1,6 @@
 // The crash rules of the simulated disk: whatever may happen does happen for some seed, and nothing
 // else ever does.
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 
 #include <set>
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "sim/liveness.hpp"
+#include "sim/run/liveness.hpp"
 
 namespace raft::sim {
 namespace {

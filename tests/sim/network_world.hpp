@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "net/recorder.hpp"
-#include "sim/effects.hpp"
-#include "sim/events.hpp"
-#include "sim/network.hpp"
-#include "sim/simulated_transport.hpp"
-#include "sim/trace.hpp"
+#include "sim/network/network.hpp"
+#include "sim/network/simulated_transport.hpp"
+#include "sim/world/effects.hpp"
+#include "sim/world/events.hpp"
+#include "sim/world/trace.hpp"
 #include "support/process_loop.hpp"
 
 namespace raft::test {

@@ -5,8 +5,8 @@
 #include <fstream>
 #include <sstream>
 
-#include "sim/liveness.hpp"
-#include "sim/script.hpp"
+#include "sim/run/liveness.hpp"
+#include "sim/run/script.hpp"
 
 namespace raft::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include <libraft/sim.hpp>
-#include "sim/simulation.hpp"
+#include "sim/run/simulation.hpp"
 
 namespace raft::sim {
 namespace {

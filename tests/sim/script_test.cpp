@@ -5,9 +5,9 @@
 #include <string>
 
 #include <libraft/sim.hpp>
-#include "sim/last_lines.hpp"
-#include "sim/profile.hpp"
-#include "sim/script.hpp"
+#include "sim/run/last_lines.hpp"
+#include "sim/run/profile.hpp"
+#include "sim/run/script.hpp"
 
 namespace raft::sim::script_cases {
 namespace {

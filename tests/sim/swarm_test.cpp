@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "sim/clients/status_check.hpp"
-#include "sim/liveness.hpp"
 #include "sim/machine/register_machine.hpp"
-#include "sim/script.hpp"
+#include "sim/run/liveness.hpp"
+#include "sim/run/script.hpp"
 #include "sim/trials.hpp"
 
 namespace raft::sim::swarm_cases {

@@ -3,7 +3,7 @@
 
 #include "core/random.hpp"
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/identity.hpp"
 
 namespace raft::boot_mark_cases {

@@ -8,7 +8,7 @@
 
 #include "core/random.hpp"
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/posix_files.hpp"
 #include "temporary_folder.hpp"
 

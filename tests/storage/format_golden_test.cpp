@@ -1,7 +1,7 @@
 // Samples of everything that is on disks, byte by byte. If one of these fails, directories written
 // before can no longer be read: that needs a new format number, not a new sample (DU-18).
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "snapshot_samples.hpp"
 #include "storage/identity.hpp"
 #include "storage/keys.hpp"

@@ -2,7 +2,7 @@
 
 #include "core/random.hpp"
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 
 namespace raft::identity_cases {
 namespace {

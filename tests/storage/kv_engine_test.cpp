@@ -6,7 +6,7 @@
 
 #include "core/random.hpp"
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/rocks_engine.hpp"
 #include "temporary_folder.hpp"
 

@@ -3,7 +3,7 @@
 #include "core/random.hpp"
 #include "log_model.hpp"
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/log_store.hpp"
 
 namespace raft::log_crash_cases {

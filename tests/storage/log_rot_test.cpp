@@ -1,6 +1,6 @@
 // Damage to stored records: nothing is silently cut or guessed, and the record is named.
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_records.hpp"
 #include "storage/log_store.hpp"

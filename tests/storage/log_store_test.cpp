@@ -1,7 +1,7 @@
 #include "storage/log_store.hpp"
 
 #include "log_samples.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "storage/keys.hpp"
 
 namespace raft::log_store_cases {

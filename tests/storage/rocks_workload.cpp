@@ -7,7 +7,7 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 
 namespace raft {
 namespace {

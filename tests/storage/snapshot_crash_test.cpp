@@ -2,7 +2,7 @@
 #include <optional>
 
 #include "core/random.hpp"
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "snapshot_samples.hpp"
 
 namespace raft::snapshot_crash_cases {

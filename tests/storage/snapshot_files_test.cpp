@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "sim/disk.hpp"
+#include "sim/disk/disk.hpp"
 #include "snapshot_samples.hpp"
 #include "storage/disk_space.hpp"
 #include "util/crc32c.hpp"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/events.hpp"
+#include "sim/world/events.hpp"
 
 namespace raft::test {
 

@@ -59,8 +59,8 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
       {"libraft/src/net/connection.cpp", "core/core.hpp", false},
       {"libraft/src/net/connection.cpp", "openssl/ssl.h", false},
       {"libraft/src/net/tls.cpp", "openssl/ssl.h", true},
-      {"libraft/src/sim/world.cpp", "replica/replica.hpp", true},
-      {"libraft/src/sim/world.cpp", "net/connection.hpp", false},
+      {"libraft/src/sim/world/world.cpp", "replica/replica.hpp", true},
+      {"libraft/src/sim/world/world.cpp", "net/connection.hpp", false},
       {"libraft/src/node/node.cpp", "replica/replica.hpp", true},
       {"libraft/src/node/node.cpp", "boost/beast/http.hpp", false},
       {"libraft/include/libraft/types.hpp", "boost/asio.hpp", false},
@@ -89,7 +89,7 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
 TEST_CASE("deterministic layers use no clock, thread or chance", "[tidy][layers]") {
   CHECK(why_not_line("libraft/src/core/core.cpp", "auto t = std::chrono::steady_clock::now();"));
   CHECK(why_not_line("libraft/src/replica/reads.cpp", "std::mutex mutex_;"));
-  CHECK(why_not_line("libraft/src/sim/world.cpp", "std::unordered_map<int, int> m;"));
+  CHECK(why_not_line("libraft/src/sim/world/world.cpp", "std::unordered_map<int, int> m;"));
   CHECK_FALSE(why_not_line("libraft/src/net/connection.cpp", "std::random_device seed;"));
   CHECK_FALSE(why_not_line("libraft/src/core/core.cpp", "Duration since{0};"));
 }

@@ -1,91 +1,28 @@
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
-raft_layer(sim TOGETHER
-  SOURCES
-    checkers/checkers.cpp
-    checkers/claims.cpp
-    checkers/clients.cpp
-    checkers/commits.cpp
-    checkers/committed_log.cpp
-    checkers/disk_view.cpp
-    checkers/electable.cpp
-    checkers/election.cpp
-    checkers/fingerprint.cpp
-    checkers/followed_log.cpp
-    checkers/ghost.cpp
-    checkers/limits.cpp
-    checkers/logs.cpp
-    checkers/machines.cpp
-    checkers/memberships.cpp
-    checkers/reads.cpp
-    checkers/receipts.cpp
-    clients/calls.cpp
-    clients/clients.cpp
-    clients/history.cpp
-    clients/inquiries.cpp
-    clients/linearizability_search.cpp
-    clients/linearizability_witness.cpp
-    clients/operator.cpp
-    clients/outstanding_changes.cpp
-    clients/register_search.cpp
-    clients/status_check.cpp
-    conduct.cpp
-    disk.cpp
-    disk_faults.cpp
-    drills/absences.cpp
-    drills/at_rest.cpp
-    drills/drill.cpp
-    drills/drills.cpp
-    drills/members.cpp
-    drills/mistakes.cpp
-    drills/outsider.cpp
-    drills/requests.cpp
-    drills/strangers.cpp
-    events.cpp
-    faults/action.cpp
-    faults/damage.cpp
-    faults/fault.cpp
-    faults/nemesis.cpp
-    faults/priorities.cpp
-    faults/releases.cpp
-    faults/schedule.cpp
-    group_life.cpp
-    liveness.cpp
-    machine/comparison.cpp
-    machine/faulty_machine.cpp
-    machine/flushed_machine.cpp
-    machine/register_machine.cpp
-    network.cpp
-    network/packet.cpp
-    network/path.cpp
-    network/pipe.cpp
-    network/stream.cpp
-    observed_machine.cpp
-    process.cpp
-    profile.cpp
-    report/summary.cpp
-    report/timeline.cpp
-    script.cpp
-    shrink.cpp
-    sim.cpp
-    simulate.cpp
-    simulated_engine.cpp
-    simulated_files.cpp
-    simulated_storage.cpp
-    simulated_transport.cpp
-    simulation.cpp
-    stored_machine.cpp
-    transport/connection.cpp
-    trials.cpp
-    voice.cpp
-    what_if/any_role.cpp
-    what_if/changing.cpp
-    what_if/copy.cpp
-    what_if/following.cpp
-    what_if/leading.cpp
-    what_if/notes.cpp
-    what_if/peers.cpp
-    what_if/what_if.cpp
-    world.cpp
-    world_directories.cpp
-    world_excuses.cpp
+raft_layer(sim TOGETHER SOURCES
+  sim.cpp simulate.cpp trials.cpp
+  checkers/checkers.cpp checkers/claims.cpp checkers/clients.cpp checkers/commits.cpp
+  checkers/committed_log.cpp checkers/conduct.cpp checkers/disk_view.cpp checkers/electable.cpp
+  checkers/election.cpp checkers/fingerprint.cpp checkers/followed_log.cpp checkers/ghost.cpp
+  checkers/limits.cpp checkers/logs.cpp checkers/machines.cpp checkers/memberships.cpp
+  checkers/reads.cpp checkers/receipts.cpp
+  clients/calls.cpp clients/clients.cpp clients/history.cpp clients/inquiries.cpp
+  clients/linearizability_search.cpp clients/linearizability_witness.cpp clients/operator.cpp
+  clients/outstanding_changes.cpp clients/register_search.cpp clients/status_check.cpp
+  disk/disk.cpp disk/disk_faults.cpp disk/simulated_engine.cpp disk/simulated_files.cpp
+  disk/simulated_storage.cpp
+  drills/absences.cpp drills/at_rest.cpp drills/drill.cpp drills/drills.cpp drills/members.cpp
+  drills/mistakes.cpp drills/outsider.cpp drills/requests.cpp drills/strangers.cpp
+  faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp
+  faults/releases.cpp faults/schedule.cpp
+  machine/comparison.cpp machine/faulty_machine.cpp machine/flushed_machine.cpp
+  machine/observed_machine.cpp machine/register_machine.cpp machine/stored_machine.cpp
+  network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
+  network/simulated_transport.cpp network/stream.cpp
+  report/summary.cpp report/timeline.cpp
+  run/liveness.cpp run/profile.cpp run/script.cpp run/shrink.cpp run/simulation.cpp
+  what_if/any_role.cpp what_if/changing.cpp what_if/copy.cpp what_if/following.cpp
+  what_if/leading.cpp what_if/notes.cpp what_if/peers.cpp what_if/what_if.cpp
+  world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
+  world/world_directories.cpp world/world_excuses.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

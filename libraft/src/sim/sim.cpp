@@ -4,10 +4,10 @@
 
 #include "sim/faults/schedule.hpp"
 #include "sim/machine/comparison.hpp"
-#include "sim/profile.hpp"
-#include "sim/script.hpp"
-#include "sim/shrink.hpp"
-#include "sim/simulation.hpp"
+#include "sim/run/profile.hpp"
+#include "sim/run/script.hpp"
+#include "sim/run/shrink.hpp"
+#include "sim/run/simulation.hpp"
 #include "util/assert.hpp"
 
 namespace raft::sim {

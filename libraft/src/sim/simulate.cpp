@@ -6,7 +6,7 @@
 #include <vector>
 
 #include <libraft/sim.hpp>
-#include "sim/last_lines.hpp"
+#include "sim/run/last_lines.hpp"
 
 namespace raft::sim {
 namespace {

@@ -11,7 +11,7 @@
 #include "core/random.hpp"
 #include "sim/clients/inquiries.hpp"
 #include "sim/clients/operator.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

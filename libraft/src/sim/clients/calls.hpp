@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "sim/digest.hpp"
+#include "sim/world/digest.hpp"
 
 namespace raft::sim {
 namespace {

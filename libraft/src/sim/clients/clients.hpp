@@ -10,7 +10,7 @@
 #include "sim/clients/calls.hpp"
 #include "sim/clients/history.hpp"
 #include "sim/clients/inquiries.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

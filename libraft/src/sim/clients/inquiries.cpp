@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "sim/digest.hpp"
 #include "sim/machine/own_command.hpp"
+#include "sim/world/digest.hpp"
 #include "storage/snapshot_format.hpp"
 
 namespace raft::sim {

@@ -9,7 +9,7 @@
 
 #include "core/random.hpp"
 #include "sim/clients/calls.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

@@ -8,7 +8,7 @@
 
 #include "sim/clients/calls.hpp"
 #include "sim/clients/outstanding_changes.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "core/quorum.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 
 #include <libraft/options.hpp>
-#include "sim/disk.hpp"
-#include "sim/world.hpp"
+#include "sim/disk/disk.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

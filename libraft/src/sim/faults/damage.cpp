@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "protocol/features.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 #include "storage/snapshot_format.hpp"
 
 namespace raft::sim {

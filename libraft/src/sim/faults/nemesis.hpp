@@ -9,7 +9,7 @@
 #include "sim/clients/clients.hpp"
 #include "sim/clients/operator.hpp"
 #include "sim/faults/action.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

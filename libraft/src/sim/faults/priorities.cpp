@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "core/random.hpp"
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 

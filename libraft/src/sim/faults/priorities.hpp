@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "sim/profile.hpp"
+#include "sim/run/profile.hpp"
 
 namespace raft::sim {
 

@@ -3,7 +3,7 @@
 
 #include <libraft/sim.hpp>
 #include "sim/faults/action.hpp"
-#include "sim/profile.hpp"
+#include "sim/run/profile.hpp"
 
 namespace raft::sim {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "sim/faults/action.hpp"
-#include "sim/profile.hpp"
+#include "sim/run/profile.hpp"
 
 namespace raft::sim {
 

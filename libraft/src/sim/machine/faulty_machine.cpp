@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "sim/world.hpp"
+#include "sim/world/world.hpp"
 
 namespace raft::sim {
 namespace {

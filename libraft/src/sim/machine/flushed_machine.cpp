@@ -3,7 +3,7 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include "sim/digest.hpp"
+#include "sim/world/digest.hpp"
 #include "util/assert.hpp"
 
 namespace raft::sim {

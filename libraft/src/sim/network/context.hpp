@@ -6,9 +6,9 @@
 
 #include <libraft/types.hpp>
 #include "core/random.hpp"
-#include "sim/effects.hpp"
-#include "sim/events.hpp"
-#include "sim/trace.hpp"
+#include "sim/world/effects.hpp"
+#include "sim/world/events.hpp"
+#include "sim/world/trace.hpp"
 
 namespace raft::sim {
 

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include <libraft/types.hpp>
-#include "sim/events.hpp"
 #include "sim/network/context.hpp"
 #include "sim/network/path.hpp"
 #include "sim/network/pipe.hpp"
+#include "sim/world/events.hpp"
 #include "wire/connection_machine.hpp"
 
 namespace raft::sim {

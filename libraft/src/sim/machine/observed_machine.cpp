@@ -1,0 +1,214 @@
+#include "sim/machine/observed_machine.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <libraft/bytes.hpp>
+#include "core/random.hpp"
+#include "sandbox/date.hpp"
+#include "sim/machine/own_command.hpp"
+#include "sim/world/digest.hpp"
+
+namespace raft::sim {
+namespace {
+
+constexpr std::size_t head_bytes = 24;
+
+/// Reads some bytes first, and then those of another reader.
+class HeadedReader final : public SnapshotReader {
+ public:
+  HeadedReader(Bytes head, std::unique_ptr<SnapshotReader> rest)
+      : head_(std::move(head)), rest_(std::move(rest)) {}
+
+  Result<Bytes> read(std::size_t max) override {
+    if (head_.empty()) return rest_->read(max);
+    Bytes slice = head_.substr(0, max);
+    head_.erase(0, slice.size());
+    return slice;
+  }
+
+ private:
+  Bytes head_;
+  std::unique_ptr<SnapshotReader> rest_;
+};
+
+/// States are compared at every so many entries, at the same ones on all nodes.
+constexpr std::uint64_t compared_every = 8;
+
+/// From 2001 to 2024. Two nodes differ in every field, from the year to the millisecond.
+std::chrono::milliseconds date_on(NodeId node, Index index) {
+  using namespace std::chrono_literals;
+  const auto apart = 400 * 24h + 1h + 1min + 1s + 1ms;
+  return 1'000'000'000s + apart * static_cast<std::int64_t>(node.value % 21) +
+         1s * static_cast<std::int64_t>(index.value);
+}
+
+}  // namespace
+
+ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
+                                 const Subject& subject, Checkers& checkers, Executions& executions,
+                                 Comparison* comparison, bool may_block)
+    : node_(node),
+      subject_(subject),
+      checkers_(checkers),
+      executions_(executions),
+      comparison_(comparison),
+      may_block_(may_block),
+      machine_(std::move(machine)) {
+  if (comparison_ != nullptr) comparison_->started(node_);
+}
+
+void ObservedMachine::expect(std::span<const BytesView> commands) {
+  std::vector<BytesView> users(commands.begin(), commands.end());
+  std::erase_if(users, is_own_command);
+  if (!users.empty()) machine_->expect(users);
+}
+
+Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView reply) const {
+  return is_own_command(entry.command) ? Bytes(reply) : machine_->reply_to_remember(entry, reply);
+}
+
+Bytes ObservedMachine::apply(const AppliedEntry& entry) {
+  const std::uint64_t command = digest_of(entry.command);
+  const bool is_own = is_own_command(entry.command);
+  checkers_.version(node_, entry,
+                    subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
+  is_staged_ = static_cast<bool>(subject_.durable_machine);
+  Bytes reply;
+  bool read_clock = false;
+  if (is_own) {
+    reply = to_string(entry.index);
+  } else {
+    const sandbox::Date date(date_on(node_, entry.index));
+    reply = machine_->apply(entry);
+    read_clock = date.was_read();
+  }
+  applied_ = entry.index;
+  executions_.emplace(command, entry.index);
+  checkers_.applied(node_, entry.index, command, digest_of(reply));
+  if (comparison_ != nullptr) {
+    const auto shown = is_staged_ ? std::nullopt : std::optional(state());
+    comparison_->executed(node_, entry, reply, shown, read_clock);
+  }
+  if (entry.index.value % compared_every == 0) compare();
+  return reply;
+}
+
+void ObservedMachine::reopened(Index command) {
+  applied_ = command;
+  if (comparison_ == nullptr) return;
+  comparison_->reopened(node_, command);
+  comparison_->committed(node_, applied_, state());
+}
+
+void ObservedMachine::committed() {
+  if (!std::exchange(is_staged_, false)) return;
+  if (comparison_ != nullptr) comparison_->committed(node_, applied_, state());
+  compare();
+}
+
+void ObservedMachine::violated(const char* invariant, const std::string& what,
+                               const std::string& explanation) {
+  if (comparison_ != nullptr && !checkers_.violation()) comparison_->found(explanation);
+  checkers_.violated(invariant, "the store of node " + to_string(node_) + " " + what);
+}
+
+Bytes ObservedMachine::state_of(StateMachine& machine) {
+  if (subject_.digest) return subject_.digest(machine);
+  return whole(machine.capture_for_digest());
+}
+
+Bytes ObservedMachine::whole(const std::unique_ptr<SnapshotReader>& view) {
+  Result<Bytes> all = read_all(*view);
+  if (all) return *std::move(all);
+  checkers_.violated("D8", "a capture cannot be read: " + all.error().detail);
+  return {};
+}
+
+/// Makes the same read on every node that reaches this entry, as a client of any of them might.
+void ObservedMachine::read_something() {
+  core::Random random(applied_.value);
+  const Draw draw = [&](std::uint64_t low, std::uint64_t high) {
+    return random.between(low, high);
+  };
+  const Bytes before = state();
+  const Bytes reply = subject_.read(*machine_, draw);
+  const Bytes after = state();
+  checkers_.read_by_user(node_, applied_, digest_of(reply));
+  if (comparison_ != nullptr) comparison_->read(node_, applied_, reply);
+  if (before == after) return;
+  checkers_.violated("D8", "a read changes the machine of node " + to_string(node_) + " at " +
+                               to_string(applied_));
+  if (comparison_ != nullptr) comparison_->changed_by_read(node_, applied_, before, after);
+}
+
+void ObservedMachine::compare() {
+  if (is_staged_) return;
+  if (subject_.check) {
+    if (const auto wrong = subject_.check(*machine_)) checkers_.violated("check", *wrong);
+  }
+  if (subject_.read) read_something();
+  checkers_.state(node_, applied_, digest_of(state()));
+}
+
+std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
+  const Bytes now = state();
+  if (flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
+    checkers_.allow_unequal_snapshots();
+  }
+  Bytes head;
+  util::Writer out(head);
+  out.u64(applied_.value);
+  out.u64(digest_of(now));
+  out.u64(flaw_);
+  return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
+}
+
+Result<void> ObservedMachine::restore(SnapshotReader& snapshot) {
+  return restore_by(snapshot, [this](SnapshotReader& own) { return machine_->restore(own); });
+}
+
+// P3: the restored state must be the captured one of that index.
+Result<void> ObservedMachine::restore_by(
+    SnapshotReader& snapshot, const std::function<Result<void>(SnapshotReader&)>& restore) {
+  Result<Bytes> bytes = read_all(snapshot);
+  if (!bytes) return bytes.error();
+  if (bytes->size() < head_bytes) return Error{Errc::corrupt, "a snapshot without its head"};
+  util::Reader in(*bytes);
+  const Index applied{in.u64()};
+  const std::uint64_t captured = in.u64();
+  const std::uint64_t flaw = in.u64();
+  bytes->erase(0, head_bytes);
+  const Result<void> restored = restore(*snapshot_of(*bytes));
+  if (!restored) return restored;
+  applied_ = applied;
+  flaw_ = flaw;
+  is_staged_ = false;
+  const Bytes now = state();
+  if (comparison_ != nullptr) {
+    const bool has_digest = digest_of(*bytes) != captured;
+    comparison_->restored(node_, applied_, has_digest ? std::nullopt : std::optional(*bytes), now);
+  }
+  if (digest_of(now) != captured) {
+    checkers_.violated("P3", "node " + to_string(node_) + " restored another state than that of " +
+                                 to_string(applied));
+  }
+  checkers_.restored(node_, applied_, captured);
+  return restored;
+}
+
+void ObservedMachine::on_restored(Index last) {
+  if (damage_ != nullptr) damage_->is_unreadable = false;
+  machine_->on_restored(last);
+}
+
+std::unique_ptr<SnapshotReader> ObservedMachine::capture_for_digest() {
+  struct Unreadable final : SnapshotReader {
+    Result<Bytes> read(std::size_t) override { return Error{Errc::corrupt, "a rotten block"}; }
+  };
+  if (damage_ != nullptr && damage_->error()) return std::make_unique<Unreadable>();
+  return snapshot_of(flaw_ == 0 ? state() : state() + std::to_string(flaw_));
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,123 @@
+// Runs a user's DurableStateMachine on real files, and checks what it keeps through power cuts.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <libraft/sim.hpp>
+#include "core/random.hpp"
+#include "sandbox/folder.hpp"
+#include "sim/machine/observed_machine.hpp"
+
+namespace raft::sim {
+
+/// The files of one node's machine, and what they must hold. Survives the node's processes.
+struct Store {
+  using Meta = std::map<Bytes, Bytes>;
+  /// The result of a commit() or restore().
+  struct Commit {
+    Index command;  ///< The last one in the state.
+    Bytes state;
+    Meta meta;
+  };
+
+  Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false);
+  /// Draws what survives. Comes before the machine's destructor, which may write more. Some crashes
+  /// only kill the process, and leave the unsynced data for the next power cut.
+  void power_off();
+  /// Moves what has survived to a new folder. True if something was lost.
+  bool power_on();
+
+  const bool loses;
+  const bool fills;  ///< Some calls are also tried on a full disk.
+  core::Random random;
+  std::unique_ptr<sandbox::Folder> folder;
+  sandbox::Image left;
+  std::vector<std::string> losses;  ///< What the last crash has taken.
+  bool was_killed = false;  ///< That crash has left unsynced data, and no start has followed.
+  /// By `applied`; 0 is the new store. Those that a power cut has taken stay: a store that
+  /// overwrites its log in place may find one of them again after the next cut.
+  std::map<Index, Commit> commits;
+  Index inherited;  ///< What the store held when it last opened.
+  Index promised;   ///< The highest durable_index() so far.
+};
+
+/// Makes the user's machine on the files in a folder. Errors: what that has thrown.
+using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
+
+/// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
+/// second machine on what such a cut would have left, and checks that one in the same way. A
+/// full disk is tried on a second machine too, since a store may stop on it.
+class StoredMachine final : public DurableStateMachine {
+ public:
+  /// `observed` wraps a DurableStateMachine in the store's folder.
+  StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open);
+
+  void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
+  Bytes apply(const AppliedEntry& entry) override;
+  std::unique_ptr<SnapshotReader> capture() override;
+  std::unique_ptr<SnapshotReader> capture_for_digest() override {
+    return observed_.capture_for_digest();
+  }
+  Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
+    return observed_.reply_to_remember(entry, reply);
+  }
+  void on_restored(Index last) override { machine_.on_restored(last); }
+  bool has_prior_state() const override { return machine_.has_prior_state(); }
+  bool may_block() const override { return observed_.may_block(); }
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
+  Result<std::vector<MetaRecord>> load_meta() override;
+  /// As of the last call, so that a thread of the machine does not change the run.
+  Index durable_index() const override { return store_.promised; }
+  void request_durable(Index upto) override;
+  std::optional<Error> damage() const override { return machine_.damage(); }
+  Result<void> restore(SnapshotReader& snapshot, Index applied,
+                       std::span<const MetaRecord> meta) override;
+
+ private:
+  class Capture;
+  using Call = std::function<Result<void>()>;
+  /// What has happened to a store before it is opened.
+  struct Crash {
+    std::string when;  ///< Continues "after".
+    Index promised;
+    std::vector<std::string> losses;
+  };
+  /// A call that the machine has completed, to be made again on a full disk.
+  struct Trial {
+    std::string name;
+    sandbox::Image before;
+    std::optional<Index> needs;  ///< The commit that the call builds on.
+    std::function<void(DurableStateMachine&)> prepare;
+    std::function<Result<void>(DurableStateMachine&)> call;
+  };
+
+  Result<void> with_power_cut(const std::string& name, std::uint64_t one_in, const Call& call);
+  void check_image(const sandbox::Image& image, Index promised, const std::string& when);
+  Result<Index> check_opened(DurableStateMachine& machine, const Crash& crash);
+  void check_commit(Index applied, const Bytes& state, const Store::Meta& meta, const Crash& crash);
+  std::optional<sandbox::Image> draw_trial(std::uint64_t one_in);
+  void try_on_full_disk(const Trial& trial);
+  Result<void> call_on_full_disk(const Trial& trial, DurableStateMachine& machine,
+                                 const std::string& folder, std::uint64_t room);
+  void record(Index applied, Store::Meta meta, std::span<const MetaRecord> changes);
+  void follow_durable_index();
+
+  ObservedMachine& observed_;
+  DurableStateMachine& machine_;
+  Store& store_;
+  const StoreOpener open_;
+  Index committed_;  ///< `applied` of the last commit() or restore().
+  Index reported_;   ///< By durable_index() in this process.
+  /// Since the last commit, with their commands, if the store's disk fills.
+  std::vector<std::pair<AppliedEntry, Bytes>> staged_;
+  /// Owns the open captures: they end with the process, although events still refer to them.
+  std::vector<std::shared_ptr<std::unique_ptr<SnapshotReader>>> captures_;
+};
+
+}  // namespace raft::sim

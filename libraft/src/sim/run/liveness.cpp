@@ -1,0 +1,668 @@
+#include "sim/run/liveness.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "core/quorum.hpp"
+#include "replica/lifecycle/machine_state.hpp"
+#include "sim/drills/drills.hpp"
+#include "sim/faults/damage.hpp"
+#include "sim/faults/priorities.hpp"
+#include "sim/faults/releases.hpp"
+#include "sim/trials.hpp"
+
+namespace raft::sim {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+// The bounds are in election timeouts T of the run, which may be as short as 120 ms. Durations that
+// do not depend on T are added.
+
+/// A pause ends within 3 s, a process restarts after 4 s, and a silent connection is closed after 5
+/// s. Before that, no node can know that the faults are over.
+constexpr Duration settling = seconds(6);
+/// A sync that stalls ends by itself within 6 s.
+constexpr Duration settling_after_stalls = seconds(7);
+/// Windows may hold a single entry, which takes two syncs and two network delays. A refused
+/// snapshot is offered again after a pause. And a node with an empty directory is first removed,
+/// added and promoted.
+constexpr Duration catching_up = seconds(30);
+/// After failures the next snapshot waits for up to 32 T, and may fail once more.
+constexpr int snapshot_pauses = 64;
+/// The latencies of disks, network and workers that one command needs, summed up.
+constexpr Duration some_steps = milliseconds(500);
+/// The longest time between two ticks of a node, plus the delay of a late turn.
+constexpr Duration two_ticks = milliseconds(62);
+
+constexpr std::uint64_t idle_steps_per_node_and_second_max = 1500;
+/// In seconds.
+constexpr int quiet_within = 5;
+
+/// The state of the nodes that do not come back.
+enum class Absence : std::uint8_t {
+  dead,
+  cut,      ///< Reaches nobody.
+  deaf,     ///< Sends, but receives nothing.
+  mute,     ///< Receives, but its messages are lost.
+  stalled,  ///< Its disk stands still.
+  count_
+};
+
+}  // namespace
+
+Liveness::Liveness(const Parts& parts)
+    : world_(parts.world),
+      operator_(parts.its_operator),
+      clients_(parts.clients),
+      calls_(parts.calls),
+      nemesis_(parts.nemesis),
+      random_(parts.world.profile().seed * 16 + 12),
+      timeout_(parts.world.profile().group.timing.election_timeout) {}
+
+void Liveness::require(bool is_so, const char* invariant, const std::string& what) {
+  if (is_so || is_given_up_) return;
+  is_given_up_ = is_beyond_repair(world_);
+  if (!is_given_up_) world_.violated({}, invariant, what);
+}
+
+void Liveness::judge() {
+  const Profile& profile = world_.profile();
+  // Healing needs a sound source, and replacing a damaged replica needs the operator.
+  const bool is_undamaged = std::ranges::all_of(world_.ids(), [&](NodeId id) {
+    return std::ranges::none_of(world_.node(id).damage, [](const auto& item) {
+      return item.second.has_struck || !item.second.is_sound();
+    });
+  });
+  if (profile.only_core_recovers && is_undamaged && choose_core()) {
+    nemesis_.stop(rest_);
+    for (const NodeId id : rest_) strike(id);
+    if (profile.core_restarts) {
+      for (const NodeId id : core_) {
+        if (world_.is_up(id)) world_.crash(id);
+      }
+    }
+  } else {
+    nemesis_.stop();
+  }
+  settle();
+  heals();
+  elects();
+  commits_soon();
+  converges();
+  if (profile.has(Fault::priorities) && !has_failed()) {
+    check_priorities(world_);
+    converges();
+  }
+  was_core_alone_ = !core_.empty();
+  commits();
+  for (Clients& clients : clients_) clients.read_everywhere();
+  stays_calm();
+  has_answered();
+  if (profile.hands_over) hands_over();
+  if (profile.isolates_one) isolates_one();
+  if (profile.cuts_leader) cuts_leader();
+  if (profile.stalls_disks) stalls_disks();
+  if (profile.fills_leader) fills_leader();
+  idles();
+  if (profile.takes_snapshots) takes_snapshots();
+}
+
+void Liveness::drills_and_trial() {
+  if (has_failed()) return;
+  if (!core_.empty()) {
+    bring_back_all();
+    elects();
+    converges();
+  }
+  Inquiries& inquiries = clients_.front().inquiries();
+  Drill drill(world_, operator_, inquiries);
+  if (!has_failed()) drills::run_some(drill);
+  if (has_failed()) return;
+  world_.profile().has_trial ? Trials(world_, operator_, inquiries).run_one()
+                             : drills::contradicts(drill);
+}
+
+// --- H2, H5 ---
+
+// The operator asks for comparisons, resolves splits, and replaces replicas that cannot heal.
+void Liveness::heals() {
+  const Duration end = world_.now() + 100 * timeout_ + seconds(60);
+  for (const GroupId group : world_.groups()) {
+    for (int round = 0; !has_failed() && !is_sound(world_, group) && world_.now() < end; ++round) {
+      const NodeId leader = world_.leader(group);
+      if (leader && round % 8 == 0) clients_.at(group.value).inquiries().compare(leader);
+      bring_up();
+      world_.run_for(milliseconds(500));
+      is_given_up_ = is_beyond_repair(world_);
+    }
+    if (has_failed() || is_sound(world_, group)) continue;
+    require(false, operator_.has_seen_split() ? "H5" : "H2",
+            "a damaged replica of group " + to_string(group) + " is not repaired");
+  }
+}
+
+// --- the core ---
+
+template <class Condition>
+bool Liveness::all_groups(Condition condition) const {
+  const std::vector<GroupId> groups = world_.groups();
+  return std::all_of(groups.begin(), groups.end(), condition);
+}
+
+/// Whether the node may vote: its directory is intact and names it as a member.
+bool Liveness::is_fit(NodeId id) const {
+  const Node& node = world_.node(id);
+  if (node.is_lost) return false;
+  const bool is_out =
+      std::any_of(node.failures.begin(), node.failures.end(), [](const auto& failure) {
+        const Errc code = failure.second.code;
+        return code != Errc::storage_failed && code != Errc::storage_full;
+      });
+  if (is_out) return false;
+  return all_groups([&](GroupId group) {
+    if (node.ledger.view(group).hard_state().erased) return false;
+    const LoggedMembership known = world_.works(id, group)
+                                       ? world_.replica(id, group)->core().membership()
+                                       : node.ledger.view(group).membership();
+    return known.membership->names(id, node.instance);
+  });
+}
+
+/// The memberships that may be in force: of each group the committed one, and later ones in any
+/// log, which a next leader may commit.
+std::vector<Membership> Liveness::memberships() const {
+  std::vector<Membership> all;
+  for (const GroupId group : world_.groups()) {
+    const LoggedMembership committed = world_.checkers(group).membership();
+    if (!committed.membership) return {};
+    all.push_back(*committed.membership);
+    const auto add = [&](const LoggedMembership& logged) {
+      if (logged.index > committed.index) all.push_back(*logged.membership);
+    };
+    for (const NodeId id : world_.ids()) {
+      add(world_.node(id).ledger.view(group).membership());
+      if (!world_.works(id, group)) continue;
+      for (const LoggedMembership& logged : world_.replica(id, group)->core().log().memberships()) {
+        add(logged);
+      }
+    }
+  }
+  return all;
+}
+
+bool Liveness::is_quorum(const std::set<NodeId>& nodes) const {
+  const std::vector<Membership> all = memberships();
+  return !all.empty() && std::all_of(all.begin(), all.end(), [&](const Membership& membership) {
+    return core::has_quorum(membership, [&](NodeId id) {
+      return nodes.contains(id) && membership.names(id, world_.node(id).instance);
+    });
+  });
+}
+
+/// Whether the committed membership of every group names it.
+bool Liveness::is_member(NodeId id) const {
+  return all_groups([&](GroupId group) {
+    return world_.checkers(group).membership().membership->names(id, world_.node(id).instance);
+  });
+}
+
+/// Chooses a majority that has to work alone. False: no node can be spared.
+bool Liveness::choose_core() {
+  for (const NodeId id : world_.ids()) {
+    (is_member(id) && is_fit(id) ? core_ : rest_).insert(id);
+  }
+  std::vector<NodeId> candidates(core_.begin(), core_.end());
+  for (std::size_t left = candidates.size(); left > 0 && is_quorum(core_); --left) {
+    const std::size_t drawn = random_.between(0, left);
+    const NodeId id = candidates[drawn];
+    candidates.erase(candidates.begin() + static_cast<std::ptrdiff_t>(drawn));
+    const bool is_kept = chance(25);
+    std::set<NodeId> fewer = core_;
+    fewer.erase(id);
+    if (is_kept || !is_quorum(fewer)) continue;
+    core_ = std::move(fewer);
+    rest_.insert(id);
+  }
+  if (is_quorum(core_) && !rest_.empty()) return true;
+  core_.clear();
+  rest_.clear();
+  return false;
+}
+
+// Without pre-votes a node that does not hear the leader unseats it again and again, as in Raft
+// itself (thesis 9.6). So it must not be able to send.
+void Liveness::strike(NodeId id) {
+  const GroupOptions& options = world_.profile().group;
+  const std::uint64_t drawn = random_.between(0, static_cast<std::uint64_t>(Absence::count_));
+  Absence absence = static_cast<Absence>(drawn);
+  if (absence > Absence::cut && !(options.pre_vote && options.check_quorum)) absence = Absence::cut;
+  if (!world_.is_up(id)) return;
+  if (!world_.works(id) || !is_fit(id)) absence = Absence::dead;
+  world_.trace().event(id, "is abandoned", {static_cast<std::uint64_t>(absence)});
+  switch (absence) {
+    case Absence::cut:
+      return cut_off(id);
+    case Absence::deaf:
+    case Absence::mute:
+      for (const NodeId other : world_.ids()) {
+        if (other == id) continue;
+        const bool is_deaf = absence == Absence::deaf;
+        world_.network().block(is_deaf ? other : id, is_deaf ? id : other);
+      }
+      return;
+    case Absence::stalled:
+      // Gives the node a disk of its own, if it shared one.
+      world_.node(id).disk_weather = std::make_shared<DiskWeather>();
+      world_.node(id).disk_weather->stalled_until = world_.now() + std::chrono::hours(1);
+      return;
+    default:
+      return world_.crash(id);
+  }
+}
+
+void Liveness::cut_off(NodeId id) {
+  for (const NodeId other : world_.ids()) {
+    if (other == id) continue;
+    world_.network().block(id, other);
+    world_.network().block(other, id);
+  }
+}
+
+std::vector<NodeId> Liveness::judged() const {
+  if (core_.empty()) return world_.ids();
+  // A change that was under way when the faults stopped may still have removed members of the core.
+  std::vector<NodeId> ids;
+  std::copy_if(core_.begin(), core_.end(), std::back_inserter(ids),
+               [&](NodeId id) { return is_member(id); });
+  return ids;
+}
+
+/// Starts and repairs nodes as an operator does, except for those that stay away.
+void Liveness::bring_up() {
+  if (core_.empty()) return operator_.tend();
+  for (const NodeId id : judged()) {
+    if (world_.is_up(id) && !world_.node(id).failures.empty()) world_.crash(id);
+    if (!world_.is_up(id)) operator_.start(id);
+  }
+}
+
+void Liveness::settle() {
+  constexpr Duration pace = milliseconds(500);
+  const bool has_stalls = world_.profile().has(Fault::stalled_disk);
+  const Duration end = world_.now() + (has_stalls ? settling_after_stalls : settling);
+  while (world_.now() < end && !has_failed()) {
+    bring_up();
+    world_.run_for(pace);
+  }
+}
+
+/// V10: the core is excused only if it is no majority any more, because a change under way when the
+/// faults stopped has added nodes that do not come back.
+void Liveness::bring_back_all() {
+  world_.trace().event({}, "everybody comes back");
+  // A write that hangs on a stalled disk ends only with its process.
+  for (const NodeId id : rest_) {
+    const bool is_stalled = world_.node(id).disk_weather->stalled_until > world_.now();
+    if (is_stalled && world_.is_up(id)) world_.crash(id);
+  }
+  core_.clear();
+  rest_.clear();
+  nemesis_.stop();
+  settle();
+}
+
+// --- V1 ---
+
+bool Liveness::has_leader() const {
+  return all_groups([this](GroupId group) {
+    const NodeId leader = world_.leader(group);
+    if (!leader) return false;
+    const core::Core& core = world_.replica(leader, group)->core();
+    return core.commit() >= core.leader_state()->term_start;
+  });
+}
+
+void Liveness::elects() {
+  if (has_failed()) return;
+  const auto elects_soon = [&] {
+    return world_.run_until([&] { return has_leader(); }, 20 * timeout_ + some_steps);
+  };
+  bool is_led = elects_soon();
+  if (!is_led && !has_failed() && !core_.empty() && !is_quorum(core_)) {
+    bring_back_all();
+    is_led = elects_soon();
+  }
+  // A leader may need voters that need its snapshot. It verifies that file only after a pause.
+  const auto sends_rotten_file = [&](GroupId group) {
+    const NodeId leader = world_.leader(group);
+    if (!leader || !world_.node(leader).has_rotten_file) return false;
+    return std::ranges::any_of(world_.replica(leader, group)->core().leader_state()->peers,
+                               [](const auto& peer) { return peer.second.snapshot_failures > 0; });
+  };
+  if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), sends_rotten_file)) {
+    is_led = world_.run_until([&] { return has_leader(); },
+                              replica::lifecycle::longest_pause + snapshot_pauses * timeout_);
+  }
+  require(is_led, "V1", "no leader within 20 election timeouts");
+}
+
+/// V1: without faults the leader stays.
+void Liveness::stays_calm() {
+  if (has_failed()) return;
+  const auto reigns = [this] {
+    std::vector<std::pair<Term, NodeId>> all;
+    for (const GroupId group : world_.groups()) {
+      all.emplace_back(world_.checkers(group).newest_term(), world_.leader(group));
+    }
+    return all;
+  };
+  const auto before = reigns();
+  world_.run_for(timeout_ * world_.profile().calm);
+  if (has_failed()) return;
+  require(reigns() == before, "V1", "a new term without a fault");
+  require(has_converged(), "V2", "the cluster does not stay together");
+}
+
+// --- V4, V5 ---
+
+bool Liveness::has_converged() const {
+  const std::vector<NodeId> ids = judged();
+  return all_groups([&](GroupId group) {
+    const NodeId leader = world_.leader(group);
+    if (!leader) return false;
+    const core::Core& leading = world_.replica(leader, group)->core();
+    return std::all_of(ids.begin(), ids.end(), [&](NodeId id) {
+      const replica::Replica* one = std::as_const(world_).replica(id, group);
+      return one != nullptr && one->core().term() == leading.term() &&
+             one->core().commit() == leading.log().last_index() &&
+             one->core().applied_index() == leading.log().last_index();
+    });
+  });
+}
+
+/// V4: describes an unfinished change; empty: there is none. Learners that do not come back need no
+/// promotion.
+std::string Liveness::what_is_open() const {
+  for (const GroupId group : world_.groups()) {
+    const Membership& committed = *world_.checkers(group).membership().membership;
+    if (committed.is_joint()) return "joint: " + to_string(committed);
+    if (core_.empty() && committed.version != newer_release(world_.subject())) {
+      return "the version stays " + to_string(committed.version);
+    }
+    for (const NodeId id : judged()) {
+      const Member* member = committed.find(id);
+      if (member != nullptr && member->promote && !committed.is_voter(id)) {
+        return "a learner is not promoted: " + to_string(committed);
+      }
+    }
+  }
+  return {};
+}
+
+void Liveness::converges() {
+  if (has_failed()) return;
+  constexpr Duration pace = milliseconds(500);
+  const auto agrees_soon = [&] {
+    Duration tended{0};
+    const auto agrees = [&] {
+      if (world_.now() - tended >= pace) {
+        bring_up();
+        tended = world_.now();
+      }
+      return (!core_.empty() || operator_.is_done()) && what_is_open().empty() && has_converged();
+    };
+    return world_.run_until(agrees, (20 + snapshot_pauses) * timeout_ + catching_up);
+  };
+  bool agrees = agrees_soon();
+  if (!agrees && !has_failed() && !core_.empty() && !is_quorum(core_)) {
+    bring_back_all();
+    agrees = agrees_soon();
+  }
+  if (agrees || has_failed()) return;
+  const std::string open = what_is_open();
+  require(open.empty(), "V4", "a change of members does not end; " + open);
+  require(false, "V5", "a node does not catch up");
+}
+
+// --- V2, V3 ---
+
+/// Judged once a leader is elected, before all nodes have caught up. It takes longer if the
+/// majority needs a node that was paused, which first gets a log or snapshot, or if a removed
+/// leader must be succeeded first.
+void Liveness::commits_soon() {
+  constexpr std::uint64_t near = 20;
+  const NodeId leader = has_failed() || core_.empty() ? NodeId{} : world_.leader();
+  if (!leader) return;
+  const core::Core& core = world_.replica(leader)->core();
+  if (core.membership().index > core.commit() || core.membership().membership->is_joint()) return;
+  const auto is_near = [&](NodeId id) {
+    if (!core_.contains(id)) return false;
+    if (id == leader) return true;
+    const auto peer = core.leader_state()->peers.find(id);
+    return peer != core.leader_state()->peers.end() &&
+           peer->second.match.value + near >= core.log().last_index().value;
+  };
+  if (!core::has_quorum(*core.membership().membership, is_near)) return;
+  world_.trace().event(leader, "is to commit");
+  require(clients_.front().writes_something(10 * timeout_ + some_steps), "V2",
+          "nothing commits within 10 election timeouts of an election");
+}
+
+/// Whether a write succeeds in every group.
+bool Liveness::writes_something(Duration at_most) {
+  return std::all_of(clients_.begin(), clients_.end(),
+                     [&](Clients& clients) { return clients.writes_something(at_most); });
+}
+
+void Liveness::commits() {
+  if (has_failed()) return;
+  require(writes_something(10 * timeout_ + some_steps), "V2",
+          "nothing commits within 10 election timeouts");
+  if (has_failed()) return;
+  const bool is_everywhere =
+      world_.run_until([&] { return has_converged(); }, 10 * timeout_ + some_steps);
+  require(is_everywhere, "V2", "what was committed does not reach everybody");
+}
+
+void Liveness::has_answered() {
+  if (has_failed()) return;
+  // The last reads have deadlines of their own.
+  world_.run_until([&] { return calls_.unanswered().empty(); }, seconds(4));
+  const std::string waiting = calls_.unanswered();
+  require(has_failed() || waiting.empty(), "V3", "never answered: " + waiting);
+}
+
+// --- V6, V7, V8 ---
+
+bool Liveness::is_spare(NodeId id) const {
+  const std::vector<NodeId> ids = judged();
+  std::set<NodeId> others(ids.begin(), ids.end());
+  return others.erase(id) > 0 && is_quorum(others);
+}
+
+bool Liveness::leads_on(NodeId leader, Term term) const {
+  const replica::Replica* led = std::as_const(world_).replica(leader);
+  return led != nullptr && led->core().is_leader() && led->core().term() == term;
+}
+
+NodeId Liveness::follower() {
+  const NodeId leader = world_.leader();
+  const std::vector<NodeId> ids = judged();
+  std::vector<NodeId> spare;
+  for (const NodeId id : ids) {
+    const bool is_voter = world_.checkers().membership().membership->is_voter(id);
+    if (id != leader && is_voter && is_spare(id)) spare.push_back(id);
+  }
+  if (spare.empty()) return {};
+  return spare[random_.between(0, spare.size())];
+}
+
+void Liveness::hands_over() {
+  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
+  const NodeId target = leader ? follower() : NodeId{};
+  if (!target) return;
+  const auto has_ended = std::make_shared<bool>(false);
+  const std::uint64_t call = calls_.begin(leader, "transfer");
+  world_.on_node(leader, Duration{0}, [this, leader, target, call, has_ended] {
+    world_.replica(leader)->transfer_leadership(
+        target, [this, call, has_ended](const Result<void>& result) {
+          *has_ended = true;
+          if (calls_.answered(call) && result) world_.effects().hit(Fault::transfer);
+        });
+  });
+  const bool ends = world_.run_until([&] { return *has_ended; }, 2 * timeout_ + two_ticks);
+  require(has_failed() || ends, "V6", "a transfer neither succeeds nor is given up");
+  if (has_failed()) return;
+  require(writes_something(10 * timeout_ + some_steps), "V6",
+          "nothing is accepted after a transfer");
+  converges();
+}
+
+// The node is isolated in one of four ways: its messages are lost, it receives none, it is cut off
+// from the leader alone, or it reaches one node only. Nodes that hear the leader refuse their
+// pre-votes (thesis 4.2.3, 9.6).
+void Liveness::isolates_one() {
+  const GroupOptions& options = world_.profile().group;
+  if (has_failed() || !options.pre_vote || !options.check_quorum) return;
+  const NodeId leader = world_.leader();
+  const NodeId victim = leader ? follower() : NodeId{};
+  if (!victim) return;
+  const Term term = world_.replica(leader)->core().term();
+  const std::uint64_t way = random_.between(0, 5);
+  const std::vector<NodeId> ids = judged();
+  const NodeId only = ids[random_.between(0, ids.size())];
+  for (const NodeId other : ids) {
+    if (other == victim || (way == 3 && other != leader) || (way == 4 && other == only)) continue;
+    if (way != 1) world_.network().block(victim, other);
+    if (way != 2) world_.network().block(other, victim);
+  }
+  world_.trace().event(victim, "is isolated", {way});
+  world_.run_for(4 * timeout_);
+  for (const NodeId other : ids) {
+    if (other != victim) world_.network().heal(victim, other);
+  }
+  world_.run_for(4 * timeout_);
+  if (has_failed()) return;
+  require(leads_on(leader, term), "V7",
+          "node " + to_string(victim) + " was cut off and has unseated the leader");
+  converges();
+}
+
+// A leader that is cut off steps down once the last answer is an election timeout old. It must not
+// carry out requests that it gets afterwards.
+void Liveness::cuts_leader() {
+  if (has_failed() || !world_.profile().group.check_quorum) return;
+  const NodeId leader = world_.leader();
+  const std::vector<NodeId> ids = judged();
+  if (!is_spare(leader)) return;
+  const Term term = world_.replica(leader)->core().term();
+  cut_off(leader);
+  world_.trace().event(leader, "is cut off");
+  world_.run_for(2 * timeout_ + two_ticks);
+  if (has_failed()) return;
+  const replica::Replica* cut = std::as_const(world_).replica(leader);
+  require(cut == nullptr || !cut->core().is_leader(), "V8",
+          "a leader that reaches nobody leads on");
+  const auto is_accepted = std::make_shared<bool>(false);
+  if (!has_failed() && cut != nullptr) clients_.front().write_on(leader, is_accepted);
+  const auto has_another = [&] { return has_leader() && world_.checkers().newest_term() > term; };
+  const bool is_replaced = world_.run_until(has_another, 20 * timeout_ + some_steps);
+  require(has_failed() || is_replaced, "V1", "a leader that is cut off is not replaced");
+  require(!*is_accepted, "V8", "a leader that reaches nobody accepts a write");
+  for (const NodeId other : ids) {
+    if (other != leader) world_.network().heal(leader, other);
+  }
+  converges();
+  has_answered();
+}
+
+// --- V11, V12 ---
+
+// All disks stall together, as one that the nodes share would. The leader's is the first and the
+// last, so that the others seem quick before and after. Snapshots are written meanwhile.
+void Liveness::stalls_disks() {
+  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
+  if (!leader) return;
+  const Term term = world_.replica(leader)->core().term();
+  const Duration end = world_.now() + 3 * timeout_;
+  const auto stall = [&](NodeId id, Duration until) {
+    world_.node(id).disk_weather->stalled_until = until;
+    operator_.take_snapshot(id);
+  };
+  stall(leader, end);
+  clients_.front().write_on(leader, nullptr);
+  world_.run_for(milliseconds(random_.between(0, 20)));
+  for (const NodeId id : judged()) {
+    if (id != leader) stall(id, end - timeout_ / 4);
+  }
+  world_.trace().event(leader, "waits for its disk, as all do");
+  world_.run_for(4 * timeout_ + some_steps);
+  if (has_failed()) return;
+  require(leads_on(leader, term), "V11",
+          "the disks of all stood still, and that has unseated the leader");
+  converges();
+}
+
+// The leader's disk is nearly full, and a majority has space.
+void Liveness::fills_leader() {
+  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
+  if (!is_spare(leader)) return;
+  if (world_.node(leader).disk_weather->is_shared) return;
+  world_.node(leader).disk_weather->is_full = true;
+  world_.trace().event(leader, "runs out of space");
+  require(writes_something(10 * timeout_ + some_steps), "V12",
+          "nothing is accepted although a majority has space");
+  const auto has_another = [&] { return has_leader() && world_.leader() != leader; };
+  const bool is_replaced = world_.run_until(has_another, seconds(4) + 20 * timeout_);
+  require(has_failed() || is_replaced, "V12", "a leader without space leads on");
+  world_.node(leader).disk_weather->is_full = false;
+  converges();
+}
+
+// --- V9 ---
+
+std::uint64_t Liveness::news() const {
+  std::uint64_t sum = 0;
+  for (const NodeId from : judged()) {
+    for (const NodeId to : judged()) sum += world_.checkers().news(from, to);
+  }
+  return sum;
+}
+
+void Liveness::idles() {
+  if (has_failed()) return;
+  // First lets old packets arrive and be answered.
+  std::uint64_t told = 0;
+  // A probe and its answer for each pair; two of them may fall into one second.
+  const std::uint64_t nodes = judged().size();
+  const std::uint64_t probes = world_.profile().group.probe_members ? 4 * nodes * (nodes - 1) : 0;
+  for (int second = 0; second < quiet_within && !has_failed(); ++second) {
+    const std::uint64_t steps = world_.steps();
+    const std::uint64_t before = news();
+    world_.run_for(seconds(1));
+    const std::uint64_t taken = world_.steps() - steps;
+    require(
+        taken <= idle_steps_per_node_and_second_max * world_.ids().size() * world_.groups().size(),
+        "V9", "busy while idle: " + std::to_string(taken) + " events in a second");
+    told = news() - before;
+    if (told <= probes) return;
+  }
+  require(has_failed() || told <= probes, "V9",
+          "more than heartbeats while idle: " + std::to_string(told) + " messages in a second");
+}
+
+// --- D8 ---
+
+// All nodes have applied the same entries, so their files, with sessions and membership, must be
+// equal.
+void Liveness::takes_snapshots() {
+  if (has_failed()) return;
+  for (const NodeId id : judged()) operator_.take_snapshot(id);
+  has_answered();
+  for (const NodeId id : judged()) world_.check_files(id);
+}
+
+}  // namespace raft::sim

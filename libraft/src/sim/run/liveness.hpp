@@ -1,0 +1,101 @@
+// Checks what a cluster must do once the faults have stopped (V1 to V12), each within its bound.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "core/random.hpp"
+#include "sim/clients/calls.hpp"
+#include "sim/clients/clients.hpp"
+#include "sim/clients/operator.hpp"
+#include "sim/faults/nemesis.hpp"
+#include "sim/world/world.hpp"
+
+namespace raft::sim {
+
+/// Either all nodes come back, or only a core does: nodes with their data that are a majority of
+/// each half of every membership that may be in force. The others then stay dead, cut off or faulty
+/// for good, and only the core is judged.
+class Liveness {
+ public:
+  struct Parts {
+    World& world;
+    Operator& its_operator;
+    std::deque<Clients>& clients;  ///< Of each group.
+    Calls& calls;
+    Nemesis& nemesis;
+  };
+
+  explicit Liveness(const Parts& parts);
+
+  /// Stops the faults and runs all checks in order. Ends at the first violation.
+  void judge();
+  /// After judge(): brings all nodes back, and runs drills and one trial.
+  void drills_and_trial();
+  /// The run has ended early, and its cluster need not work.
+  bool is_given_up() const { return is_given_up_; }
+  bool was_core_alone() const { return was_core_alone_; }
+
+  // --- single checks; before those of the second part, all judged nodes have converged ---
+  void heals();         ///< H2, H5: no damage is left.
+  void elects();        ///< V1: a leader is elected.
+  void commits_soon();  ///< V2, before all have caught up.
+  void converges();     ///< V4, V5: all logs are equal, no change is unfinished.
+  void commits();       ///< V2: a new command soon reaches all nodes.
+  void stays_calm();    ///< V1: no further term.
+  void has_answered();  ///< V3: no call is left unanswered.
+
+  void hands_over();       ///< V6: a transfer ends, and writes go on.
+  void isolates_one();     ///< V7: an isolated node unseats no leader.
+  void cuts_leader();      ///< V8: a leader without a majority steps down and accepts nothing.
+  void stalls_disks();     ///< V11: disks that stall together unseat no leader.
+  void fills_leader();     ///< V12: a leader with a full disk is replaced, and writes go on.
+  void idles();            ///< V9: an idle cluster sends heartbeats only.
+  void takes_snapshots();  ///< D8: all nodes write equal snapshots.
+
+ private:
+  template <class Condition>
+  bool all_groups(Condition condition) const;
+  bool is_member(NodeId id) const;
+  bool choose_core();
+  bool is_fit(NodeId id) const;
+  std::vector<Membership> memberships() const;
+  bool is_quorum(const std::set<NodeId>& nodes) const;
+  void strike(NodeId id);
+  void cut_off(NodeId id);
+  void settle();
+  void bring_up();
+  void bring_back_all();
+  bool has_leader() const;
+  bool writes_something(Duration at_most);
+  bool has_converged() const;
+  std::string what_is_open() const;
+  /// The judged nodes: all, or the core's present members.
+  std::vector<NodeId> judged() const;
+  /// A judged follower without which the others have a majority; 0: none.
+  NodeId follower();
+  /// Whether the others have a majority without it.
+  bool is_spare(NodeId id) const;
+  bool leads_on(NodeId leader, Term term) const;
+  std::uint64_t news() const;
+  void require(bool is_so, const char* invariant, const std::string& what);
+  bool has_failed() const { return is_given_up_ || world_.checkers().violation(); }
+  bool chance(std::uint64_t percent) { return random_.between(0, 100) < percent; }
+
+  World& world_;
+  Operator& operator_;
+  std::deque<Clients>& clients_;
+  Calls& calls_;
+  Nemesis& nemesis_;
+  core::Random random_;
+  const Duration timeout_;  ///< T.
+  std::set<NodeId> core_;   ///< Empty: all nodes come back.
+  std::set<NodeId> rest_;
+  bool was_core_alone_ = false;
+  bool is_given_up_ = false;
+};
+
+}  // namespace raft::sim

@@ -1,0 +1,215 @@
+#include "sim/run/simulation.hpp"
+
+#include <algorithm>
+#include <iomanip>
+#include <ostream>
+
+#include "sim/clients/linearizability.hpp"
+
+namespace raft::sim {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+/// Steps of the search per key. Beyond them only check_by_witness() decides.
+constexpr std::size_t search_steps_max = 200'000;
+
+/// Long histories are checked in parts of so many operations.
+constexpr std::size_t operations_per_check = 1000;
+
+char letter_of(RoleNow role) {
+  switch (role) {
+    case RoleNow::follower:
+      return 'f';
+    case RoleNow::pre_candidate:
+      return 'p';
+    case RoleNow::candidate:
+      return 'c';
+    default:
+      return 'L';
+  }
+}
+
+}  // namespace
+
+Simulation::Simulation(const Profile& profile, const Options& options, const Subject& subject,
+                       Comparison* comparison)
+    : profile_(profile),
+      picture_(options.timeline),
+      trace_(printer(options.trace)),
+      world_(profile, subject, trace_, effects_, comparison),
+      checkers_(world_.checkers()),
+      calls_(world_),
+      operator_(world_, calls_),
+      clients_(clients_of_all_groups(world_, calls_)),
+      nemesis_(world_, operator_, clients_),
+      liveness_({world_, operator_, clients_, calls_, nemesis_}) {
+  if (picture_ != nullptr) world_.timeline = &timeline_;
+}
+
+/// time node role term commit/applied event
+Trace::Sink Simulation::printer(std::ostream* out) {
+  if (out == nullptr) return {};
+  return [this, out](NodeId node, const std::string& text) {
+    const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(world_.now()).count();
+    *out << std::setw(10) << micros << " n" << to_string(node) << ' ';
+    const replica::Replica* replica = world_.replica(node);
+    if (replica == nullptr) {
+      *out << "-    -     -/-    ";
+    } else {
+      const core::Core& core = replica->core();
+      *out << letter_of(core.role()) << std::setw(5) << core.term().value << std::setw(6)
+           << core.commit().value << '/' << std::left << std::setw(6) << core.applied_index().value
+           << std::right;
+    }
+    *out << ' ' << text << '\n';
+  };
+}
+
+Summary Simulation::run(const Schedule& schedule) {
+  run_phases(schedule);
+  if (const auto& found = world_.examiner().finding())
+    checkers_.violated(found->invariant, found->what);
+  if (picture_ != nullptr) draw_picture();
+  return summary();
+}
+
+/// Shows the group of the violation, or else the first.
+void Simulation::draw_picture() const {
+  GroupId shown;
+  for (const GroupId group : world_.groups()) {
+    if (world_.checkers(group).violation()) shown = group;
+  }
+  std::string title = "seed " + std::to_string(profile_.seed);
+  if (profile_.groups > 1)
+    title += ", group " + to_string(shown) + " of " + std::to_string(profile_.groups);
+  timeline_.draw(*picture_, {title, shown, world_.now(), checkers_.violation()});
+}
+
+void Simulation::run_phases(const Schedule& schedule) {
+  if (!found()) return;
+  safety_phase(schedule);
+  if (checkers_.violation()) return;
+  world_.mark({}, "the faults stop");
+  const bool must_recover = !profile_.is_over_limit && !is_beyond_repair(world_);
+  if (must_recover) {
+    liveness_.judge();
+    // So that a violation is reported near its cause.
+    if (!checkers_.violation()) check_history();
+    liveness_.drills_and_trial();
+  }
+  if (!must_recover || liveness_.is_given_up()) halt();
+  if (checkers_.violation()) return;
+  check_end();
+}
+
+void Simulation::require(bool is_so, const char* invariant, const std::string& what) {
+  if (!is_so) checkers_.violated(invariant, what);
+}
+
+bool Simulation::found() {
+  const bool is_up = operator_.set_up();
+  require(is_up, "V1", "the cluster does not come up");
+  return is_up;
+}
+
+void Simulation::safety_phase(const Schedule& schedule) {
+  for (const GroupId group : world_.groups()) {
+    const std::uint64_t share = clients_.size() * (Profile::is_quiet(group) ? 10 : 1);
+    clients_[group.value].start(profile_.operations / share);
+  }
+  nemesis_.follow(schedule);
+  const Duration end = schedule.empty() ? Duration{0} : schedule.back().at;
+  const Duration begun = world_.now();
+  const auto are_done = [this] {
+    return std::all_of(clients_.begin(), clients_.end(),
+                       [](const Clients& clients) { return clients.are_done(); });
+  };
+  const Duration patience = std::max<Duration>(profile_.length() + seconds(1), seconds(8));
+  std::size_t checked = 0;
+  // The operator repairs permanent damage now and then, so that clients make progress.
+  while (!checkers_.violation() && (world_.now() - begun < end || !are_done())) {
+    world_.run_for(milliseconds(700));
+    if (checkers_.violation()) return;
+    const std::string waiting = calls_.overdue();
+    require(waiting.empty(), "V3", "not answered in time: " + waiting);
+    const std::size_t operations = clients_.front().history().operations().size();
+    if (operations >= checked + operations_per_check) {
+      checked = operations;
+      check_history();
+    }
+    operator_.tend();
+    // Time without faults finds little, so clients that were held up do not finish.
+    if (!schedule.empty() && world_.now() - begun > patience) break;
+    if (world_.now() - begun > profile_.length() + seconds(60)) break;
+  }
+  for (Clients& clients : clients_) clients.stop();
+}
+
+/// Ends a run that has lost too much to recover. Callers must get an answer all the same.
+void Simulation::halt() {
+  nemesis_.stop();
+  world_.run_for(seconds(8));
+  const std::string waiting = calls_.overdue();
+  require(waiting.empty(), "V3", "never answered: " + waiting);
+}
+
+void Simulation::check_end() {
+  for (const NodeId id : world_.up()) {
+    for (const GroupId group : world_.groups()) {
+      if (GroupLife* const life = world_.node(id).process->group(group)) life->observed().compare();
+    }
+  }
+  for (const NodeId id : world_.ids()) world_.check_files(id);
+  for (const GroupId group : world_.groups()) world_.checkers(group).check_final();
+  if (!checkers_.violation()) check_history();
+}
+
+void Simulation::check_history() {
+  for (const Clients& clients : clients_) check_history(clients.history());
+}
+
+void Simulation::check_history(const History& history) {
+  const HistoryVerdict by_witness = check_by_witness(history);
+  require(by_witness.kind != HistoryVerdict::violated, "D9", by_witness.why);
+  const HistoryVerdict by_search = check_by_search(history, search_steps_max);
+  require(by_search.kind != HistoryVerdict::violated, "D9", by_search.why);
+  // Histories that neither check could decide are counted as unknown.
+  if (by_search.kind == HistoryVerdict::unknown) ++histories_unknown_;
+}
+
+Summary Simulation::summary() const {
+  Summary summary;
+  summary.seeds = 1;
+  summary.steps = world_.steps();
+  summary.simulated = world_.now();
+  for (const Clients& clients : clients_) {
+    const Clients::Counts& counts = clients.counts();
+    summary.operations_done += counts.done;
+    summary.operations_refused += counts.refused;
+    summary.operations_unknown += counts.unknown;
+    summary.reads_done += counts.reads;
+  }
+  const World::Totals totals = world_.totals();
+  summary.lease_reads = totals.lease_reads;
+  const bool is_askew = effects_.of(Fault::drift) > 0 || effects_.of(Fault::pause) > 0;
+  summary.lease_reads_askew = is_askew ? totals.lease_reads : 0;
+  summary.histories_unknown = histories_unknown_;
+  summary.cores_alone = liveness_.was_core_alone() ? 1 : 0;
+  summary.elections = totals.elections;
+  summary.snapshots_installed = totals.snapshots_installed;
+  summary.stores_set_back = totals.stores_set_back;
+  summary.membership_changes = operator_.changes_done();
+  for (const Fault fault : Options::every_fault()) {
+    if (effects_.of(fault) > 0) summary.hits[fault] = effects_.of(fault);
+  }
+  for (const std::string& situation : effects_.reached()) summary.reached[situation] = 1;
+  if (const auto& violation = checkers_.violation()) {
+    summary.violations.push_back({profile_.seed, violation->invariant, violation->what});
+  }
+  summary.trace_hash = trace_.hash();
+  return summary;
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,222 @@
+// A cluster in one thread with virtual time. All that happens is an event. After each event the
+// node concerned takes its turn and is checked.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <libraft/options.hpp>
+#include <libraft/sim.hpp>
+#include "core/random.hpp"
+#include "sim/checkers/checkers.hpp"
+#include "sim/network/network.hpp"
+#include "sim/report/timeline.hpp"
+#include "sim/run/profile.hpp"
+#include "sim/what_if/what_if.hpp"
+#include "sim/world/effects.hpp"
+#include "sim/world/events.hpp"
+#include "sim/world/node.hpp"
+#include "sim/world/process.hpp"
+#include "sim/world/trace.hpp"
+
+namespace raft::sim {
+
+/// Of a process.
+enum class Thread : std::uint8_t {
+  loop,   ///< Serves peers and clients.
+  other,  ///< The storage thread, or a worker.
+};
+
+class World {
+ public:
+  World(const Profile& profile, const Subject& subject, Trace& trace, Effects& effects,
+        Comparison* comparison = nullptr);
+  ~World();
+  World(const World&) = delete;
+  World& operator=(const World&) = delete;
+
+  // --- time ---
+  Duration now() const { return events_.now(); }
+  /// Runs a function in a node's present process, which then takes its turn.
+  void on_node(NodeId id, Duration delay, Events::Function function);
+  /// Runs a function whether or not nodes are up.
+  void later(Duration delay, Events::Function function) {
+    events_.after(delay, std::move(function));
+  }
+  /// Both stop at the first violation.
+  void run_for(Duration duration);
+  bool run_until(const std::function<bool()>& is_so, Duration at_most);
+  std::uint64_t steps() const { return steps_; }
+  /// Counters over all processes so far.
+  struct Totals {
+    std::uint64_t elections = 0;
+    std::uint64_t snapshots_installed = 0;
+    std::uint64_t lease_reads = 0;
+    std::uint64_t stores_set_back = 0;  ///< Durable machines that a power cut took something of.
+  };
+  Totals totals() const;
+
+  // --- nodes ---
+  NodeId add();
+  /// Starts the node's process. On an error, which is logged, it stays down.
+  void start(NodeId id, const Founding& founding = {});
+  /// Ends the process and cuts the power.
+  void crash(NodeId id);
+  /// Shuts the process down in order; the disk keeps all writes.
+  void stop(NodeId id);
+  /// The same once no request is pending, or after the grace period.
+  void wind_down(NodeId id, Duration grace);
+  void pause(NodeId id, Duration duration);
+  void jump_clock(NodeId id, Duration by);
+  /// Nodes that are down come back at other addresses; `swaps`: at each other's.
+  void move(const std::vector<NodeId>& movers, bool swaps);
+  /// Stops the node, unless it has that release already. Its next start runs the release.
+  void install_release(NodeId id, bool is_old);
+  /// The newest version that the node's release can run.
+  ClusterVersion release_of(const Node& node) const;
+  /// Whether it runs the earlier release, and has failed because of that.
+  bool is_too_old(const Node& node) const;
+  /// An empty directory under the same id.
+  void wipe(NodeId id);
+  /// The directory is as it was in an earlier life. False: there is no such copy.
+  bool roll_back(NodeId id);
+  void back_up(NodeId id);
+  /// Flips one bit of its log, its identity or a snapshot while it is down. If its next start needs
+  /// that bit, the start must be refused, and the node is lost; else the flip must have no effect.
+  void rot(NodeId id);
+  /// Flips one bit of a snapshot, or of an entry that is applied, while the node runs. The node is
+  /// lost; it must pass no damaged byte on.
+  void rot_running(NodeId id);
+  /// The same for the record with this entry. False: the log has none, or it is not applied.
+  bool rot_entry(NodeId id, Index index);
+  /// Checks that the finished snapshots on its disk are complete, and the same as elsewhere.
+  void check_files(NodeId id) { check_files(*nodes_.at(id)); }
+
+  Node& node(NodeId id) { return *nodes_.at(id); }
+  const Node& node(NodeId id) const { return *nodes_.at(id); }
+  /// False for strangers and outsiders.
+  bool has(NodeId id) const { return nodes_.contains(id); }
+  bool is_up(NodeId id) const;
+  /// Whether it is up and its replica has not failed.
+  bool works(NodeId id, GroupId group = {}) const;
+  /// Null while the node is down or waits to found.
+  replica::Replica* replica(NodeId id, GroupId group = {});
+  const replica::Replica* replica(NodeId id, GroupId group = {}) const;
+  std::vector<NodeId> ids() const;
+  std::vector<NodeId> up() const;
+  /// The node that won the newest term and still leads; 0: none. A deposed leader that does not
+  /// know it does not count: its memberships may be outdated.
+  NodeId leader(GroupId group = {}) const;
+  /// Called after a process has ended: its pending calls get no answer.
+  std::function<void(NodeId)> life_ended;
+
+  // --- reports ---
+  /// As Checkers::violated() of that group.
+  void violated(GroupId group, const char* invariant, const std::string& what);
+  /// A rare event: it is traced, marked on the timeline, and counted as reached.
+  void happened(NodeId id, const std::string& what);
+  /// Counts the event as reached together with each phase that a replica of the node is in.
+  void meets_phases(NodeId id, const std::string& event);
+  void mark(NodeId id, const char* text);
+  /// Null unless a picture is wanted.
+  Timeline* timeline = nullptr;
+  /// Listeners are called in the middle of a node's turn, so they act in events of their own.
+  using PhaseListener = std::function<void(NodeId, GroupId, Phase)>;
+  void on_entry(PhaseListener listener) { phase_listeners_.push_back(std::move(listener)); }
+  void entered(NodeId id, GroupId group, Phase phase);
+
+  // --- for the processes ---
+  void on_node(NodeId id, std::uint64_t life, Duration delay, Events::Function function,
+               Thread thread = Thread::loop);
+  void refused(NodeId host, const Hello& guest, const Refused& why);
+  std::uint64_t seed_for(NodeId id, std::uint64_t life, GroupId group) const;
+  const Profile& profile() const { return profile_; }
+  const Subject& subject() const { return subject_; }
+  Events& events() { return events_; }
+  Network& network() { return network_; }
+  Trace& trace() { return trace_; }
+  Effects& effects() { return effects_; }
+  /// Null but for runs that are repeated to explain them.
+  Comparison* comparison(GroupId group) const { return group == GroupId{} ? comparison_ : nullptr; }
+
+  // --- groups ---
+  /// All of them run on every node.
+  std::vector<GroupId> groups() const;
+  Checkers& checkers(GroupId group = {}) { return judged_.at(group).checkers; }
+  const Checkers& checkers(GroupId group = {}) const { return judged_.at(group).checkers; }
+  Executions& executions(GroupId group) { return judged_.at(group).executions; }
+  /// Where a command was executed, if it was.
+  std::optional<Index> executed_at(BytesView command, GroupId group) const;
+  /// A replica was seen with a wrong state; `is_copy`: that it has from another one.
+  void saw_flaw(GroupId group, bool is_copy);
+  bool has_had_flaw(GroupId group) const { return judged_.at(group).has_had_flaw; }
+  bool has_copied_flaw(GroupId group) const { return judged_.at(group).has_copied_flaw; }
+  core::Random& disk_random() { return disk_random_; }
+  JobWeather& jobs() { return jobs_; }
+  what_if::Examiner& examiner() { return examiner_; }
+
+ private:
+  struct Copy {
+    BootNumber boot;
+    Disk::Backup disk;
+    Ledger::Views views;
+    std::map<GroupId, Index> erased_under;
+  };
+  /// The checkers' view of a group.
+  struct Judged {
+    Checkers checkers;
+    Executions executions;
+    bool has_had_flaw = false;
+    bool has_copied_flaw = false;
+  };
+
+  void run_next();
+  void run_on(NodeId id, std::uint64_t life, Events::Function& function, Thread thread);
+  template <class Call>
+  void charge(Node& node, Call&& call);
+  void take_turn(Node& node);
+  void crash_if_powerless(Node& node);
+  void judge_failures(Node& node);
+  void judge_failure(Node& node, GroupId group);
+  void end_life(Node& node);
+  void end_in_order(Node& node);
+  void check_files(const Node& node);
+  void schedule_tick(NodeId id, bool is_first);
+  void rot_record(Node& node);
+  void has_rotted(Node& node, const char* what);
+  bool is_restored_from(const Node& node, GroupId group, const std::string& file) const;
+  void judge_start(Node& node, const Result<void>& started);
+  void count(const Node& node, Totals& totals) const;
+  InstanceId fresh_instance() { return {profile_.seed, ++last_instance_}; }
+
+  const Profile profile_;
+  const Subject& subject_;
+  Trace& trace_;
+  Effects& effects_;
+  Comparison* const comparison_;
+
+  Events events_;
+  Network network_;
+  core::Random disk_random_;
+  JobWeather jobs_;
+  core::Random node_random_;
+
+  const std::shared_ptr<DiskWeather> shared_disk_ = std::make_shared<DiskWeather>();
+  std::map<GroupId, Judged> judged_;
+  what_if::Examiner examiner_;
+  std::map<NodeId, std::unique_ptr<Node>> nodes_;
+  std::map<NodeId, Copy> copies_;
+  std::vector<PhaseListener> phase_listeners_;
+  std::uint64_t last_instance_ = 0;
+  std::uint64_t last_port_ = 7000;
+  std::uint64_t steps_ = 0;
+  bool is_ending_ = false;
+  Totals totals_;  ///< Of ended processes.
+};
+
+}  // namespace raft::sim

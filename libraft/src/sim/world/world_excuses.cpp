@@ -1,0 +1,113 @@
+// Whether a failure, a refused start or a refused hello has a reason that the world has caused.
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "sim/world/world.hpp"
+
+namespace raft::sim {
+
+/// A replica may fail only for a reason that the simulation has caused.
+void World::judge_failures(Node& node) {
+  for (const GroupId group : std::exchange(node.new_failures, {})) judge_failure(node, group);
+}
+
+void World::judge_failure(Node& node, GroupId group) {
+  const Error& why = node.failures.at(group);
+  Checkers& checkers = this->checkers(group);
+  const bool is_out = checkers.was_removed(node.id, node.instance);
+  // A node may fail because its id is taken only if it was never a member.
+  const bool has_other_id =
+      why.code == Errc::id_taken && !checkers.was_member(node.id, node.instance);
+  const std::optional<Fault> disk_error = node.process->disk_error();
+  // A founder's companion may hear of the cluster only after that has removed it: then it is told
+  // that it is no member.
+  const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
+  const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
+                          (is_out && is_told_so) || has_other_id || node.is_lost ||
+                          is_too_old(node) || node.machine_faults.has_failed ||
+                          (why.code == Errc::machine_failed && node.process->has_lacked_memory());
+  effects_.reach(std::string("failure: ") + to_string(why.code));
+  if (why.code == Errc::corrupt && node.damage[group].has_struck) {
+    effects_.hit(Fault::damage);
+    node.unnoticed_until = now() + std::chrono::seconds(2);
+    return;
+  }
+  if (why.code == Errc::corrupt && !has_reason && has_copied_flaw(group)) {
+    return violated(group, "H3", node_name(node.id) + " is stopped by a wrong state and its copy");
+  }
+  if (why.code == Errc::storage_failed && disk_error) effects_.hit(*disk_error);
+  if (!has_reason) {
+    checkers.violated("fail-stop", "node " + to_string(node.id) + " failed: " + why.detail);
+  }
+}
+
+/// A start may be refused only for a reason that the simulation has caused, and must be refused for
+/// that one.
+void World::judge_start(Node& node, const Result<void>& started) {
+  if (!started) {
+    node.failures.emplace(GroupId{}, started.error());
+    trace_.event(node.id, "cannot start", {}, [&] { return started.error().detail; });
+  }
+  if (is_too_old(node)) return;
+  if (!started) effects_.reach(std::string("start refused: ") + to_string(started.code()));
+  const bool is_full = !started && started.code() == Errc::storage_full &&
+                       (node.disk->faults().free_bytes() != ~std::uint64_t{0} ||
+                        now() < node.machine_faults.full_until);
+  if (is_full && started.error().detail.find(full_store_text) != std::string::npos) {
+    violated({}, "V19", node_name(node.id) + " does not start while a restore lacks space");
+  }
+  if (!started && node.machine_faults.has_failed) return;
+  // A replica that is known to be damaged and cannot heal stays out of service.
+  const auto has_struck = [](const auto& item) { return item.second.has_struck; };
+  if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
+      (!profile_.group.integrity.heal ||
+       started.error().detail.find(".differs") != std::string::npos) &&
+      std::ranges::any_of(node.damage, has_struck)) {
+    node.is_lost = true;
+  }
+  const std::optional<Fault> disk_error = node.process->disk_error();
+  if (node.is_rotten) {
+    if (!started && started.code() == Errc::corrupt) return effects_.hit(Fault::rot);
+    if (is_full || (!started && disk_error)) return;
+    const auto heals = [&](GroupId group) {
+      return replica(node.id, group) != nullptr && replica(node.id, group)->is_healing();
+    };
+    if (started && std::ranges::any_of(groups(), heals)) {
+      node.is_rotten = false;
+      node.unnoticed_until = now() + std::chrono::seconds(2);
+      return happened(node.id, "heals from rot");
+    }
+    return checkers().violated(
+        "rot", "node " + to_string(node.id) +
+                   (started ? " starts with rot in what it needs"
+                            : " does not notice its rot: " + started.error().detail));
+  }
+  if (started || node.is_lost || is_full) return;
+  if (disk_error) return effects_.hit(*disk_error);
+  checkers().violated("recovery",
+                      "node " + to_string(node.id) + " cannot start: " + started.error().detail);
+}
+
+void World::refused(NodeId host, const Hello& guest, const Refused& why) {
+  trace_.event(host, "refuses", {guest.node.value, static_cast<std::uint64_t>(why.reason)},
+               [&] { return "node " + to_string(guest.node) + ": " + why.detail; });
+  const auto needs_guest = [&](GroupId group) {
+    if (!works(host, group)) return false;
+    const core::Core& core = replica(host, group)->core();
+    return core.membership().index <= core.commit() &&
+           core.membership().membership->names(guest.node, guest.instance);
+  };
+  if (why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) {
+    checkers().violated("refusal", "refused although another group needs it: " + why.detail);
+  }
+  if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
+  const Node& other = *nodes_.at(guest.node);
+  // A hello of an earlier process may arrive after one of a newer process.
+  const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
+                       other.instance != guest.instance;
+  if (!other.is_lost && !is_late)
+    checkers().violated("refusal", "refused for no reason: " + why.detail);
+}
+
+}  // namespace raft::sim
