@@ -1,4 +1,12 @@
-# The simulator as a command.
+# The simulator as a command, and the scenarios that only it plays.
+add_library(raft_scenarios STATIC EXCLUDE_FROM_ALL
+  scenarios/absences.cpp scenarios/at_rest.cpp scenarios/damage.cpp scenarios/lasting.cpp
+  scenarios/leaders.cpp scenarios/members.cpp scenarios/mistakes.cpp scenarios/outsider.cpp
+  scenarios/requests.cpp scenarios/scenarios.cpp scenarios/stage.cpp scenarios/strangers.cpp)
+set_target_properties(raft_scenarios PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+target_include_directories(raft_scenarios PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+target_link_libraries(raft_scenarios PUBLIC raft_sim PRIVATE libraft_flags)
+
 add_executable(raft-sim
   apart.cpp
   attempt.cpp
@@ -12,4 +20,4 @@ add_executable(raft-sim
   summary_text.cpp)
 set_target_properties(raft-sim PROPERTIES UNITY_BUILD ON)
 target_compile_definitions(raft-sim PRIVATE RAFT_SIM_VERSION="${PROJECT_VERSION}")
-target_link_libraries(raft-sim PRIVATE raft_sim libraft_flags Boost::program_options)
+target_link_libraries(raft-sim PRIVATE raft_scenarios libraft_flags Boost::program_options)

@@ -8,7 +8,9 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "scenarios/scenarios.hpp"
 #include "sim/run/last_lines.hpp"
+#include "sim/run/simulation.hpp"
 #include "subject.hpp"
 #include "summary_text.hpp"
 
@@ -25,7 +27,8 @@ const std::string verdict_mark = "verdict\n";
 const std::string refusal_mark = "not a script: ";
 
 void simulate(const std::string& script, const raft::sim::Options& options, std::ostream& out) {
-  const auto summary = raft::sim::replay(script, options, subject());
+  const auto summary =
+      raft::sim::replay(script, options, subject(), raft::sim::scenarios::play_some);
   if (!summary) {
     out << refusal_mark << summary.error().detail << '\n';
     return;
@@ -120,7 +123,8 @@ std::string last_events(const std::string& script) {
   Apart process([&](std::ostream& out) {
     raft::sim::Options options;
     options.trace = &out;
-    const auto summary = raft::sim::replay(script, options, subject());
+    const auto summary =
+        raft::sim::replay(script, options, subject(), raft::sim::scenarios::play_some);
     if (!summary) out << summary.error().detail << '\n';
   });
   raft::sim::LastLines lines(last_events_max);

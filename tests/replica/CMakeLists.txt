@@ -22,6 +22,7 @@ raft_test(replica_parts_test QUICK SOURCES
   machine_test.cpp
   order_test.cpp
   open_test.cpp
+  options_check_test.cpp
   past_bugs_test.cpp
   promises_test.cpp
   requests_test.cpp

@@ -11,7 +11,7 @@ if(NOT LIBRAFT_SANITIZE)
     USES core_model)
   raft_test(sim_liveness_test
     SOURCES liveness_test.cpp
-    USES raft_sim raft_replica raft_core raft_storage raft_protocol raft_util)
+    USES raft_scenarios raft_replica raft_core raft_storage raft_protocol raft_util)
   raft_test(sim_outstanding_changes_test
     SOURCES outstanding_changes_test.cpp
     USES raft_sim raft_core raft_protocol raft_util)
@@ -23,7 +23,7 @@ if(NOT LIBRAFT_SANITIZE)
     USES raft_sim raft_wire raft_protocol raft_util)
   raft_test(sim_simulation_test
     SOURCES script_test.cpp simulation_test.cpp swarm_test.cpp
-    USES raft_sim raft_replica raft_core raft_storage raft_protocol raft_util)
+    USES raft_scenarios raft_replica raft_core raft_storage raft_protocol raft_util)
   raft_test(sim_stores_test
     SOURCES sandbox_test.cpp stores_test.cpp
     USES raft_sim)
@@ -51,7 +51,7 @@ if(NOT LIBRAFT_SANITIZE)
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/record.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/subject.cpp
       ${PROJECT_SOURCE_DIR}/libraft/raft-sim/summary_text.cpp
-    USES raft_sim)
+    USES raft_scenarios)
   target_include_directories(sim_command_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 endif()
 

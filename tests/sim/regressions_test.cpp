@@ -5,7 +5,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "sim/run/liveness.hpp"
+#include "sim/calm_cluster.hpp"
 #include "sim/run/script.hpp"
 
 namespace raft::sim {
@@ -13,35 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-Profile profile_of(std::uint64_t nodes, std::uint64_t seed = 1) {
-  Profile profile;
-  profile.nodes = nodes;
-  profile.seed = seed;
-  return profile;
-}
-
-/// A founded cluster without faults.
-struct Scene {
-  explicit Scene(const Profile& profile, Trace::Sink sink = {})
-      : trace(std::move(sink)), world(profile, subject, trace, effects) {
-    REQUIRE(its_operator.set_up());
-    liveness.converges();
-  }
-  std::string violation() const {
-    const auto& found = world.checkers().violation();
-    return found ? found->invariant + ' ' + found->what : std::string();
-  }
-
-  const Subject subject = register_subject();
-  Trace trace;
-  Effects effects;
-  World world;
-  Calls calls{world};
-  Operator its_operator{world, calls};
-  std::deque<Clients> clients = clients_of_all_groups(world, calls);
-  Nemesis nemesis{world, its_operator, clients};
-  Liveness liveness{{world, its_operator, clients, calls, nemesis}};
-};
+;
 
 /// Keeps the events of a paused process, and runs them latest first.
 struct Backwards final : Loop, LogWatch {
@@ -62,7 +34,7 @@ struct Backwards final : Loop, LogWatch {
 // Such a copy knows no peer that could tell it that it is old, and leads at once.
 TEST_CASE("a node is never rolled back to when it was the only voter", "[sim][regression]") {
   const std::uint64_t nodes = GENERATE(1U, 3U);
-  Scene scene(profile_of(nodes));
+  CalmCluster scene(profile_of(nodes));
   scene.world.back_up(NodeId{1});
   for (int restart = 0; restart < 2; ++restart) {
     scene.world.stop(NodeId{1});
@@ -76,7 +48,7 @@ TEST_CASE("a node is never rolled back to when it was the only voter", "[sim][re
 TEST_CASE("the operator adds no voters to members that it has not seen", "[sim][regression]") {
   const bool is_overtaken = GENERATE(false, true);
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
-    Scene scene(profile_of(3, seed));
+    CalmCluster scene(profile_of(3, seed));
     const NodeId leader = scene.world.leader();
     scene.its_operator.regroup(leader, Operator::Regroup::add);
     const NodeId asked{std::stoull(scene.calls.unanswered().substr(sizeof "change of node"))};
@@ -98,7 +70,7 @@ TEST_CASE("the operator adds no voters to members that it has not seen", "[sim][
 }
 
 TEST_CASE("the operator promotes no learner whose disk is lost", "[sim][regression]") {
-  Scene scene(profile_of(4));
+  CalmCluster scene(profile_of(4));
   const NodeId learner{scene.world.leader() == NodeId{4} ? 3U : 4U};
   scene.its_operator.demote(learner);
   scene.world.run_for(4s);
@@ -110,7 +82,7 @@ TEST_CASE("the operator promotes no learner whose disk is lost", "[sim][regressi
 }
 
 TEST_CASE("no disk is lost that a change on its way will need", "[sim][regression]") {
-  Scene scene(profile_of(3));
+  CalmCluster scene(profile_of(3));
   CHECK(scene.its_operator.can_lose(NodeId{2}));
   scene.its_operator.regroup(NodeId{2}, Operator::Regroup::shrink);
   CHECK_FALSE(scene.its_operator.can_lose(NodeId{2}));
@@ -118,7 +90,7 @@ TEST_CASE("no disk is lost that a change on its way will need", "[sim][regressio
 
 // Its membership may be out of date, and the operator would wipe a node that a newer one needs.
 TEST_CASE("the operator does not ask a deposed leader who the members are", "[sim][regression]") {
-  Scene scene(profile_of(3));
+  CalmCluster scene(profile_of(3));
   const NodeId deposed = scene.world.leader();
   scene.world.pause(deposed, 60s);
   const auto is_replaced = [&] { return scene.world.leader() && scene.world.leader() != deposed; };
@@ -152,7 +124,7 @@ TEST_CASE("the simulated store flushes only what was committed", "[sim][regressi
 
 TEST_CASE("a removed file does not rot, although a power cut may bring it back",
           "[sim][regression]") {
-  Scene scene(profile_of(1));
+  CalmCluster scene(profile_of(1));
   scene.world.stop(NodeId{1});
   SimulatedFiles& files = scene.world.node(NodeId{1}).disk->files();
   const auto file = files.create("removed").value();
@@ -182,7 +154,7 @@ TEST_CASE("a process that wakes up gets its batches confirmed in order", "[sim][
 }
 
 TEST_CASE("of two pauses that overlap the later end counts", "[sim][regression]") {
-  Scene scene(profile_of(1));
+  CalmCluster scene(profile_of(1));
   const Duration begun = scene.world.now();
   scene.world.pause(NodeId{1}, 2s);
   scene.world.pause(NodeId{1}, 1s);
@@ -194,7 +166,7 @@ TEST_CASE("of two pauses that overlap the later end counts", "[sim][regression]"
 
 TEST_CASE("a call is not overdue before its node can see that its clock has jumped",
           "[sim][regression]") {
-  Scene scene(profile_of(1));
+  CalmCluster scene(profile_of(1));
   scene.world.run_for(2s);
   const Node& node = scene.world.node(NodeId{1});
   const Instant deadline = node.clock.at(scene.world.now()) + 1s;
@@ -213,8 +185,9 @@ TEST_CASE("a node whose write hangs on a stalled disk comes back too", "[sim][re
   for (std::uint64_t seed = 1; seed <= 200 && !is_reached; ++seed) {
     Profile profile = profile_of(3, seed);
     profile.only_core_recovers = true;
+    profile.allowed = Options::every_fault();
     const World* world = nullptr;
-    Scene scene(profile, [&](NodeId, const std::string& line) {
+    CalmCluster scene(profile, [&](NodeId, const std::string& line) {
       if (!line.starts_with("everybody comes back")) return;
       for (const NodeId id : world->up()) {
         is_reached |= world->node(id).disk_weather->stalled_until > world->now();

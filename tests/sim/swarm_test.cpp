@@ -5,48 +5,16 @@
 #include <string>
 #include <utility>
 
+#include "scenarios/scenarios.hpp"
+#include "sim/calm_cluster.hpp"
 #include "sim/clients/status_check.hpp"
 #include "sim/machine/register_machine.hpp"
-#include "sim/run/liveness.hpp"
 #include "sim/run/script.hpp"
-#include "sim/trials.hpp"
 
 namespace raft::sim::swarm_cases {
 namespace {
 
 using namespace std::chrono_literals;
-
-Profile calm_profile() {
-  Profile profile;
-  profile.nodes = 3;
-  profile.group.integrity.heal = true;
-  return profile;
-}
-
-/// Three nodes without faults.
-struct Cluster {
-  Cluster() {
-    REQUIRE(its_operator.set_up());
-    liveness.converges();
-    REQUIRE(violation().empty());
-  }
-  std::string violation() const {
-    const auto& found = world.checkers().violation();
-    return found ? found->invariant + ": " + found->what : std::string();
-  }
-  NodeId follower() const { return NodeId{world.leader() == NodeId{1} ? 2U : 1U}; }
-
-  const Subject subject = register_subject();
-  Trace trace;
-  Effects effects;
-  World world{calm_profile(), subject, trace, effects};
-  Calls calls{world};
-  Operator its_operator{world, calls};
-  std::deque<Clients> clients = clients_of_all_groups(world, calls);
-  Nemesis nemesis{world, its_operator, clients};
-  Liveness liveness{{world, its_operator, clients, calls, nemesis}};
-  Trials trials{world, its_operator, clients.front().inquiries()};
-};
 
 }  // namespace
 
@@ -70,6 +38,23 @@ TEST_CASE("any two faults meet, and every fault meets every size of cluster", "[
   CHECK(with_groups.size() == faults);
 }
 
+TEST_CASE("a run has only the faults that its options name", "[sim][swarm]") {
+  Options options;
+  options.operations = 100;
+  options.faults = GENERATE(std::set<Fault>{}, std::set<Fault>{Fault::partition});
+  for (std::uint64_t seed = 1; seed <= 15; ++seed) {
+    std::ostringstream trace;
+    options.trace = &trace;
+    const Summary summary = run(seed, options, register_subject());
+    CAPTURE(seed);
+    CHECK(summary.violations.empty());
+    for (const auto& hit : summary.hits) CHECK(options.faults.contains(hit.first));
+    for (const char* const event : {" crashes", " stops", " pauses", " is abandoned"}) {
+      CHECK(trace.str().find(event) == std::string::npos);
+    }
+  }
+}
+
 TEST_CASE("an aimed action waits for its phase", "[sim][swarm]") {
   const std::string head = "seed 1\nnodes 3\noperations 100\nfaults\n";
   const std::string aimed = "0.100000 crash 0 0 50 when transferring\n";
@@ -83,7 +68,7 @@ TEST_CASE("an aimed action waits for its phase", "[sim][swarm]") {
 }
 
 TEST_CASE("a call that the contract forbids is found out", "[sim][swarm]") {
-  Cluster cluster;
+  CalmCluster cluster;
   Node& node = cluster.world.node(NodeId{1});
   node.machine_faults.full_until = cluster.world.now() + 1h;
   RegisterMachine inner(2);
@@ -117,7 +102,7 @@ TEST_CASE("a call that the contract forbids is found out", "[sim][swarm]") {
 }
 
 TEST_CASE("a snapshot carries a wrong state to another machine", "[sim][swarm]") {
-  Cluster cluster;
+  CalmCluster cluster;
   const auto machine_of = [&](std::uint64_t id) -> ObservedMachine& {
     return cluster.world.node(NodeId{id}).process->group({})->observed();
   };
@@ -133,7 +118,7 @@ TEST_CASE("a snapshot carries a wrong state to another machine", "[sim][swarm]")
 }
 
 TEST_CASE("a status that differs from the truth is A7", "[sim][swarm]") {
-  Cluster cluster;
+  CalmCluster cluster;
   const NodeId id = cluster.follower();
   Status status = cluster.world.replica(id)->status();
   check_status(cluster.world, id, {}, status, {});
@@ -147,18 +132,19 @@ TEST_CASE("a status that differs from the truth is A7", "[sim][swarm]") {
 }
 
 TEST_CASE("writes that stop while machines hang are V16", "[sim][swarm]") {
-  Cluster cluster;
+  CalmCluster cluster;
   const bool all_hang = GENERATE(false, true);
   for (const NodeId id : cluster.world.ids()) {
     if (all_hang) cluster.world.node(id).machine_faults.hung_until = cluster.world.now() + 1h;
   }
-  cluster.trials.stalls_followers();
+  Stage stage(cluster);
+  scenarios::stalls_followers(stage);
   CHECK(cluster.violation().substr(0, 3) == (all_hang ? "V16" : ""));
 }
 
 TEST_CASE("a session expires after an hour", "[sim][swarm]") {
-  Cluster cluster;
-  cluster.trials.idles_for_hours();
+  CalmCluster cluster;
+  cluster.liveness.lets_hours_pass();
   CHECK(cluster.violation().empty());
   CHECK(cluster.effects.reached().contains("write: session_expired"));
 }

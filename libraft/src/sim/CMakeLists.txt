@@ -1,6 +1,6 @@
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
 raft_layer(sim TOGETHER SOURCES
-  sim.cpp simulate.cpp trials.cpp
+  sim.cpp simulate.cpp
   checkers/checkers.cpp checkers/claims.cpp checkers/clients.cpp checkers/commits.cpp
   checkers/committed_log.cpp checkers/conduct.cpp checkers/disk_view.cpp checkers/electable.cpp
   checkers/election.cpp checkers/fingerprint.cpp checkers/followed_log.cpp checkers/ghost.cpp
@@ -11,8 +11,6 @@ raft_layer(sim TOGETHER SOURCES
   clients/outstanding_changes.cpp clients/register_search.cpp clients/status_check.cpp
   disk/disk.cpp disk/disk_faults.cpp disk/simulated_engine.cpp disk/simulated_files.cpp
   disk/simulated_storage.cpp
-  drills/absences.cpp drills/at_rest.cpp drills/drill.cpp drills/drills.cpp drills/members.cpp
-  drills/mistakes.cpp drills/outsider.cpp drills/requests.cpp drills/strangers.cpp
   faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp
   faults/releases.cpp faults/schedule.cpp
   machine/comparison.cpp machine/faulty_machine.cpp machine/flushed_machine.cpp
@@ -21,8 +19,6 @@ raft_layer(sim TOGETHER SOURCES
   network/simulated_transport.cpp network/stream.cpp
   report/summary.cpp report/timeline.cpp
   run/liveness.cpp run/profile.cpp run/script.cpp run/shrink.cpp run/simulation.cpp
-  what_if/any_role.cpp what_if/changing.cpp what_if/copy.cpp what_if/following.cpp
-  what_if/leading.cpp what_if/notes.cpp what_if/peers.cpp what_if/what_if.cpp
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)

@@ -37,7 +37,7 @@ void fit_to_real_store(Profile& profile) {
 
 /// `options`: what a script does not contain, such as the trace's output.
 Summary run(const Script& script, const Options& options, const Subject& subject,
-            Comparison* comparison = nullptr) {
+            const Epilogue& epilogue = {}, Comparison* comparison = nullptr) {
   RAFT_ASSERT((subject.machine || subject.durable_machine) && subject.command,
               "Subject::command is needed, and Subject::machine or Subject::durable_machine");
   Options told = options;
@@ -48,14 +48,15 @@ Summary run(const Script& script, const Options& options, const Subject& subject
   Profile profile = draw_profile(script.seed, told);
   if (subject.durable_machine) fit_to_real_store(profile);
   const Schedule schedule = script.schedule ? *script.schedule : draw_schedule(profile);
-  return Simulation(profile, told, subject, comparison).run(schedule);
+  return Simulation(profile, told, subject, comparison).run(schedule, epilogue);
 }
 
 /// Repeats a run in which machines differed, and compares every byte this time.
-std::string explain(const Script& script, const std::string& invariant, const Subject& subject) {
+std::string explain(const Script& script, const std::string& invariant, const Subject& subject,
+                    const Epilogue& epilogue) {
   if (invariant != "D8" && invariant != "P3") return {};
   Comparison comparison(bool{subject.digest});
-  const Summary again = run(script, {}, subject, &comparison);
+  const Summary again = run(script, {}, subject, epilogue, &comparison);
   const std::string& difference = comparison.difference();
   if (!difference.empty()) return "  in a second run of the seed:\n" + difference;
   if (!again.violations.empty()) return {};
@@ -64,14 +65,15 @@ std::string explain(const Script& script, const std::string& invariant, const Su
          "  address or something else that is not in the log\n";
 }
 
-Summary run_and_explain(const Script& script, const Options& options, const Subject& subject) {
+Summary run_and_explain(const Script& script, const Options& options, const Subject& subject,
+                        const Epilogue& epilogue = {}) {
   // A run on real files may not repeat, so it is compared at once.
   Comparison comparison(bool{subject.digest});
   const bool is_compared = static_cast<bool>(subject.durable_machine);
-  Summary summary = run(script, options, subject, is_compared ? &comparison : nullptr);
+  Summary summary = run(script, options, subject, epilogue, is_compared ? &comparison : nullptr);
   for (Summary::Violation& violation : summary.violations) {
-    violation.explanation =
-        is_compared ? comparison.difference() : explain(script, violation.invariant, subject);
+    violation.explanation = is_compared ? comparison.difference()
+                                        : explain(script, violation.invariant, subject, epilogue);
   }
   return summary;
 }
@@ -87,9 +89,14 @@ std::string script_of(std::uint64_t seed, const Options& options) {
 }
 
 Result<Summary> replay(std::string_view text, const Options& options, const Subject& subject) {
+  return replay(text, options, subject, {});
+}
+
+Result<Summary> replay(std::string_view text, const Options& options, const Subject& subject,
+                       const Epilogue& epilogue) {
   const auto script = script_from(text);
   if (!script) return script.error();
-  return run_and_explain(*script, options, subject);
+  return run_and_explain(*script, options, subject, epilogue);
 }
 
 Result<std::string> shrink(std::string_view text, const Trial& trial, std::uint64_t runs_max) {

@@ -1,7 +1,6 @@
 #include "sim/checkers/conduct.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "core/quorum.hpp"
@@ -11,25 +10,9 @@
 namespace raft::sim {
 namespace {
 
-/// After a question about joining or founding that has not brought the node further.
-constexpr Duration pause_after_question = std::chrono::milliseconds(200);
-
 template <class... Bodies>
 bool is_any(const ServiceBody& body) {
   return (std::holds_alternative<Bodies>(body) || ...);
-}
-
-std::optional<RequestId> forwarded_id(const ServiceBody& body) {
-  if (const auto* const write = std::get_if<ProposeRequest>(&body)) return write->id;
-  const auto* const read = std::get_if<ReadRequest>(&body);
-  return read != nullptr ? std::optional(read->id) : std::nullopt;
-}
-
-template <class Reply>
-bool refuses_to_lead(const ServiceBody& body, RequestId request) {
-  const auto* const reply = std::get_if<Reply>(&body);
-  return reply != nullptr && reply->id == request &&
-         static_cast<Errc>(reply->error) == Errc::not_leader;
 }
 
 bool is_removed_for_good(const replica::Replica& replica) {
@@ -61,23 +44,9 @@ void Conduct::require(bool is_so, GroupId group, const char* invariant, const st
   if (!is_so) world_.violated(group, invariant, node_name(node_.id) + " " + what);
 }
 
-// --- paces ---
-
-void Conduct::keeps_pace(GroupId group, const char* kind, NodeId peer, Duration pause) {
-  constexpr int early_max = 4;
-  Pace& pace = groups_[group].paces[{kind, peer}];
-  pace.early = now() < pace.not_before ? pace.early + 1 : 0;
-  pace.not_before = now() + pause;
-  if (pace.early > early_max)
-    require(false, group, "V29", std::string("repeats too soon: ") + kind);
-}
-
-void Conduct::connected(NodeId peer) {
-  for (auto& [id, group] : groups_) group.paces.erase({"versions", peer});
-}
+// --- answers ---
 
 void Conduct::sends(GroupId group, const ServiceMessage& message) {
-  const Duration heartbeat = world_.profile().group.timing.heartbeat;
   const ServiceBody& body = message.body;
   if (answers_) answers_->insert(body.index());
   const bool takes_part =
@@ -87,87 +56,12 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
   if (replica != nullptr && replica->failure()) {
     require(false, group, "D5", std::string("has failed, and sends a ") + name_of(body));
   }
-  if (const std::optional<RequestId> id = forwarded_id(body)) {
-    if (std::exchange(groups_[group].was_refused, false))
-      keeps_pace(group, "request", message.to, {});
-    groups_[group].forwarded = *id;
-  }
-  if (std::holds_alternative<NodeHeartbeat>(body)) {
-    keeps_pace(group, "heartbeat", message.to, heartbeat);
-  } else if (std::holds_alternative<DigestRequest>(body)) {
-    // Comparisons that are asked for may follow each other closely.
-    const std::string kind = "digest " + to_string(std::get<DigestRequest>(body).index);
-    keeps_pace(group, kind.c_str(), message.to, heartbeat);
-  } else if (std::holds_alternative<VersionRequest>(body)) {
-    keeps_pace(group, "versions", message.to, std::chrono::seconds(1));
-  } else if (std::holds_alternative<HealRequest>(body)) {
-    keeps_pace(group, "healing", {}, heartbeat);
-    groups_[group].source = message.to;
-  }
 }
-
-void Conduct::asks(GroupId group, const std::string& address,
-                   const std::optional<ServiceBody>& request) {
-  const replica::Replica* const replica = world_.replica(node_.id, group);
-  if (!request) {
-    if (answers_ || replica == nullptr) return;  // It dials a node that wants to join.
-    keeps_pace(group, "search for members", {}, std::chrono::seconds(1));
-    const auto is_missed = [&](const Member& member) {
-      return member.id != node_.id && !node_.process->host().connected().contains(member.id);
-    };
-    require(std::ranges::any_of(replica->core().membership().membership->members, is_missed), group,
-            "V29", "searches for members that are connected");
-  } else if (std::holds_alternative<JoinRequest>(*request)) {
-    keeps_pace(group, "joining", {}, {});
-    const std::string leader = std::exchange(groups_[group].referred_to, {});
-    require(leader.empty() || leader == address, group, "V29", "does not ask the leader next");
-  } else if (const auto* const founding = std::get_if<FoundingRequest>(&*request)) {
-    if (founding->members.size() == 1) return;  // It checks a claim.
-    keeps_pace(group, "founding", {}, {});
-    const auto has_instance = [](const Member& member) { return member.instance != InstanceId{}; };
-    require(founding->instance == node_.instance &&
-                std::ranges::none_of(founding->members, has_instance),
-            group, "A12", "sends a wrong list of founders");
-  }
-}
-
-void Conduct::is_answered(GroupId group, const std::optional<ServiceBody>& request,
-                          const Result<Introduction>& answer) {
-  const ServiceReply* const reply = answer && answer->reply ? &*answer->reply : nullptr;
-  Group& own = groups_[group];
-  if (request && std::holds_alternative<JoinRequest>(*request)) {
-    if (reply != nullptr && static_cast<Errc>(reply->error) == Errc::not_leader) {
-      own.referred_to = reply->leader_address;
-    }
-    if (own.referred_to.empty())
-      own.paces[{"joining", {}}].not_before = now() + pause_after_question;
-  } else if (request && (reply == nullptr || reply->error != 0)) {
-    own.paces[{"founding", {}}].not_before = now() + pause_after_question;
-  }
-}
-
-// --- answers ---
 
 void Conduct::gets(GroupId group, const ServiceMessage& message,
                    const std::function<void()>& deliver) {
   const replica::Replica* const replica = world_.replica(node_.id, group);
   const auto due = answer_due(replica, node_.process->group(group) != nullptr, message);
-  const auto* const help = std::get_if<HealReply>(&message.body);
-  if (help != nullptr && !help->refusal.empty() && groups_[group].source == message.from) {
-    const Timing& timing = world_.profile().group.timing;
-    Group& own = groups_[group];
-    own.source = {};
-    own.healing_pause =
-        std::clamp(2 * own.healing_pause, timing.heartbeat, 4 * timing.election_timeout);
-    own.paces[{"healing", {}}].not_before = now() + own.healing_pause;
-  }
-  if (const RequestId last = groups_[group].forwarded;
-      refuses_to_lead<ProposeReply>(message.body, last) ||
-      refuses_to_lead<ReadReply>(message.body, last)) {
-    groups_[group].was_refused = true;
-    groups_[group].paces[{"request", message.from}].not_before =
-        now() + world_.profile().group.timing.heartbeat;
-  }
   const char* const name = name_of(message.body);
   answers_.emplace();
   deliver();
@@ -265,7 +159,6 @@ void Conduct::turn_ended() {
     if (group.leader != (replica->failure() ? NodeId{} : replica->core().leader_at_hand())) {
       require(false, id, "A12", "has told its program of another leader than it knows");
     }
-    if (!replica->core().lacks_machine()) group.healing_pause = {};
     const bool was_asleep = std::exchange(group.is_asleep, replica->is_asleep());
     if (group.is_asleep && !was_asleep) check_sleep(id, *replica);
   }

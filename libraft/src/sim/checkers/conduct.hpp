@@ -7,7 +7,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 
 #include "replica/host/host.hpp"
 
@@ -20,12 +19,8 @@ class Conduct {
  public:
   Conduct(World& world, Node& node) : world_(world), node_(node) {}
 
-  /// V29: what is repeated keeps its pace.
-  void connected(NodeId peer);
+  /// D5: a failed replica takes no part.
   void sends(GroupId group, const ServiceMessage& message);
-  void asks(GroupId group, const std::string& address, const std::optional<ServiceBody>& request);
-  void is_answered(GroupId group, const std::optional<ServiceBody>& request,
-                   const Result<Introduction>& answer);
   /// V30: `deliver` gives the message to the host, which must answer what needs no waiting.
   void gets(GroupId group, const ServiceMessage& message, const std::function<void()>& deliver);
   void restarts(GroupId group, const std::function<void()>& start);
@@ -40,24 +35,12 @@ class Conduct {
   void group_closed(GroupId group);
 
  private:
-  /// One kind of message to one peer.
-  struct Pace {
-    Instant not_before{};
-    int early = 0;  ///< In a row. A new occasion explains one.
-  };
   struct Group {
-    std::map<std::pair<std::string, NodeId>, Pace> paces;
-    std::string referred_to;  ///< The leader's address, as a member has told it to this joiner.
-    NodeId source;            ///< Of healing: it was asked, and has not refused since.
-    Duration healing_pause{0};
-    RequestId forwarded;  ///< The last request.
-    bool was_refused = false;
     NodeId leader;
     bool is_asleep = false;
   };
 
   void require(bool is_so, GroupId group, const char* invariant, const std::string& what);
-  void keeps_pace(GroupId group, const char* kind, NodeId peer, Duration pause);
   void check_sleep(GroupId group, const replica::Replica& replica);
   void check_peers();
   Instant now() const;

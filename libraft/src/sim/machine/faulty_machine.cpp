@@ -157,8 +157,6 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
   Index durable_index() const override { return inner_.durable_index(); }
   std::optional<Error> damage() const override { return inner_.damage(); }
   bool has_prior_state() const override { return inner_.has_prior_state(); }
-
- private:
 };
 
 FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, GroupId group)
@@ -217,26 +215,11 @@ Result<void> FaultyMachine::error_if_due(MachineCall call) {
   return {};
 }
 
-/// V29: an attempt that may fill the disk is repeated after a pause.
-/// Another snapshot or further entries are tried at once.
-void FaultyMachine::check_pause(MachineCall call) {
-  constexpr int early_max = 3;
-  const GroupLife* const life = node_.process->group(group_);
-  const std::uint64_t news = reached_.value + (life != nullptr ? life->offers() : 0);
-  if (!is_blocked_ || call != retry_.call || news != retry_.news) retry_ = {call, news};
-  const Instant now = node_.clock.at(world_.now());
-  retry_.early = now < retry_.not_before ? retry_.early + 1 : 0;
-  retry_.not_before = now + std::chrono::milliseconds(call == MachineCall::commit ? 200 : 1000);
-  if (retry_.early <= early_max) return;
-  world_.violated(group_, "V29", node_name(node_.id) + " repeats too soon: " + name_of_call(call));
-}
-
 /// For the calls that write. The store is on the node's disk, and may also have a quota of its own.
 Result<void> FaultyMachine::refusal(MachineCall call) {
   if (Result<void> failed = error_if_due(call); !failed) return failed;
   const bool is_disk_full =
       world_.profile().has(Fault::machine_full) && node_.disk->faults().free_bytes() == 0;
-  check_pause(call);
   is_blocked_ = is_disk_full || world_.now() < node_.machine_faults.full_until;
   if (!is_blocked_) return {};
   world_.effects().hit(Fault::machine_full);

@@ -50,7 +50,6 @@ class FaultyMachine {
   bool is_due(MachineCall call);
   void throw_if_due(MachineCall call);
   Result<void> error_if_due(MachineCall call);
-  void check_pause(MachineCall call);
   Result<void> refusal(MachineCall call);
   std::unique_ptr<SnapshotReader> captured(std::unique_ptr<SnapshotReader> reader);
 
@@ -60,13 +59,6 @@ class FaultyMachine {
   std::unique_ptr<StateMachine> port_;
   State state_ = State::whole;
   bool is_blocked_ = false;
-  struct Retry {
-    MachineCall call = MachineCall::count_;
-    std::uint64_t news = 0;  ///< Grows with each entry and each offer.
-    Instant not_before{};
-    int early = 0;  ///< In a row.
-  };
-  Retry retry_{};
   std::uint64_t calls_ = 0;
   Index reached_;              ///< By the last apply, commit or restore.
   LogTime time_;               ///< Of the last apply.

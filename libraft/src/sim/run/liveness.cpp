@@ -6,11 +6,10 @@
 
 #include "core/quorum.hpp"
 #include "replica/lifecycle/machine_state.hpp"
-#include "sim/drills/drills.hpp"
+
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
-#include "sim/trials.hpp"
 
 namespace raft::sim {
 namespace {
@@ -34,8 +33,6 @@ constexpr Duration catching_up = seconds(30);
 constexpr int snapshot_pauses = 64;
 /// The latencies of disks, network and workers that one command needs, summed up.
 constexpr Duration some_steps = milliseconds(500);
-/// The longest time between two ticks of a node, plus the delay of a late turn.
-constexpr Duration two_ticks = milliseconds(62);
 
 constexpr std::uint64_t idle_steps_per_node_and_second_max = 1500;
 /// In seconds.
@@ -101,28 +98,17 @@ void Liveness::judge() {
   for (Clients& clients : clients_) clients.read_everywhere();
   stays_calm();
   has_answered();
-  if (profile.hands_over) hands_over();
-  if (profile.isolates_one) isolates_one();
-  if (profile.cuts_leader) cuts_leader();
-  if (profile.stalls_disks) stalls_disks();
-  if (profile.fills_leader) fills_leader();
   idles();
   if (profile.takes_snapshots) takes_snapshots();
 }
 
-void Liveness::drills_and_trial() {
-  if (has_failed()) return;
-  if (!core_.empty()) {
+bool Liveness::reunites() {
+  if (!has_failed() && !core_.empty()) {
     bring_back_all();
     elects();
     converges();
   }
-  Inquiries& inquiries = clients_.front().inquiries();
-  Drill drill(world_, operator_, inquiries);
-  if (!has_failed()) drills::run_some(drill);
-  if (has_failed()) return;
-  world_.profile().has_trial ? Trials(world_, operator_, inquiries).run_one()
-                             : drills::contradicts(drill);
+  return !has_failed();
 }
 
 // --- H2, H5 ---
@@ -239,12 +225,16 @@ void Liveness::strike(NodeId id) {
   const std::uint64_t drawn = random_.between(0, static_cast<std::uint64_t>(Absence::count_));
   Absence absence = static_cast<Absence>(drawn);
   if (absence > Absence::cut && !(options.pre_vote && options.check_quorum)) absence = Absence::cut;
+  constexpr Fault faults[] = {Fault::crash, Fault::partition, Fault::one_way, Fault::one_way,
+                              Fault::stalled_disk};
+  if (!world_.profile().allowed.contains(faults[static_cast<std::size_t>(absence)]))
+    absence = Absence::dead;
   if (!world_.is_up(id)) return;
   if (!world_.works(id) || !is_fit(id)) absence = Absence::dead;
   world_.trace().event(id, "is abandoned", {static_cast<std::uint64_t>(absence)});
   switch (absence) {
     case Absence::cut:
-      return cut_off(id);
+      return world_.cut_off(id);
     case Absence::deaf:
     case Absence::mute:
       for (const NodeId other : world_.ids()) {
@@ -260,14 +250,6 @@ void Liveness::strike(NodeId id) {
       return;
     default:
       return world_.crash(id);
-  }
-}
-
-void Liveness::cut_off(NodeId id) {
-  for (const NodeId other : world_.ids()) {
-    if (other == id) continue;
-    world_.network().block(id, other);
-    world_.network().block(other, id);
   }
 }
 
@@ -475,153 +457,6 @@ void Liveness::has_answered() {
   require(has_failed() || waiting.empty(), "V3", "never answered: " + waiting);
 }
 
-// --- V6, V7, V8 ---
-
-bool Liveness::is_spare(NodeId id) const {
-  const std::vector<NodeId> ids = judged();
-  std::set<NodeId> others(ids.begin(), ids.end());
-  return others.erase(id) > 0 && is_quorum(others);
-}
-
-bool Liveness::leads_on(NodeId leader, Term term) const {
-  const replica::Replica* led = std::as_const(world_).replica(leader);
-  return led != nullptr && led->core().is_leader() && led->core().term() == term;
-}
-
-NodeId Liveness::follower() {
-  const NodeId leader = world_.leader();
-  const std::vector<NodeId> ids = judged();
-  std::vector<NodeId> spare;
-  for (const NodeId id : ids) {
-    const bool is_voter = world_.checkers().membership().membership->is_voter(id);
-    if (id != leader && is_voter && is_spare(id)) spare.push_back(id);
-  }
-  if (spare.empty()) return {};
-  return spare[random_.between(0, spare.size())];
-}
-
-void Liveness::hands_over() {
-  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
-  const NodeId target = leader ? follower() : NodeId{};
-  if (!target) return;
-  const auto has_ended = std::make_shared<bool>(false);
-  const std::uint64_t call = calls_.begin(leader, "transfer");
-  world_.on_node(leader, Duration{0}, [this, leader, target, call, has_ended] {
-    world_.replica(leader)->transfer_leadership(
-        target, [this, call, has_ended](const Result<void>& result) {
-          *has_ended = true;
-          if (calls_.answered(call) && result) world_.effects().hit(Fault::transfer);
-        });
-  });
-  const bool ends = world_.run_until([&] { return *has_ended; }, 2 * timeout_ + two_ticks);
-  require(has_failed() || ends, "V6", "a transfer neither succeeds nor is given up");
-  if (has_failed()) return;
-  require(writes_something(10 * timeout_ + some_steps), "V6",
-          "nothing is accepted after a transfer");
-  converges();
-}
-
-// The node is isolated in one of four ways: its messages are lost, it receives none, it is cut off
-// from the leader alone, or it reaches one node only. Nodes that hear the leader refuse their
-// pre-votes (thesis 4.2.3, 9.6).
-void Liveness::isolates_one() {
-  const GroupOptions& options = world_.profile().group;
-  if (has_failed() || !options.pre_vote || !options.check_quorum) return;
-  const NodeId leader = world_.leader();
-  const NodeId victim = leader ? follower() : NodeId{};
-  if (!victim) return;
-  const Term term = world_.replica(leader)->core().term();
-  const std::uint64_t way = random_.between(0, 5);
-  const std::vector<NodeId> ids = judged();
-  const NodeId only = ids[random_.between(0, ids.size())];
-  for (const NodeId other : ids) {
-    if (other == victim || (way == 3 && other != leader) || (way == 4 && other == only)) continue;
-    if (way != 1) world_.network().block(victim, other);
-    if (way != 2) world_.network().block(other, victim);
-  }
-  world_.trace().event(victim, "is isolated", {way});
-  world_.run_for(4 * timeout_);
-  for (const NodeId other : ids) {
-    if (other != victim) world_.network().heal(victim, other);
-  }
-  world_.run_for(4 * timeout_);
-  if (has_failed()) return;
-  require(leads_on(leader, term), "V7",
-          "node " + to_string(victim) + " was cut off and has unseated the leader");
-  converges();
-}
-
-// A leader that is cut off steps down once the last answer is an election timeout old. It must not
-// carry out requests that it gets afterwards.
-void Liveness::cuts_leader() {
-  if (has_failed() || !world_.profile().group.check_quorum) return;
-  const NodeId leader = world_.leader();
-  const std::vector<NodeId> ids = judged();
-  if (!is_spare(leader)) return;
-  const Term term = world_.replica(leader)->core().term();
-  cut_off(leader);
-  world_.trace().event(leader, "is cut off");
-  world_.run_for(2 * timeout_ + two_ticks);
-  if (has_failed()) return;
-  const replica::Replica* cut = std::as_const(world_).replica(leader);
-  require(cut == nullptr || !cut->core().is_leader(), "V8",
-          "a leader that reaches nobody leads on");
-  const auto is_accepted = std::make_shared<bool>(false);
-  if (!has_failed() && cut != nullptr) clients_.front().write_on(leader, is_accepted);
-  const auto has_another = [&] { return has_leader() && world_.checkers().newest_term() > term; };
-  const bool is_replaced = world_.run_until(has_another, 20 * timeout_ + some_steps);
-  require(has_failed() || is_replaced, "V1", "a leader that is cut off is not replaced");
-  require(!*is_accepted, "V8", "a leader that reaches nobody accepts a write");
-  for (const NodeId other : ids) {
-    if (other != leader) world_.network().heal(leader, other);
-  }
-  converges();
-  has_answered();
-}
-
-// --- V11, V12 ---
-
-// All disks stall together, as one that the nodes share would. The leader's is the first and the
-// last, so that the others seem quick before and after. Snapshots are written meanwhile.
-void Liveness::stalls_disks() {
-  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
-  if (!leader) return;
-  const Term term = world_.replica(leader)->core().term();
-  const Duration end = world_.now() + 3 * timeout_;
-  const auto stall = [&](NodeId id, Duration until) {
-    world_.node(id).disk_weather->stalled_until = until;
-    operator_.take_snapshot(id);
-  };
-  stall(leader, end);
-  clients_.front().write_on(leader, nullptr);
-  world_.run_for(milliseconds(random_.between(0, 20)));
-  for (const NodeId id : judged()) {
-    if (id != leader) stall(id, end - timeout_ / 4);
-  }
-  world_.trace().event(leader, "waits for its disk, as all do");
-  world_.run_for(4 * timeout_ + some_steps);
-  if (has_failed()) return;
-  require(leads_on(leader, term), "V11",
-          "the disks of all stood still, and that has unseated the leader");
-  converges();
-}
-
-// The leader's disk is nearly full, and a majority has space.
-void Liveness::fills_leader() {
-  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
-  if (!is_spare(leader)) return;
-  if (world_.node(leader).disk_weather->is_shared) return;
-  world_.node(leader).disk_weather->is_full = true;
-  world_.trace().event(leader, "runs out of space");
-  require(writes_something(10 * timeout_ + some_steps), "V12",
-          "nothing is accepted although a majority has space");
-  const auto has_another = [&] { return has_leader() && world_.leader() != leader; };
-  const bool is_replaced = world_.run_until(has_another, seconds(4) + 20 * timeout_);
-  require(has_failed() || is_replaced, "V12", "a leader without space leads on");
-  world_.node(leader).disk_weather->is_full = false;
-  converges();
-}
-
 // --- V9 ---
 
 std::uint64_t Liveness::news() const {
@@ -663,6 +498,41 @@ void Liveness::takes_snapshots() {
   for (const NodeId id : judged()) operator_.take_snapshot(id);
   has_answered();
   for (const NodeId id : judged()) world_.check_files(id);
+}
+
+// --- D13 ---
+
+// All clocks jump together, as if the cluster had been idle. The log's time follows the leader's.
+void Liveness::lets_hours_pass() {
+  using std::chrono::hours;
+  using std::chrono::minutes;
+  const NodeId leader = has_failed() ? NodeId{} : world_.leader();
+  if (!leader) return;
+  Inquiries& inquiries = clients_.front().inquiries();
+  world_.happened(leader, "hours pass");
+  const Term term = world_.checkers().newest_term();
+  std::uint64_t sequence = 0;
+  for (const minutes silence : {minutes(0), minutes(59), minutes(59), minutes(61)}) {
+    for (const NodeId id : world_.ids()) world_.jump_clock(id, silence);
+    world_.run_for(2 * timeout_);
+    Command command = inquiries.fresh_command();
+    command.client = "idler";
+    command.sequence = ++sequence;
+    const auto told = std::make_shared<std::optional<Result<Applied>>>();
+    inquiries.propose(leader, {command}, [told](const Result<Applied>& result) { *told = result; });
+    world_.run_until([&] { return told->has_value(); }, seconds(4));
+    const Result<Applied> answer = told->value_or(Errc::unknown_outcome);
+    const bool has_expired = !answer && answer.code() == Errc::session_expired;
+    // A new leader continues from the time of the last entry.
+    if (world_.checkers().newest_term() != term || (!answer && !has_expired)) return;
+    require(has_expired == (silence > hours(1)), "D13",
+            std::string("a session ") + (has_expired ? "has expired" : "lives on") + " after " +
+                std::to_string(silence.count()) + " minutes");
+    require(has_expired != world_.executed_at(command.bytes, {}).has_value(), "D13",
+            "a command of an expired session is executed");
+  }
+  world_.effects().hit(Fault::idle_hours);
+  commits();
 }
 
 }  // namespace raft::sim

@@ -1,4 +1,4 @@
-// Checks what a cluster must do once the faults have stopped (V1 to V12), each within its bound.
+// Checks what a cluster must do once the faults have stopped (V1 to V5, V9), each within its bound.
 #pragma once
 
 #include <cstdint>
@@ -33,8 +33,8 @@ class Liveness {
 
   /// Stops the faults and runs all checks in order. Ends at the first violation.
   void judge();
-  /// After judge(): brings all nodes back, and runs drills and one trial.
-  void drills_and_trial();
+  /// After judge(): brings all nodes back. Returns whether the run goes on.
+  bool reunites();
   /// The run has ended early, and its cluster need not work.
   bool is_given_up() const { return is_given_up_; }
   bool was_core_alone() const { return was_core_alone_; }
@@ -48,13 +48,9 @@ class Liveness {
   void stays_calm();    ///< V1: no further term.
   void has_answered();  ///< V3: no call is left unanswered.
 
-  void hands_over();       ///< V6: a transfer ends, and writes go on.
-  void isolates_one();     ///< V7: an isolated node unseats no leader.
-  void cuts_leader();      ///< V8: a leader without a majority steps down and accepts nothing.
-  void stalls_disks();     ///< V11: disks that stall together unseat no leader.
-  void fills_leader();     ///< V12: a leader with a full disk is replaced, and writes go on.
   void idles();            ///< V9: an idle cluster sends heartbeats only.
   void takes_snapshots();  ///< D8: all nodes write equal snapshots.
+  void lets_hours_pass();  ///< D13: a session lasts an hour, and no longer.
 
  private:
   template <class Condition>
@@ -65,7 +61,6 @@ class Liveness {
   std::vector<Membership> memberships() const;
   bool is_quorum(const std::set<NodeId>& nodes) const;
   void strike(NodeId id);
-  void cut_off(NodeId id);
   void settle();
   void bring_up();
   void bring_back_all();
@@ -75,11 +70,6 @@ class Liveness {
   std::string what_is_open() const;
   /// The judged nodes: all, or the core's present members.
   std::vector<NodeId> judged() const;
-  /// A judged follower without which the others have a majority; 0: none.
-  NodeId follower();
-  /// Whether the others have a majority without it.
-  bool is_spare(NodeId id) const;
-  bool leads_on(NodeId leader, Term term) const;
   std::uint64_t news() const;
   void require(bool is_so, const char* invariant, const std::string& what);
   bool has_failed() const { return is_given_up_ || world_.checkers().violation(); }

@@ -58,17 +58,11 @@ void draw_end(Profile& profile) {
   profile.only_core_recovers = dice.chance(40);
   profile.core_restarts = dice.chance(30);
   if (dice.chance(6)) profile.calm = 50;
-  profile.hands_over = dice.chance(20);
-  profile.isolates_one = dice.chance(25);
-  profile.cuts_leader = dice.chance(20);
   profile.takes_snapshots = dice.chance(30);
-  profile.stalls_disks = dice.chance(20);
-  profile.fills_leader = dice.chance(15);
-  profile.has_trial = dice.chance(80);
-  if (!profile.has(Fault::priorities)) return;
-  // A preferred leader would take its place again in the middle of these checks.
-  profile.only_core_recovers = profile.hands_over = profile.cuts_leader = false;
-  profile.fills_leader = false;
+  profile.lets_hours_pass = dice.chance(25) && profile.has(Fault::idle_hours);
+  // A preferred leader would be among the nodes that stay away.
+  if (profile.has(Fault::priorities) || !profile.allowed.contains(Fault::crash))
+    profile.only_core_recovers = false;
 }
 
 void draw_integrity(Dice& dice, Profile& profile) {

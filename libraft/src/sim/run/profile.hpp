@@ -15,7 +15,7 @@ struct Profile {
   std::uint64_t groups = 1;
   std::uint64_t operations = 500;
   std::set<Fault> faults;   ///< Drawn for this run.
-  std::set<Fault> allowed;  ///< For all runs; a trial may use any of these.
+  std::set<Fault> allowed;  ///< For all runs; those after the recovery may be any of these.
 
   GroupOptions group;
   bool is_durable = false;
@@ -45,13 +45,8 @@ struct Profile {
   bool only_core_recovers = false;  ///< A majority comes back, the others stay faulty.
   bool core_restarts = false;       ///< The core loses its power once more.
   int calm = 8;                     ///< For so many election timeouts there may be no new term.
-  bool hands_over = false;          ///< A transfer is asked for.
-  bool isolates_one = false;        ///< A follower is cut off for a while.
-  bool cuts_leader = false;
-  bool stalls_disks = false;     ///< All disks stall at once.
-  bool fills_leader = false;     ///< Its disk.
-  bool takes_snapshots = false;  ///< Everywhere, to be compared.
-  bool has_trial = false;        ///< A lasting fault comes last.
+  bool takes_snapshots = false;     ///< Everywhere, to be compared.
+  bool lets_hours_pass = false;
 
   bool has(Fault fault) const { return faults.contains(fault); }
   /// The second group has few requests, so that it sleeps during most faults.

@@ -37,14 +37,7 @@ Simulation::Simulation(const Profile& profile, const Options& options, const Sub
                        Comparison* comparison)
     : profile_(profile),
       picture_(options.timeline),
-      trace_(printer(options.trace)),
-      world_(profile, subject, trace_, effects_, comparison),
-      checkers_(world_.checkers()),
-      calls_(world_),
-      operator_(world_, calls_),
-      clients_(clients_of_all_groups(world_, calls_)),
-      nemesis_(world_, operator_, clients_),
-      liveness_({world_, operator_, clients_, calls_, nemesis_}) {
+      cluster_(profile, subject, printer(options.trace), comparison) {
   if (picture_ != nullptr) world_.timeline = &timeline_;
 }
 
@@ -67,10 +60,8 @@ Trace::Sink Simulation::printer(std::ostream* out) {
   };
 }
 
-Summary Simulation::run(const Schedule& schedule) {
-  run_phases(schedule);
-  if (const auto& found = world_.examiner().finding())
-    checkers_.violated(found->invariant, found->what);
+Summary Simulation::run(const Schedule& schedule, const Epilogue& epilogue) {
+  run_phases(schedule, epilogue);
   if (picture_ != nullptr) draw_picture();
   return summary();
 }
@@ -87,19 +78,20 @@ void Simulation::draw_picture() const {
   timeline_.draw(*picture_, {title, shown, world_.now(), checkers_.violation()});
 }
 
-void Simulation::run_phases(const Schedule& schedule) {
+void Simulation::run_phases(const Schedule& schedule, const Epilogue& epilogue) {
   if (!found()) return;
   safety_phase(schedule);
   if (checkers_.violation()) return;
   world_.mark({}, "the faults stop");
   const bool must_recover = !profile_.is_over_limit && !is_beyond_repair(world_);
   if (must_recover) {
-    liveness_.judge();
+    cluster_.liveness.judge();
     // So that a violation is reported near its cause.
     if (!checkers_.violation()) check_history();
-    liveness_.drills_and_trial();
+    if (cluster_.liveness.reunites() && epilogue) epilogue(cluster_);
+    if (profile_.lets_hours_pass) cluster_.liveness.lets_hours_pass();
   }
-  if (!must_recover || liveness_.is_given_up()) halt();
+  if (!must_recover || cluster_.liveness.is_given_up()) halt();
   if (checkers_.violation()) return;
   check_end();
 }
@@ -109,21 +101,21 @@ void Simulation::require(bool is_so, const char* invariant, const std::string& w
 }
 
 bool Simulation::found() {
-  const bool is_up = operator_.set_up();
+  const bool is_up = cluster_.its_operator.set_up();
   require(is_up, "V1", "the cluster does not come up");
   return is_up;
 }
 
 void Simulation::safety_phase(const Schedule& schedule) {
   for (const GroupId group : world_.groups()) {
-    const std::uint64_t share = clients_.size() * (Profile::is_quiet(group) ? 10 : 1);
-    clients_[group.value].start(profile_.operations / share);
+    const std::uint64_t share = cluster_.clients.size() * (Profile::is_quiet(group) ? 10 : 1);
+    cluster_.clients[group.value].start(profile_.operations / share);
   }
-  nemesis_.follow(schedule);
+  cluster_.nemesis.follow(schedule);
   const Duration end = schedule.empty() ? Duration{0} : schedule.back().at;
   const Duration begun = world_.now();
   const auto are_done = [this] {
-    return std::all_of(clients_.begin(), clients_.end(),
+    return std::all_of(cluster_.clients.begin(), cluster_.clients.end(),
                        [](const Clients& clients) { return clients.are_done(); });
   };
   const Duration patience = std::max<Duration>(profile_.length() + seconds(1), seconds(8));
@@ -132,26 +124,26 @@ void Simulation::safety_phase(const Schedule& schedule) {
   while (!checkers_.violation() && (world_.now() - begun < end || !are_done())) {
     world_.run_for(milliseconds(700));
     if (checkers_.violation()) return;
-    const std::string waiting = calls_.overdue();
+    const std::string waiting = cluster_.calls.overdue();
     require(waiting.empty(), "V3", "not answered in time: " + waiting);
-    const std::size_t operations = clients_.front().history().operations().size();
+    const std::size_t operations = cluster_.clients.front().history().operations().size();
     if (operations >= checked + operations_per_check) {
       checked = operations;
       check_history();
     }
-    operator_.tend();
+    cluster_.its_operator.tend();
     // Time without faults finds little, so clients that were held up do not finish.
     if (!schedule.empty() && world_.now() - begun > patience) break;
     if (world_.now() - begun > profile_.length() + seconds(60)) break;
   }
-  for (Clients& clients : clients_) clients.stop();
+  for (Clients& clients : cluster_.clients) clients.stop();
 }
 
 /// Ends a run that has lost too much to recover. Callers must get an answer all the same.
 void Simulation::halt() {
-  nemesis_.stop();
+  cluster_.nemesis.stop();
   world_.run_for(seconds(8));
-  const std::string waiting = calls_.overdue();
+  const std::string waiting = cluster_.calls.overdue();
   require(waiting.empty(), "V3", "never answered: " + waiting);
 }
 
@@ -167,7 +159,7 @@ void Simulation::check_end() {
 }
 
 void Simulation::check_history() {
-  for (const Clients& clients : clients_) check_history(clients.history());
+  for (const Clients& clients : cluster_.clients) check_history(clients.history());
 }
 
 void Simulation::check_history(const History& history) {
@@ -184,7 +176,7 @@ Summary Simulation::summary() const {
   summary.seeds = 1;
   summary.steps = world_.steps();
   summary.simulated = world_.now();
-  for (const Clients& clients : clients_) {
+  for (const Clients& clients : cluster_.clients) {
     const Clients::Counts& counts = clients.counts();
     summary.operations_done += counts.done;
     summary.operations_refused += counts.refused;
@@ -193,22 +185,23 @@ Summary Simulation::summary() const {
   }
   const World::Totals totals = world_.totals();
   summary.lease_reads = totals.lease_reads;
-  const bool is_askew = effects_.of(Fault::drift) > 0 || effects_.of(Fault::pause) > 0;
+  const bool is_askew =
+      cluster_.effects.of(Fault::drift) > 0 || cluster_.effects.of(Fault::pause) > 0;
   summary.lease_reads_askew = is_askew ? totals.lease_reads : 0;
   summary.histories_unknown = histories_unknown_;
-  summary.cores_alone = liveness_.was_core_alone() ? 1 : 0;
+  summary.cores_alone = cluster_.liveness.was_core_alone() ? 1 : 0;
   summary.elections = totals.elections;
   summary.snapshots_installed = totals.snapshots_installed;
   summary.stores_set_back = totals.stores_set_back;
-  summary.membership_changes = operator_.changes_done();
+  summary.membership_changes = cluster_.its_operator.changes_done();
   for (const Fault fault : Options::every_fault()) {
-    if (effects_.of(fault) > 0) summary.hits[fault] = effects_.of(fault);
+    if (cluster_.effects.of(fault) > 0) summary.hits[fault] = cluster_.effects.of(fault);
   }
-  for (const std::string& situation : effects_.reached()) summary.reached[situation] = 1;
+  for (const std::string& situation : cluster_.effects.reached()) summary.reached[situation] = 1;
   if (const auto& violation = checkers_.violation()) {
     summary.violations.push_back({profile_.seed, violation->invariant, violation->what});
   }
-  summary.trace_hash = trace_.hash();
+  summary.trace_hash = cluster_.trace.hash();
   return summary;
 }
 

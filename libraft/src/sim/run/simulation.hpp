@@ -1,32 +1,27 @@
 // One run: founds a cluster, injects faults, stops them, and judges the result.
 #pragma once
 
-#include <deque>
+#include <string_view>
 
 #include <libraft/sim.hpp>
-#include "sim/checkers/checkers.hpp"
-#include "sim/clients/calls.hpp"
-#include "sim/clients/clients.hpp"
-#include "sim/clients/operator.hpp"
 #include "sim/faults/action.hpp"
-#include "sim/faults/nemesis.hpp"
-#include "sim/run/liveness.hpp"
-#include "sim/run/profile.hpp"
-#include "sim/world/effects.hpp"
-#include "sim/world/trace.hpp"
-#include "sim/world/world.hpp"
+#include "sim/run/cluster.hpp"
 
 namespace raft::sim {
+
+/// As the public replay().
+Result<Summary> replay(std::string_view script, const Options& options, const Subject& subject,
+                       const Epilogue& epilogue);
 
 class Simulation {
  public:
   Simulation(const Profile& profile, const Options& options, const Subject& subject,
              Comparison* comparison = nullptr);
 
-  Summary run(const Schedule& schedule);
+  Summary run(const Schedule& schedule, const Epilogue& epilogue = {});
 
  private:
-  void run_phases(const Schedule& schedule);
+  void run_phases(const Schedule& schedule, const Epilogue& epilogue);
   bool found();
   void safety_phase(const Schedule& schedule);
   void halt();
@@ -41,15 +36,9 @@ class Simulation {
   const Profile profile_;
   std::ostream* const picture_;
   Timeline timeline_;
-  Trace trace_;
-  Effects effects_;
-  World world_;
-  Checkers& checkers_;
-  Calls calls_;
-  Operator operator_;
-  std::deque<Clients> clients_;  ///< Of each group.
-  Nemesis nemesis_;
-  Liveness liveness_;
+  Cluster cluster_;
+  World& world_ = cluster_.world;
+  Checkers& checkers_ = world_.checkers();
   std::uint64_t histories_unknown_ = 0;
 };
 

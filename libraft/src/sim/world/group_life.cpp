@@ -75,43 +75,22 @@ void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void(
   struct Job {
     util::UniqueFunction<void()> function;
     bool has_called_machine = false;
-    bool has_ended_transfer = false;
   };
   const auto shared = std::make_shared<Job>(Job{std::move(job)});
   auto counted = [shared, done = std::move(done)]() mutable { done(); };
   worker_.run(
       [this, shared] {
         const std::uint64_t calls = faulty_.calls();
-        const TransferEnd end = transfer_end_;
         shared->function();
-        shared->has_ended_transfer = transfer_end_ != end;
         shared->has_called_machine = faulty_.calls() != calls;
       },
       [this, shared, finish = util::UniqueFunction<void()>(std::move(counted))]() mutable {
         const MachineFaults& faults = node_.machine_faults;
-        if (shared->has_ended_transfer) return hold_until_offer(std::move(finish));
         if (!shared->has_called_machine) return finish();
         if (world_.now() >= faults.slow_until) return finish_job(std::move(finish));
         world_.effects().hit(Fault::machine_hang);
         world_.on_node(node_.id, faults.lag, std::move(finish));
       });
-}
-
-// The leader repeats its offer on a new connection.
-void GroupLife::hold_until_offer(util::UniqueFunction<void()> done) {
-  held_ = std::move(done);
-  world_.network().reset(node_.id, replica()->core().leader());
-  later(std::chrono::seconds(1), [this] {
-    if (held_) std::exchange(held_, {})();
-  });
-}
-
-void GroupLife::has_got(const Message& message) {
-  checkers_.after_receive(view(), message);
-  if (!held_ || !std::holds_alternative<SnapshotOffer>(message.body)) return;
-  world_.effects().reach("offer as its transfer ends");
-  transfer_end_ = TransferEnd::released;
-  std::exchange(held_, {})();
 }
 
 void GroupLife::finish_job(util::UniqueFunction<void()> done) {
@@ -272,13 +251,6 @@ void GroupLife::check_turn_ended() {
   const core::Core& core = replica()->core();
   if (core.has_ready()) {
     world_.violated(id_, "V25", node_name(node_.id) + " has work left, and asks for no turn");
-  }
-  world_.examiner().look_at(core, world_.now());
-  if (transfer_end_ != TransferEnd::released) return;
-  transfer_end_ = TransferEnd::prompt;
-  if (offered_.back().meta.last.index <= core.commit() &&
-      replica()->status().receiving_bytes_total > 0) {
-    world_.violated(id_, "P7", node_name(node_.id) + " fetches the snapshot that it restores");
   }
 }
 
@@ -470,7 +442,6 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
     return checkers_.violated(
         "P6", "node " + to_string(node_.id) + " has received what no leader offered: " + from);
   }
-  if (transfer_end_ == TransferEnd::to_be_held) transfer_end_ = TransferEnd::held;
   const Bytes& content = *node_.disk->files().look_at(to);
   checkers_.received(node_.id, *offer, content.size(), util::crc32c(content));
 }

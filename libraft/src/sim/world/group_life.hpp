@@ -61,8 +61,6 @@ class GroupLife final : private replica::Worker {
   /// Pending ones, which are exempt from Limits::pending_reads_max.
   std::size_t stale_reads = 0;
 
-  /// P7: the next snapshot that it receives is complete in the turn in which it is offered again.
-  void delay_end_of_transfer() { transfer_end_ = TransferEnd::to_be_held; }
   /// Runs a function on the node's loop, unless the group has stopped by then.
   void later(Duration delay, Events::Function function);
   void cancel_later(Duration delay, std::uint64_t ticket);
@@ -88,11 +86,9 @@ class GroupLife final : private replica::Worker {
   void sends(const ServiceMessage& message);
   void gets(const Message& message);
   void gets(const ServiceMessage& message);
-  void has_got(const Message& message);
+  void has_got(const Message& message) { checkers_.after_receive(view(), message); }
 
  private:
-  enum class TransferEnd : std::uint8_t { prompt, to_be_held, held, released };
-
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
   Checkers::View view() const;
   Store* user_store();
@@ -100,7 +96,6 @@ class GroupLife final : private replica::Worker {
   std::unique_ptr<StateMachine> open_machine();
   std::unique_ptr<StoredMachine> stored_machine();
   StateMachine& machine();
-  void hold_until_offer(util::UniqueFunction<void()> done);
   void finish_job(util::UniqueFunction<void()> done);
   Result<SnapshotMeta> take_backup(const std::vector<Member>& founders);
   void follow_phases();
@@ -131,9 +126,7 @@ class GroupLife final : private replica::Worker {
   replica::HostedGroup hosted_;
 
   std::vector<SnapshotInfo> offered_;  ///< By leaders, to this life.
-  TransferEnd transfer_end_ = TransferEnd::prompt;
-  util::UniqueFunction<void()> held_;
-  Index told_base_;  ///< Of the log, as the checkers know it.
+  Index told_base_;                    ///< Of the log, as the checkers know it.
   std::uint64_t ticks_ = 0;
   bool is_stopping_ = false;
   bool has_offered_ = false;

@@ -46,7 +46,6 @@ class Process::WatchedHost final : public replica::Host {
       const bool has_led = group->replica() && group->replica()->core().leader() == peer;
       if (is_new_life && has_led) led.push_back(id);
     }
-    process_.conduct_.connected(peer);
     Host::connected(peer, hello);
     for (const GroupId id : led) {
       world_.effects().hit(Fault::quick_restart);
@@ -148,16 +147,6 @@ class Process::WatchedTransport final : public SimulatedTransport {
   void set_peers(const std::map<NodeId, std::string>& peers) override {
     process_.conduct_.sets_peers(peers);
     SimulatedTransport::set_peers(peers);
-  }
-  void introduce(const std::string& address, GroupId group, std::optional<ServiceBody> request,
-                 util::UniqueFunction<void(Result<Introduction>)> done) override {
-    process_.conduct_.asks(group, address, request);
-    auto answered = [this, group, request, run = process_.ended_runs_,
-                     done = std::move(done)](Result<Introduction> answer) mutable {
-      if (run == process_.ended_runs_) process_.conduct_.is_answered(group, request, answer);
-      done(std::move(answer));
-    };
-    SimulatedTransport::introduce(address, group, std::move(request), std::move(answered));
   }
 
  private:

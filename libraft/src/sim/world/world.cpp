@@ -334,6 +334,14 @@ void World::pause(NodeId id, Duration duration) {
   node.paused_until = std::max(node.paused_until, now() + duration);
 }
 
+void World::cut_off(NodeId id) {
+  for (const NodeId other : ids()) {
+    if (other == id) continue;
+    network_.block(id, other);
+    network_.block(other, id);
+  }
+}
+
 void World::jump_clock(NodeId id, Duration by) {
   Node& node = *nodes_.at(id);
   node.clock.jump(now(), by);

@@ -17,7 +17,7 @@
 #include "sim/network/network.hpp"
 #include "sim/report/timeline.hpp"
 #include "sim/run/profile.hpp"
-#include "sim/what_if/what_if.hpp"
+
 #include "sim/world/effects.hpp"
 #include "sim/world/events.hpp"
 #include "sim/world/node.hpp"
@@ -72,6 +72,8 @@ class World {
   /// The same once no request is pending, or after the grace period.
   void wind_down(NodeId id, Duration grace);
   void pause(NodeId id, Duration duration);
+  /// No packet passes between the node and the others, until the network heals.
+  void cut_off(NodeId id);
   void jump_clock(NodeId id, Duration by);
   /// Nodes that are down come back at other addresses; `swaps`: at each other's.
   void move(const std::vector<NodeId>& movers, bool swaps);
@@ -158,7 +160,6 @@ class World {
   bool has_copied_flaw(GroupId group) const { return judged_.at(group).has_copied_flaw; }
   core::Random& disk_random() { return disk_random_; }
   JobWeather& jobs() { return jobs_; }
-  what_if::Examiner& examiner() { return examiner_; }
 
  private:
   struct Copy {
@@ -208,7 +209,6 @@ class World {
 
   const std::shared_ptr<DiskWeather> shared_disk_ = std::make_shared<DiskWeather>();
   std::map<GroupId, Judged> judged_;
-  what_if::Examiner examiner_;
   std::map<NodeId, std::unique_ptr<Node>> nodes_;
   std::map<NodeId, Copy> copies_;
   std::vector<PhaseListener> phase_listeners_;

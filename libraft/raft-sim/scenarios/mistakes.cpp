@@ -6,12 +6,12 @@
 
 #include "protocol/limits.hpp"
 #include "replica/host/erasure.hpp"
-#include "sim/drills/drills.hpp"
-#include "sim/drills/outsider.hpp"
+#include "scenarios/outsider.hpp"
+#include "scenarios/scenarios.hpp"
 #include "storage/keys.hpp"
 #include "storage/snapshot_format.hpp"
 
-namespace raft::sim::drills {
+namespace raft::sim::scenarios {
 namespace {
 
 using std::chrono::hours;
@@ -31,55 +31,55 @@ Founding together(const std::vector<const Outsider*>& nodes) {
   return founding;
 }
 
-bool refuses(Drill& drill, const Result<void>& started, Errc error, const std::string& what) {
+bool refuses(Stage& stage, const Result<void>& started, Errc error, const std::string& what) {
   const std::string got = started ? "runs" : "says " + started.error().detail;
-  return drill.require(!started && started.code() == error && !started.error().detail.empty(), "O3",
+  return stage.require(!started && started.code() == error && !started.error().detail.empty(), "O3",
                        "a node with " + what + " " + got);
 }
 
-bool fails(Drill& drill, const Outsider& node, Errc error, const std::string& what) {
-  return drill.eventually("O3", seconds(4), [&] {
+bool fails(Stage& stage, const Outsider& node, Errc error, const std::string& what) {
+  return stage.eventually("O3", seconds(4), [&] {
     return node.failure() == error ? ""
                                    : "a node " + what + " does not fail with " + to_string(error);
   });
 }
 
-bool waits(Drill& drill, const Outsider& node, const std::string& words) {
-  return drill.eventually("O3", seconds(2), [&] {
+bool waits(Stage& stage, const Outsider& node, const std::string& words) {
+  return stage.eventually("O3", seconds(2), [&] {
     const Status status = node.status();
     const bool says_so = status.waiting_for.find(words) != std::string::npos;
     return says_so && !status.failure ? "" : "a node does not say that it waits for " + words;
   });
 }
 
-bool starts(Drill& drill, const Result<void>& started) {
-  return drill.require(started.has_value(), "O3",
+bool starts(Stage& stage, const Result<void>& started) {
+  return stage.require(started.has_value(), "O3",
                        "a right start is refused: " + (started ? "" : started.error().detail));
 }
 
-bool leads(Drill& drill, Outsider& node, const Founding& founding) {
-  return starts(drill, node.start(founding)) && drill.eventually("O3", seconds(4), [&] {
+bool leads(Stage& stage, Outsider& node, const Founding& founding) {
+  return starts(stage, node.start(founding)) && stage.eventually("O3", seconds(4), [&] {
     return node.leads() ? "" : "a founder does not come to lead";
   });
 }
 
 /// Leaves a node that is down, with a cluster of its own, a snapshot, and a log behind that.
-bool has_run(Drill& drill, Outsider& node) {
+bool has_run(Stage& stage, Outsider& node) {
   GroupOptions options;
   options.founding = alone();
   options.retention.trailing_entries = 0;
-  if (!starts(drill, node.start(options))) return false;
+  if (!starts(stage, node.start(options))) return false;
   const auto calls = [&](const std::function<void(replica::Replica&)>& call, Duration pause) {
     node.run([call](replica::Host&, replica::HostedGroup& group) { call(*group.replica()); });
-    drill.world.run_for(pause);
-    drill.world.run_until([&] { return node.leads(); }, seconds(2));
+    stage.world.run_for(pause);
+    stage.world.run_until([&] { return node.leads(); }, seconds(2));
   };
   const auto writes = [](replica::Replica& replica) {
     replica.propose({"client", 1, "command"}, replica::never, [](const Result<Applied>&) {});
   };
   calls(writes, milliseconds(20));
   calls([](replica::Replica& replica) { replica.take_snapshot([](const Result<void>&) {}); }, {});
-  const bool is_compacted = drill.eventually("O3", seconds(4), [&] {
+  const bool is_compacted = stage.eventually("O3", seconds(4), [&] {
     return node.status().first_index > Index{1} ? "" : "a founder does not compact its log";
   });
   for (int times = 0; times < 3; ++times) calls(writes, milliseconds(20));
@@ -89,29 +89,12 @@ bool has_run(Drill& drill, Outsider& node) {
 
 // --- options ---
 
-void gives_wrong_options(Drill& drill) {
+void gives_wrong_foundings(Stage& stage) {
   using Change = std::function<void(GroupOptions&)>;
   const auto lists = [](const std::vector<InitialMember>& members) -> Change {
     return [members](GroupOptions& to) { to.founding.initial_members = members; };
   };
   const Change changes[] = {
-      [](auto& to) { to.timing.tick = {}; },
-      [](auto& to) { to.timing.tick = 2 * to.timing.heartbeat; },
-      [](auto& to) { to.timing.election_timeout = 2 * to.timing.heartbeat; },
-      [](auto& to) { to.timing.election_timeout = hours(1); },
-      [](auto& to) { to.timing.snapshot_retry = {}; },
-      [](auto& to) { to.timing.snapshot_retry = 2 * to.timing.snapshot_patience; },
-      [](auto& to) { to.timing.snapshot_patience = hours(25); },
-      [](auto& to) { to.limits.inflight_appends_max = 0; },
-      [](auto& to) { to.limits.command_bytes_max = frame_bytes_max; },
-      [](auto& to) { std::tie(to.lease_reads, to.check_quorum) = std::pair(true, false); },
-      [](auto& to) { to.machine_version = 0; },
-      [](auto& to) {
-        to.hold_version = ClusterVersion{0, 0};
-      },
-      [](auto& to) { to.integrity.compare_every = -hours(1); },
-      [](auto& to) { to.integrity.compare_bytes_per_second = 0; },
-      [](auto& to) { to.attributes.resize(attributes_bytes_max + 1); },
       [](auto& to) { to.founding = {}; },
       [](auto& to) { to.founding.from_store = true; },
       [](auto& to) { to.founding = {.bootstrap = true, .backup = "file", .from_store = true}; },
@@ -123,12 +106,12 @@ void gives_wrong_options(Drill& drill) {
       lists({{first_id, "x"}, {first_id, "y"}}),
       lists(std::vector<InitialMember>(members_max + 1))};
   for (std::size_t at = 0; at < std::size(changes); ++at) {
-    Outsider node(drill.world, first_id);
+    Outsider node(stage.world, first_id);
     GroupOptions options;
     options.founding = alone();
     changes[at](options);
-    refuses(drill, node.start(options), Errc::invalid_argument,
-            "the wrong options number " + std::to_string(at));
+    refuses(stage, node.start(options), Errc::invalid_argument,
+            "the wrong founding number " + std::to_string(at));
   }
 }
 
@@ -141,21 +124,21 @@ struct Mishap {
 };
 
 /// Each mishap befalls the node as it is now, and none may cost it its data.
-void refuses_each(Drill& drill, Outsider& node, const std::vector<Mishap>& mishaps) {
+void refuses_each(Stage& stage, Outsider& node, const std::vector<Mishap>& mishaps) {
   const Disk::Backup disk = node.disk.backup();
   const std::optional<HollowStore> store = node.store;
   for (const Mishap& mishap : mishaps) {
     Founding founding;
     mishap.befall(node, founding);
-    refuses(drill, node.start(founding), mishap.error, mishap.what);
+    refuses(stage, node.start(founding), mishap.error, mishap.what);
     node.stop();
     node.id = first_id;
     node.disk.restore(disk);
     node.store = store;
   }
   const ClusterId cluster = node.cluster();
-  leads(drill, node, drill.chance(50) ? alone() : Founding{.cluster = cluster});
-  drill.require(node.cluster() == cluster, "O3", "a second bootstrap founds another cluster");
+  leads(stage, node, stage.chance(50) ? alone() : Founding{.cluster = cluster});
+  stage.require(node.cluster() == cluster, "O3", "a second bootstrap founds another cluster");
 }
 
 /// Changes the files of one folder.
@@ -167,13 +150,13 @@ auto edits(SimulatedFiles& (Disk::*folder)(), const std::function<void(Bytes&)>&
   };
 }
 
-void damages_directory(Drill& drill) {
-  Outsider node(drill.world, first_id);
-  if (!has_run(drill, node)) return;
+void damages_directory(Stage& stage) {
+  Outsider node(stage.world, first_id);
+  if (!has_run(stage, node)) return;
   const Disk::Backup old = node.disk.backup();
-  if (!leads(drill, node, {}) || !leads(drill, node, {})) return;
+  if (!leads(stage, node, {}) || !leads(stage, node, {})) return;
   node.stop();
-  const std::uint64_t draw = drill.random.next();
+  const std::uint64_t draw = stage.random.next();
   const auto flips = [draw](Bytes& file) { file[draw % file.size()] ^= 0x10; };
   const auto cuts = [draw](Bytes& file) { file.resize(draw % file.size()); };
   const auto loses = [](const Bytes& key) {
@@ -183,7 +166,7 @@ void damages_directory(Drill& drill) {
   const Bytes entry =
       std::prev(node.disk.engine().backup().lower_bound(storage::cluster_key()), 2)->first;
   refuses_each(
-      drill, node,
+      stage, node,
       {{"another id", Errc::id_taken, [](Outsider& of, auto&) { of.id = second_id; }},
        {"another cluster id", Errc::conflict,
         [](auto&, Founding& to) { to.cluster = other_cluster; }},
@@ -203,20 +186,20 @@ void damages_directory(Drill& drill) {
        {"a hole in its log", Errc::corrupt, loses(entry)}});
 }
 
-void mixes_up_stores(Drill& drill) {
-  Outsider node(drill.world, first_id);
-  Outsider other(drill.world, second_id);
+void mixes_up_stores(Stage& stage) {
+  Outsider node(stage.world, first_id);
+  Outsider other(stage.world, second_id);
   node.store = other.store = HollowStore{.has_prior_state = true};
-  refuses(drill, node.start(alone()), Errc::conflict, "a store that no log has written");
-  refuses(drill, node.start(Founding{.wait_to_be_added = true}), Errc::conflict,
+  refuses(stage, node.start(alone()), Errc::conflict, "a store that no log has written");
+  refuses(stage, node.start(Founding{.wait_to_be_added = true}), Errc::conflict,
           "a store that it would join with");
   node.store = other.store = HollowStore{};
-  if (!has_run(drill, node) || !has_run(drill, other)) return;
+  if (!has_run(stage, node) || !has_run(stage, other)) return;
   const HollowStore foreign = *other.store;
-  if (!leads(drill, other, {})) return;
+  if (!leads(stage, other, {})) return;
   other.stop();
   refuses_each(
-      drill, node,
+      stage, node,
       {{"another cluster's store", Errc::conflict,
         [&](Outsider& of, auto&) { of.store = foreign; }},
        {"a store ahead of its log", Errc::corrupt,
@@ -226,103 +209,103 @@ void mixes_up_stores(Drill& drill) {
         [](Outsider& of, auto&) { of.store->meta["strange"] = "x"; }},
        {"a store with damaged records", Errc::corrupt, [&](Outsider& of, auto&) {
           auto& meta = of.store->meta;
-          std::next(meta.begin(), static_cast<std::ptrdiff_t>(drill.random.between(0, meta.size())))
+          std::next(meta.begin(), static_cast<std::ptrdiff_t>(stage.random.between(0, meta.size())))
               ->second += "x";
         }}});
 
-  Outsider heir(drill.world, third_id);
+  Outsider heir(stage.world, third_id);
   heir.store = foreign;
-  refuses(drill, heir.start(alone()), Errc::corrupt, "a store and no log");
+  refuses(stage, heir.start(alone()), Errc::corrupt, "a store and no log");
   const Founding on_store{.bootstrap = true, .from_store = true};
   heir.store->is_damaged = true;
-  refuses(drill, heir.start(on_store), Errc::corrupt, "a damaged store to found on");
+  refuses(stage, heir.start(on_store), Errc::corrupt, "a damaged store to found on");
   heir.store = foreign;
-  if (!leads(drill, heir, on_store)) return;
-  drill.require(heir.status().applied > foreign.applied, "O3",
+  if (!leads(stage, heir, on_store)) return;
+  stage.require(heir.status().applied > foreign.applied, "O3",
                 "a founder repeats its store's indexes");
 }
 
 /// One operation of the disk fails at some point of a founding, a restart or an erasure.
-void meets_disk_errors(Drill& drill) {
-  Outsider node(drill.world, first_id);
-  const bool is_durable = drill.chance(50);
+void meets_disk_errors(Stage& stage) {
+  Outsider node(stage.world, first_id);
+  const bool is_durable = stage.chance(50);
   if (is_durable) node.store.emplace();
-  const bool restarts = drill.chance(50);
-  if (restarts && !has_run(drill, node)) return;
+  const bool restarts = stage.chance(50);
+  if (restarts && !has_run(stage, node)) return;
   const Founding founding{.bootstrap = true, .from_store = is_durable && !restarts};
-  const bool erases = restarts && drill.chance(40);
+  const bool erases = restarts && stage.chance(40);
   const Disk::Backup disk = node.disk.backup();
   const std::optional<HollowStore> store = node.store;
-  for (std::uint64_t before = 0; before < 60 && !drill.has_failed(); ++before) {
+  for (std::uint64_t before = 0; before < 60 && !stage.has_failed(); ++before) {
     node.disk.restore(disk);
     node.store = store;
     node.disk.faults().fail_operation_after(before, false);
     const Result<void> result = erases ? node.erase() : node.start(founding);
     if (result) break;
-    refuses(drill, result, Errc::storage_failed, "a disk that fails");
+    refuses(stage, result, Errc::storage_failed, "a disk that fails");
     node.stop();
     const ClusterId cluster = node.cluster();
-    if (erases && starts(drill, node.erase()) && is_durable) node.store.emplace();
-    starts(drill, node.start(founding));
-    drill.require(!cluster || node.cluster() == cluster, "O3", "a node changes its cluster");
+    if (erases && starts(stage, node.erase()) && is_durable) node.store.emplace();
+    starts(stage, node.start(founding));
+    stage.require(!cluster || node.cluster() == cluster, "O3", "a node changes its cluster");
     node.stop();
   }
 }
 
-void erases_damaged_log(Drill& drill) {
-  Outsider node(drill.world, first_id);
-  if (!has_run(drill, node)) return;
+void erases_damaged_log(Stage& stage) {
+  Outsider node(stage.world, first_id);
+  if (!has_run(stage, node)) return;
   const auto is_stored = [&] {
     const auto groups = replica::stored_groups(node.disk.engine(), {});
     return groups && !groups->empty();
   };
   const Bytes key =
-      drill.chance(50)
+      stage.chance(50)
           ? storage::base_key(GroupId{})
           : std::prev(node.disk.engine().backup().lower_bound(storage::cluster_key()))->first;
-  node.disk.engine().rot(key, drill.random.between(0, 1 << 20));
-  refuses(drill, node.start(Founding{}), Errc::corrupt, "a rotten log");
-  drill.require(is_stored(), "O3", "a damaged group is not listed");
-  if (!starts(drill, node.erase())) return;
-  drill.require(!is_stored() && node.disk.files().names().empty(), "O3", "an erasure leaves data");
-  refuses(drill, node.start(Founding{}), Errc::invalid_argument, "an erased group and no founding");
-  refuses(drill, node.start(Founding{.join = {"x"}, .cluster = other_cluster}), Errc::conflict,
+  node.disk.engine().rot(key, stage.random.between(0, 1 << 20));
+  refuses(stage, node.start(Founding{}), Errc::corrupt, "a rotten log");
+  stage.require(is_stored(), "O3", "a damaged group is not listed");
+  if (!starts(stage, node.erase())) return;
+  stage.require(!is_stored() && node.disk.files().names().empty(), "O3", "an erasure leaves data");
+  refuses(stage, node.start(Founding{}), Errc::invalid_argument, "an erased group and no founding");
+  refuses(stage, node.start(Founding{.join = {"x"}, .cluster = other_cluster}), Errc::conflict,
           "another cluster to join");
-  refuses(drill,
+  refuses(stage,
           node.start(Founding{.cluster = other_cluster, .initial_members = {{first_id, "x"}}}),
           Errc::conflict, "another cluster to found");
 }
 
 // --- founding with others ---
 
-void gives_wrong_lists(Drill& drill) {
-  Outsider founder(drill.world, first_id);
-  Outsider second(drill.world, second_id);
-  Outsider third(drill.world, third_id);
+void gives_wrong_lists(Stage& stage) {
+  Outsider founder(stage.world, first_id);
+  Outsider second(stage.world, second_id);
+  Outsider third(stage.world, third_id);
   const Founding both = together({&founder, &second});
-  starts(drill, founder.start(both));
-  if (!waits(drill, founder, "node " + to_string(second_id))) return;
+  starts(stage, founder.start(both));
+  if (!waits(stage, founder, "node " + to_string(second_id))) return;
   founder.run([](replica::Host& host, replica::HostedGroup& group) {
     group.stop(replica::never);
     if (group.may_close()) host.let_go(group.id());
   });
-  drill.world.run_for(milliseconds(10));
+  stage.world.run_for(milliseconds(10));
 
-  starts(drill, second.start(together({&founder, &second, &third})));
-  if (!waits(drill, second, "node " + to_string(first_id))) return;
-  starts(drill, founder.start(both));
-  if (!fails(drill, founder, Errc::conflict, "whose list differs")) return;
+  starts(stage, second.start(together({&founder, &second, &third})));
+  if (!waits(stage, second, "node " + to_string(first_id))) return;
+  starts(stage, founder.start(both));
+  if (!fails(stage, founder, Errc::conflict, "whose list differs")) return;
   second.stop();
   third.address = second.address;
-  starts(drill, third.start(Founding{.wait_to_be_added = true}));
-  starts(drill, founder.start(both));
-  if (!fails(drill, founder, Errc::invalid_argument, "that finds another at an address")) return;
+  starts(stage, third.start(Founding{.wait_to_be_added = true}));
+  starts(stage, founder.start(both));
+  if (!fails(stage, founder, Errc::invalid_argument, "that finds another at an address")) return;
   third.stop();
-  drill.require(!founder.cluster() && !second.cluster(), "O3", "a wrong list founds a cluster");
+  stage.require(!founder.cluster() && !second.cluster(), "O3", "a wrong list founds a cluster");
 
-  starts(drill, second.start(both));
-  starts(drill, founder.start(both));
-  drill.eventually("O3", seconds(5), [&] {
+  starts(stage, second.start(both));
+  starts(stage, founder.start(both));
+  stage.eventually("O3", seconds(5), [&] {
     const bool is_founded =
         (founder.leads() || second.leads()) && founder.cluster() == second.cluster();
     return is_founded ? "" : "a list that was corrected founds no cluster";
@@ -331,7 +314,7 @@ void gives_wrong_lists(Drill& drill) {
 
 // --- beside the cluster ---
 
-std::optional<Errc> answer_of(Drill& drill, Outsider& asker, const std::string& address,
+std::optional<Errc> answer_of(Stage& stage, Outsider& asker, const std::string& address,
                               GroupId group, const ServiceBody& question) {
   const auto error = std::make_shared<std::optional<Errc>>(Errc::timed_out);
   asker.run([=](replica::Host& host, replica::HostedGroup&) {
@@ -342,21 +325,21 @@ std::optional<Errc> answer_of(Drill& drill, Outsider& asker, const std::string& 
                                            : std::optional(static_cast<Errc>(came->reply->error));
         });
   });
-  drill.world.run_for(milliseconds(20));
+  stage.world.run_for(milliseconds(20));
   return *error;
 }
 
-void asks_wrong_nodes(Drill& drill) {
-  Outsider asker(drill.world, first_id);
-  Outsider waiting(drill.world, second_id);
-  starts(drill, asker.start(Founding{.wait_to_be_added = true}));
-  if (!starts(drill, waiting.start(Founding{.wait_to_be_added = true}))) return;
-  waits(drill, waiting, "a member to add this node");
-  const std::string member = drill.world.node(drill.anyone()).address;
+void asks_wrong_nodes(Stage& stage) {
+  Outsider asker(stage.world, first_id);
+  Outsider waiting(stage.world, second_id);
+  starts(stage, asker.start(Founding{.wait_to_be_added = true}));
+  if (!starts(stage, waiting.start(Founding{.wait_to_be_added = true}))) return;
+  waits(stage, waiting, "a member to add this node");
+  const std::string member = stage.world.node(stage.anyone()).address;
   const GroupId unknown{999};
   const auto says = [&](const std::string& address, GroupId group, const ServiceBody& question,
                         std::optional<Errc> error) {
-    drill.require(answer_of(drill, asker, address, group, question) == error, "O3",
+    stage.require(answer_of(stage, asker, address, group, question) == error, "O3",
                   address + " gives a wrong answer to a stranger's " + name_of(question));
   };
   says(member, {}, AdmissionRequest{}, Errc::conflict);
@@ -368,52 +351,52 @@ void asks_wrong_nodes(Drill& drill) {
   says(waiting.address, {}, AdmissionRequest{}, Errc::conflict);
 }
 
-void joins_in_vain(Drill& drill) {
-  const std::string member = drill.world.node(drill.anyone()).address;
-  Outsider twin(drill.world, drill.anyone());
+void joins_in_vain(Stage& stage) {
+  const std::string member = stage.world.node(stage.anyone()).address;
+  Outsider twin(stage.world, stage.anyone());
   GroupOptions options;
-  options.machine_version = drill.world.subject().machine_version;
+  options.machine_version = stage.world.subject().machine_version;
   options.founding = {.join = {member}, .join_timeout = seconds(2)};
-  starts(drill, twin.start(options));
-  if (!fails(drill, twin, Errc::id_taken, "that joins under a member's id")) return;
+  starts(stage, twin.start(options));
+  if (!fails(stage, twin, Errc::id_taken, "that joins under a member's id")) return;
 
-  Outsider node(drill.world, first_id);
-  node.advertised = drill.chance(50) ? "nowhere:1" : member;
+  Outsider node(stage.world, first_id);
+  node.advertised = stage.chance(50) ? "nowhere:1" : member;
   options.founding.join_timeout = seconds(1);
-  starts(drill, node.start(options));
-  waits(drill, node, "cannot be reached");
-  fails(drill, node, Errc::timed_out, "that cannot be reached");
-  drill.require(drill.members().find(first_id) == nullptr, "O3",
+  starts(stage, node.start(options));
+  waits(stage, node, "cannot be reached");
+  fails(stage, node, Errc::timed_out, "that cannot be reached");
+  stage.require(stage.members().find(first_id) == nullptr, "O3",
                 "a node is added that cannot be reached");
 }
 
 /// A member has lost its disk, and still has the flag with which it once founded the cluster.
-void bootstraps_again(Drill& drill) {
-  const NodeId id = drill.spare();
+void bootstraps_again(Stage& stage) {
+  const NodeId id = stage.spare();
   if (!id) return;
-  drill.world.stop(id);
+  stage.world.stop(id);
   {
-    Outsider node(drill.world, id);
-    node.address = drill.world.node(id).address;
-    node.quiet = seconds(drill.chance(50) ? 10 : 0);
-    starts(drill, node.start(alone()));
-    if (node.quiet > Duration{0}) waits(drill, node, "members that know this node");
-    drill.eventually("O3", seconds(9), [&] {
+    Outsider node(stage.world, id);
+    node.address = stage.world.node(id).address;
+    node.quiet = seconds(stage.chance(50) ? 10 : 0);
+    starts(stage, node.start(alone()));
+    if (node.quiet > Duration{0}) waits(stage, node, "members that know this node");
+    stage.eventually("O3", seconds(9), [&] {
       return node.failure() == Errc::id_taken ? ""
                                               : "a member without its disk runs a second cluster";
     });
   }
-  drill.its_operator.start(id);
+  stage.its_operator.start(id);
 }
 
 }  // namespace
 
-void makes_mistakes(Drill& drill) {
+void makes_mistakes(Stage& stage) {
   for (const auto mistake :
-       {gives_wrong_options, damages_directory, mixes_up_stores, meets_disk_errors,
+       {gives_wrong_foundings, damages_directory, mixes_up_stores, meets_disk_errors,
         erases_damaged_log, gives_wrong_lists, asks_wrong_nodes, joins_in_vain, bootstraps_again}) {
-    if (drill.chance(40) && !drill.has_failed()) mistake(drill);
+    if (stage.chance(40) && !stage.has_failed()) mistake(stage);
   }
 }
 
-}  // namespace raft::sim::drills
+}  // namespace raft::sim::scenarios

@@ -1,4 +1,4 @@
-#include "sim/drills/outsider.hpp"
+#include "scenarios/outsider.hpp"
 
 #include <utility>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "sim/drills/drill.hpp"
+#include "scenarios/stage.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -7,7 +7,7 @@
 namespace raft::sim {
 namespace {
 
-Inquiries::Answer fill(const std::shared_ptr<Drill::Outcome>& outcome, const World& world) {
+Inquiries::Answer fill(const std::shared_ptr<Stage::Outcome>& outcome, const World& world) {
   return [outcome, &world, begun = world.now()](const Result<Applied>& result) {
     *outcome = {result, world.now() - begun, true};
   };
@@ -15,19 +15,20 @@ Inquiries::Answer fill(const std::shared_ptr<Drill::Outcome>& outcome, const Wor
 
 }  // namespace
 
-Drill::Drill(World& of, Operator& by, Inquiries& through)
-    : world(of),
-      its_operator(by),
-      inquiries(through),
-      random(of.profile().seed * 16 + 13),
-      options(of.profile().group),
-      timing(options.timing) {}
+Stage::Stage(Cluster& cluster)
+    : world(cluster.world),
+      its_operator(cluster.its_operator),
+      inquiries(cluster.clients.front().inquiries()),
+      random(world.profile().seed * 16 + 13),
+      options(world.profile().group),
+      timing(options.timing),
+      timeout(timing.election_timeout) {}
 
-Duration Drill::patience() const { return 4 * timing.election_timeout + std::chrono::seconds(3); }
+Duration Stage::patience() const { return 4 * timing.election_timeout + std::chrono::seconds(3); }
 
 // --- calls ---
 
-Drill::Pending Drill::begin(NodeId node, const Call& call) {
+Stage::Pending Stage::begin(NodeId node, const Call& call) {
   auto outcome = std::make_shared<Outcome>();
   if (!world.works(node)) return outcome;
   const Inquiries::Answer answer = fill(outcome, world);
@@ -36,24 +37,24 @@ Drill::Pending Drill::begin(NodeId node, const Call& call) {
   return outcome;
 }
 
-Drill::Outcome Drill::await(const Pending& pending, Duration at_most) {
+Stage::Outcome Stage::await(const Pending& pending, Duration at_most) {
   world.run_until([&] { return pending->is_answered; }, at_most);
   return *pending;
 }
 
-Drill::Pending Drill::begin_write(NodeId node, const replica::Proposal& proposal) {
+Stage::Pending Stage::begin_write(NodeId node, const replica::Proposal& proposal) {
   auto outcome = std::make_shared<Outcome>();
   inquiries.propose(node, proposal, fill(outcome, world));
   return outcome;
 }
 
-Drill::Outcome Drill::write(NodeId node) {
+Stage::Outcome Stage::write(NodeId node) {
   Outcome outcome = write(node, inquiries.fresh_command());
   succeeds(outcome, "a write on " + node_name(node));
   return outcome;
 }
 
-Drill::Outcome Drill::change(NodeId node, const MembershipChange& change) {
+Stage::Outcome Stage::change(NodeId node, const MembershipChange& change) {
   Outcome outcome =
       call(node, [change](replica::Replica& replica, const Inquiries::Answer& answer) {
         replica.change_membership(change, without_reply(answer));
@@ -63,29 +64,31 @@ Drill::Outcome Drill::change(NodeId node, const MembershipChange& change) {
   return outcome;
 }
 
-Drill::Outcome Drill::transfer(NodeId node, NodeId target) {
+Stage::Outcome Stage::transfer(NodeId node, NodeId target) {
   return call(node, [target](replica::Replica& replica, const Inquiries::Answer& answer) {
     replica.transfer_leadership(target, without_reply(answer));
   });
 }
 
-// A user's store may take 30 s for a flush (S3).
-Drill::Outcome Drill::take_snapshot(NodeId node) {
-  const Pending pending =
-      begin(node, [](replica::Replica& replica, const Inquiries::Answer& answer) {
-        replica.take_snapshot(without_reply(answer));
-      });
-  return await(pending, world.subject().durable_machine ? std::chrono::seconds(35) : patience());
+Stage::Outcome Stage::take_snapshot(NodeId node) {
+  return call(node, [](replica::Replica& replica, const Inquiries::Answer& answer) {
+    replica.take_snapshot(without_reply(answer));
+  });
+}
+
+void Stage::restart(NodeId node) {
+  if (world.is_up(node)) world.stop(node);
+  its_operator.start(node);
 }
 
 // --- checks ---
 
-bool Drill::require(bool is_so, const char* invariant, const std::string& what) {
+bool Stage::require(bool is_so, const char* invariant, const std::string& what) {
   if (!is_so) world.violated({}, invariant, what);
   return !has_failed();
 }
 
-bool Drill::expect(const Outcome& outcome, std::optional<Errc> error, const std::string& what) {
+bool Stage::expect(const Outcome& outcome, std::optional<Errc> error, const std::string& what) {
   const Result<Applied>& result = outcome.result;
   const bool is_so = outcome.is_answered && (result ? !error : error == result.code());
   const std::string got =
@@ -94,7 +97,7 @@ bool Drill::expect(const Outcome& outcome, std::optional<Errc> error, const std:
   return require(is_so, "V22", "without any fault, " + what + " " + got);
 }
 
-bool Drill::eventually(const char* invariant, Duration at_most,
+bool Stage::eventually(const char* invariant, Duration at_most,
                        const std::function<std::string()>& wrong) {
   const Duration end = world.now() + at_most;
   while (!has_failed()) {
@@ -106,7 +109,7 @@ bool Drill::eventually(const char* invariant, Duration at_most,
   return false;
 }
 
-bool Drill::settles() {
+bool Stage::settles() {
   return eventually("V5", 100 * timing.election_timeout + std::chrono::seconds(30), [&] {
     const auto has_converged = [&](GroupId group) {
       const core::Core& leading = world.replica(world.leader(group), group)->core();
@@ -117,24 +120,48 @@ bool Drill::settles() {
       });
     };
     const bool is_so = its_operator.is_done() && std::ranges::all_of(world.groups(), has_converged);
-    return is_so ? "" : "a node does not catch up after a drill";
+    return is_so ? "" : "a node does not catch up after a scenario";
   });
+}
+
+bool Stage::serves(NodeId through, bool frees_space) {
+  constexpr int wanted = 3;
+  const Duration end = world.now() + 20 * timeout + std::chrono::seconds(10);
+  int in_a_row = 0;
+  while (in_a_row < wanted && world.now() < end && !world.checkers().violation()) {
+    const auto is_done = std::make_shared<bool>(false);
+    replica::Proposal proposal{inquiries.fresh_command()};
+    proposal.frees_space = frees_space;
+    inquiries.propose(through, proposal,
+                      [is_done](const Result<Applied>& result) { *is_done = result.has_value(); });
+    in_a_row =
+        world.run_until([&] { return *is_done; }, std::chrono::seconds(1)) ? in_a_row + 1 : 0;
+  }
+  return in_a_row == wanted;
 }
 
 // --- the cluster ---
 
-NodeId Drill::anyone() {
+NodeId Stage::anyone() {
   const std::vector<NodeId> ids = world.ids();
   return ids[random.between(0, ids.size())];
 }
 
-NodeId Drill::follower() {
+std::vector<NodeId> Stage::followers() {
   std::vector<NodeId> ids = members().voters();
-  std::erase(ids, leader());
-  return ids.empty() ? NodeId{} : ids[random.between(0, ids.size())];
+  std::erase(ids, world.leader());
+  for (std::size_t left = ids.size(); left > 1; --left) {
+    std::swap(ids[left - 1], ids[random.between(0, left)]);
+  }
+  return ids;
 }
 
-NodeId Drill::spare() {
+NodeId Stage::follower() {
+  const std::vector<NodeId> ids = followers();
+  return ids.empty() ? NodeId{} : ids.front();
+}
+
+NodeId Stage::spare() {
   const auto has_majority = [&](GroupId group) {
     return world.checkers(group).membership().membership->voters().size() >= 3;
   };

@@ -1,4 +1,4 @@
-// What all drills and their checks share: a calm cluster, and calls that wait for their answers.
+// What all scenarios share: a calm cluster, and calls that wait for their answers.
 #pragma once
 
 #include <cstdint>
@@ -8,15 +8,13 @@
 #include <vector>
 
 #include "core/random.hpp"
-#include "sim/clients/inquiries.hpp"
-#include "sim/clients/operator.hpp"
-#include "sim/world/world.hpp"
+#include "sim/run/cluster.hpp"
 
 namespace raft::sim {
 
-/// Under faults any call may fail. A drill runs without faults, where each call has one right
-/// outcome and a short time for it. It concerns the first group, and leaves the cluster calm.
-class Drill {
+/// Under random faults any call may fail. A scenario stages its own faults, so each call has one
+/// right outcome and a short time for it. It concerns the first group.
+class Stage {
  public:
   struct Outcome {
     Result<Applied> result = Error{Errc::timed_out, "no answer"};
@@ -26,7 +24,7 @@ class Drill {
   using Pending = std::shared_ptr<const Outcome>;
   using Call = std::function<void(replica::Replica&, const Inquiries::Answer&)>;
 
-  Drill(World& of, Operator& by, Inquiries& through);
+  explicit Stage(Cluster& cluster);
 
   // --- calls ---
   Pending begin(NodeId node, const Call& call);
@@ -44,6 +42,7 @@ class Drill {
   Outcome change(NodeId node, const MembershipChange& change);
   Outcome transfer(NodeId node, NodeId target);
   Outcome take_snapshot(NodeId node);
+  void restart(NodeId node);
 
   // --- checks; each returns whether the run goes on ---
   bool require(bool is_so, const char* invariant, const std::string& what);
@@ -59,11 +58,18 @@ class Drill {
   bool settles();
   bool has_failed() const { return world.checkers().violation().has_value(); }
 
+  /// Whether, within 20 election timeouts and 10 s, three writes in a row take less than a second
+  /// each.
+  bool serves(NodeId through, bool frees_space = false);
+
   // --- the cluster ---
+  Term term() const { return world.checkers().newest_term(); }
   NodeId leader() const { return world.leader(); }
   const Membership& members() const { return *world.checkers().membership().membership; }
   Status status(NodeId node) const { return world.replica(node)->status(); }
   NodeId anyone();
+  /// The voters but the leader, in a drawn order.
+  std::vector<NodeId> followers();
   /// A voter that does not lead; 0: there is none.
   NodeId follower();
   /// Such a voter that every group can do without, in a run whose leaders stay where they are.
@@ -78,6 +84,7 @@ class Drill {
   core::Random random;
   const GroupOptions& options;
   const Timing& timing;
+  const Duration timeout;  ///< For an election.
 };
 
 }  // namespace raft::sim

@@ -1,12 +1,12 @@
-// Drills in which members change, take over, or run short of space.
+// Scenarios in which members change, take over, or run short of space.
 #include <algorithm>
 #include <string>
 #include <vector>
 
 #include "protocol/limits.hpp"
-#include "sim/drills/drills.hpp"
+#include "scenarios/scenarios.hpp"
 
-namespace raft::sim::drills {
+namespace raft::sim::scenarios {
 namespace {
 
 using replica::Replica;
@@ -65,133 +65,133 @@ std::vector<WrongChange> wrong_changes(const Membership& members, const Member& 
 }
 
 /// The change must succeed with so many entries.
-bool changes(Drill& drill, const MembershipChange& change, std::uint64_t entries,
+bool changes(Stage& stage, const MembershipChange& change, std::uint64_t entries,
              const std::string& what) {
-  const Index before = drill.world.checkers().committed();
-  return drill.succeeds(drill.change(drill.anyone(), change), what) && drill.settles() &&
-         drill.require(drill.world.checkers().committed().value == before.value + entries, "V21",
+  const Index before = stage.world.checkers().committed();
+  return stage.succeeds(stage.change(stage.anyone(), change), what) && stage.settles() &&
+         stage.require(stage.world.checkers().committed().value == before.value + entries, "V21",
                        what + " does not take " + std::to_string(entries) + " entries");
 }
 
-bool is_led_anew(Drill& drill, Term before, const std::string& what) {
-  return drill.require(drill.leader() && drill.world.checkers().newest_term() == before.next(),
+bool is_led_anew(Stage& stage, Term before, const std::string& what) {
+  return stage.require(stage.leader() && stage.world.checkers().newest_term() == before.next(),
                        "V22", what + " does not lead to one election");
 }
 
 }  // namespace
 
-void changes_members(Drill& drill) {
-  const Member own = *drill.members().find(drill.leader());
-  for (const WrongChange& wrong : wrong_changes(drill.members(), own)) {
+void changes_members(Stage& stage) {
+  const Member own = *stage.members().find(stage.leader());
+  for (const WrongChange& wrong : wrong_changes(stage.members(), own)) {
     MembershipChange change;
     wrong.make(change);
-    drill.expect(drill.change(drill.anyone(), change), wrong.error,
+    stage.expect(stage.change(stage.anyone(), change), wrong.error,
                  std::string("a change that ") + wrong.what);
   }
   MembershipChange same;
   same.add_learners = {own};
-  if (!changes(drill, same, 1, "adding a voter as a learner")) return;
-  drill.require(drill.members().is_voter(own.id), "A8", "a voter that is added loses its vote");
+  if (!changes(stage, same, 1, "adding a voter as a learner")) return;
+  stage.require(stage.members().is_voter(own.id), "A8", "a voter that is added loses its vote");
   MembershipChange update;
-  update.update = {{own.id, std::nullopt, "drilled"}};
-  if (!changes(drill, update, 1, "an update")) return;
-  const Member updated = *drill.members().find(own.id);
-  drill.require(updated.attributes == "drilled" && updated.address == own.address, "A8",
+  update.update = {{own.id, std::nullopt, "staged"}};
+  if (!changes(stage, update, 1, "an update")) return;
+  const Member updated = *stage.members().find(own.id);
+  stage.require(updated.attributes == "staged" && updated.address == own.address, "A8",
                 "an update changes other fields than it names");
-  const NodeId id = drill.spare();
+  const NodeId id = stage.spare();
   if (!id) return;
   MembershipChange demotion;
   demotion.demote = {id};
-  if (!changes(drill, demotion, 2, "a demotion")) return;
-  drill.world.run_for(2 * drill.timing.election_timeout);
-  drill.require(!drill.members().is_voter(id), "A8", "a learner is promoted unasked");
-  drill.expect(drill.transfer(drill.anyone(), id), Errc::invalid_argument,
+  if (!changes(stage, demotion, 2, "a demotion")) return;
+  stage.world.run_for(2 * stage.timing.election_timeout);
+  stage.require(!stage.members().is_voter(id), "A8", "a learner is promoted unasked");
+  stage.expect(stage.transfer(stage.anyone(), id), Errc::invalid_argument,
                "a transfer to a learner");
   MembershipChange promotion;
   promotion.promote = {id};
-  changes(drill, promotion, 2, "a promotion");
+  changes(stage, promotion, 2, "a promotion");
 }
 
-void transfers(Drill& drill) {
-  const Term term = drill.world.checkers().newest_term();
-  drill.succeeds(drill.transfer(drill.anyone(), drill.leader()), "a transfer to the leader");
-  drill.expect(drill.transfer(drill.anyone(), NodeId{999}), Errc::invalid_argument,
+void transfers(Stage& stage) {
+  const Term term = stage.world.checkers().newest_term();
+  stage.succeeds(stage.transfer(stage.anyone(), stage.leader()), "a transfer to the leader");
+  stage.expect(stage.transfer(stage.anyone(), NodeId{999}), Errc::invalid_argument,
                "a transfer to a stranger");
-  const NodeId former = drill.leader();
-  if (!drill.spare()) return;
-  const Duration idle = drill.timing.election_timeout;
+  const NodeId former = stage.leader();
+  if (!stage.spare()) return;
+  const Duration idle = stage.timing.election_timeout;
   const auto log_time = [&] {
-    return drill.world.replica(drill.leader())->core().log().last_time();
+    return stage.world.replica(stage.leader())->core().log().last_time();
   };
   const LogTime written = log_time();
-  drill.world.run_for(idle);
-  const NodeId target = drill.chance(50) ? drill.follower() : NodeId{};
+  stage.world.run_for(idle);
+  const NodeId target = stage.chance(50) ? stage.follower() : NodeId{};
   std::vector<Counters> before;
-  for (const NodeId id : drill.world.ids()) before.push_back(drill.status(id).counters);
-  const Drill::Outcome outcome = drill.transfer(drill.anyone(), target);
-  if (!drill.succeeds(outcome, "a transfer") || !drill.settles()) return;
-  if (!is_led_anew(drill, term, "a transfer")) return;
-  const NodeId leader = drill.leader();
-  drill.require(leader != former && (!target || leader == target), "A8",
+  for (const NodeId id : stage.world.ids()) before.push_back(stage.status(id).counters);
+  const Stage::Outcome outcome = stage.transfer(stage.anyone(), target);
+  if (!stage.succeeds(outcome, "a transfer") || !stage.settles()) return;
+  if (!is_led_anew(stage, term, "a transfer")) return;
+  const NodeId leader = stage.leader();
+  stage.require(leader != former && (!target || leader == target), "A8",
                 "another node leads than the transfer has named");
-  drill.require(log_time().since_founding >= written.since_founding + idle / 2, "V22",
+  stage.require(log_time().since_founding >= written.since_founding + idle / 2, "V22",
                 "a transfer loses the time that has passed since the last entry");
-  const Status status = drill.status(leader);
+  const Status status = stage.status(leader);
   const Counters& earlier = before.at(leader.value - 1);
-  drill.require(status.counters.elections_started == earlier.elections_started + 1 &&
+  stage.require(status.counters.elections_started == earlier.elections_started + 1 &&
                     status.counters.elections_won == earlier.elections_won + 1 &&
                     status.elected_in > Duration{0} &&
-                    status.elected_in < drill.timing.election_timeout,
+                    status.elected_in < stage.timing.election_timeout,
                 "A7", node_name(leader) + " reports its election wrongly");
 }
 
 // Writes need space on a majority, unless they free some.
-void fills_disks(Drill& drill) {
-  World& world = drill.world;
-  const NodeId full = drill.spare();
+void fills_disks(Stage& stage) {
+  World& world = stage.world;
+  const NodeId full = stage.spare();
   if (!full || world.node(full).disk_weather->is_shared) return;
-  const NodeId leader = drill.leader();
+  const NodeId leader = stage.leader();
   const auto fill = [&](NodeId id) {
     world.node(id).disk_weather->is_full = true;
-    drill.eventually("A7", drill.patience(), [&] {
-      const std::vector<MemberVersion> all = drill.status(leader).member_versions;
+    stage.eventually("A7", stage.patience(), [&] {
+      const std::vector<MemberVersion> all = stage.status(leader).member_versions;
       const std::optional<MemberHealth> health =
           std::ranges::find(all, id, &MemberVersion::id)->health;
       return health && health->is_short ? "" : "the leader does not report a short disk";
     });
   };
   fill(full);
-  drill.write(full);
+  stage.write(full);
   for (const NodeId id : world.ids()) {
     if (id != leader) fill(id);
   }
-  drill.expect(drill.write(drill.anyone(), drill.inquiries.fresh_command()), Errc::storage_full,
+  stage.expect(stage.write(stage.anyone(), stage.inquiries.fresh_command()), Errc::storage_full,
                "a write to full disks");
-  replica::Proposal removal{drill.inquiries.fresh_command()};
+  replica::Proposal removal{stage.inquiries.fresh_command()};
   removal.frees_space = true;
-  drill.succeeds(drill.await(drill.begin_write(drill.anyone(), removal), drill.patience()),
+  stage.succeeds(stage.await(stage.begin_write(stage.anyone(), removal), stage.patience()),
                  "a write that frees space");
   for (const NodeId id : world.ids()) world.node(id).disk_weather->is_full = false;
-  world.run_for(3 * (drill.timing.heartbeat + drill.timing.tick));
-  drill.write(drill.anyone());
+  world.run_for(3 * (stage.timing.heartbeat + stage.timing.tick));
+  stage.write(stage.anyone());
 }
 
-void raises_priority(Drill& drill) {
-  const NodeId heir = drill.spare();
+void raises_priority(Stage& stage) {
+  const NodeId heir = stage.spare();
   if (!heir) return;
   const auto set = [&](std::uint32_t priority) {
-    drill.call(heir, [priority](Replica& replica, const Answer& answer) {
+    stage.call(heir, [priority](Replica& replica, const Answer& answer) {
       replica.set_priority(priority);
       answer(Applied{});
     });
   };
   set(2);
-  drill.world.run_for(3 * drill.timing.election_timeout);
-  drill.require(drill.leader() != heir, "V13", "a voter takes over before it has proved fit");
-  drill.eventually("V13", 3 * drill.patience(), [&] {
-    return drill.leader() == heir ? "" : "a voter whose priority was raised does not take over";
+  stage.world.run_for(3 * stage.timing.election_timeout);
+  stage.require(stage.leader() != heir, "V13", "a voter takes over before it has proved fit");
+  stage.eventually("V13", 3 * stage.patience(), [&] {
+    return stage.leader() == heir ? "" : "a voter whose priority was raised does not take over";
   });
   set(1);
 }
 
-}  // namespace raft::sim::drills
+}  // namespace raft::sim::scenarios

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "replica/lifecycle/machine_state.hpp"
-#include "sim/drills/drills.hpp"
+#include "scenarios/scenarios.hpp"
 #include "sim/faults/releases.hpp"
 #include "storage/snapshot_format.hpp"
 
-namespace raft::sim::drills {
+namespace raft::sim::scenarios {
 namespace {
 
 /// Each function names the first thing that is wrong; null: none.
@@ -121,53 +121,53 @@ auto work_of(const World& world) {
   return work;
 }
 
-void falls_silent(Drill& drill) {
-  World& world = drill.world;
+void falls_silent(Stage& stage) {
+  World& world = stage.world;
   auto before = work_of(world);
-  drill.eventually("V23", drill.patience(), [&] {
-    world.run_for(std::max<Duration>(2 * drill.timing.election_timeout, std::chrono::seconds(1)));
+  stage.eventually("V23", stage.patience(), [&] {
+    world.run_for(std::max<Duration>(2 * stage.timing.election_timeout, std::chrono::seconds(1)));
     return std::exchange(before, work_of(world)) == before ? "" : "an idle node works or warns";
   });
 }
 
 // A call that only waits keeps no group awake. One whose answer was lost does until its deadline,
 // and so does a snapshot that was lent.
-void sleeps(Drill& drill) {
-  World& world = drill.world;
-  if (drill.chance(50)) drill.inquiries.await_membership(drill.leader());
-  world.run_for(drill.timing.tick);
+void sleeps(Stage& stage) {
+  World& world = stage.world;
+  if (stage.chance(50)) stage.inquiries.await_membership(stage.leader());
+  world.run_for(stage.timing.tick);
   const auto awake = [&] {
     return first_wrong(world, " stays ", [](const RestJudge& judge) {
       return judge.status.is_asleep ? nullptr : "awake";
     });
   };
-  if (!drill.eventually(
-          "V23", default_deadline + 2 * (drill.timing.snapshot_patience + drill.patience()), awake))
+  if (!stage.eventually(
+          "V23", default_deadline + 2 * (stage.timing.snapshot_patience + stage.patience()), awake))
     return;
-  const Duration end = world.now() + 3 * drill.timing.election_timeout;
-  while (world.now() < end && drill.require(awake().empty(), "V23", "a group wakes by itself")) {
-    world.run_for(drill.timing.heartbeat);
+  const Duration end = world.now() + 3 * stage.timing.election_timeout;
+  while (world.now() < end && stage.require(awake().empty(), "V23", "a group wakes by itself")) {
+    world.run_for(stage.timing.heartbeat);
   }
 }
 
-void counts_heartbeats(Drill& drill) {
+void counts_heartbeats(Stage& stage) {
   constexpr int periods = 10;
-  const NodeId leader = drill.leader();
-  const NodeId peer = drill.follower();
+  const NodeId leader = stage.leader();
+  const NodeId peer = stage.follower();
   if (!peer) return;
-  const std::uint64_t before = drill.world.checkers().heartbeats(leader, peer);
-  drill.world.run_for(periods * (drill.timing.heartbeat + drill.timing.tick));
-  const std::uint64_t sent = drill.world.checkers().heartbeats(leader, peer) - before;
-  drill.require(sent >= periods - 2 && sent <= 2 * periods + 2, "V23",
+  const std::uint64_t before = stage.world.checkers().heartbeats(leader, peer);
+  stage.world.run_for(periods * (stage.timing.heartbeat + stage.timing.tick));
+  const std::uint64_t sent = stage.world.checkers().heartbeats(leader, peer) - before;
+  stage.require(sent >= periods - 2 && sent <= 2 * periods + 2, "V23",
                 std::to_string(sent) + " heartbeats in the time for ten");
 }
 
 }  // namespace
 
 // A snapshot that has failed is tried again after a pause.
-void rests(Drill& drill) {
-  World& world = drill.world;
-  const Duration patience = replica::lifecycle::longest_pause + 10 * drill.patience();
+void rests(Stage& stage) {
+  World& world = stage.world;
+  const Duration patience = replica::lifecycle::longest_pause + 10 * stage.patience();
   const auto untidy = [&] {
     return first_wrong(world, " keeps ", [](const RestJudge& judge) { return judge.files(); });
   };
@@ -177,10 +177,10 @@ void rests(Drill& drill) {
       return wrong != nullptr ? wrong : judge.others();
     });
   };
-  if (!drill.settles() || !drill.eventually("D14", patience, untidy)) return;
-  if (!drill.eventually("A7", patience, untrue)) return;
-  falls_silent(drill);
-  if (!drill.has_failed()) world.groups().size() > 1 ? sleeps(drill) : counts_heartbeats(drill);
+  if (!stage.settles() || !stage.eventually("D14", patience, untidy)) return;
+  if (!stage.eventually("A7", patience, untrue)) return;
+  falls_silent(stage);
+  if (!stage.has_failed()) world.groups().size() > 1 ? sleeps(stage) : counts_heartbeats(stage);
 }
 
-}  // namespace raft::sim::drills
+}  // namespace raft::sim::scenarios

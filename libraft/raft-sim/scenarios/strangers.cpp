@@ -1,4 +1,4 @@
-// Drills with bytes and messages that no correct member sends.
+// Scenarios with bytes and messages that no correct member sends.
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -8,11 +8,11 @@
 
 #include <libraft/bytes.hpp>
 #include "protocol/encoding.hpp"
-#include "sim/drills/drills.hpp"
+#include "scenarios/scenarios.hpp"
 #include "util/crc32c.hpp"
 #include "wire/frame.hpp"
 
-namespace raft::sim::drills {
+namespace raft::sim::scenarios {
 namespace {
 
 using std::chrono::milliseconds;
@@ -197,46 +197,46 @@ std::vector<Visit> visits_to(const Node& node, const Node& other, Term term) {
 }
 
 /// A node has room for 64 connections of each kind from nodes that it does not know.
-void floods(Drill& drill, const Node& node) {
+void floods(Stage& stage, const Node& node) {
   const std::optional<Purpose> purposes[] = {std::nullopt, Purpose::control, Purpose::bulk};
-  const std::optional<Purpose> purpose = purposes[drill.random.between(0, std::size(purposes))];
-  Stranger stranger(drill.world);
+  const std::optional<Purpose> purpose = purposes[stage.random.between(0, std::size(purposes))];
+  Stranger stranger(stage.world);
   std::vector<const Stranger::Line*> lines;
   for (std::size_t left = wire::LinkRules{}.strangers_max + 1; left > 0; --left) {
     Hello hello = hello_of_stranger(node, purpose.value_or(Purpose::control));
     hello.node.value += left;
     lines.push_back(
         &stranger.dial(node.address, purpose ? frame_with(FrameType::hello, hello) : ""));
-    drill.world.run_for(milliseconds(3));
+    stage.world.run_for(milliseconds(3));
   }
-  drill.eventually("O1", std::chrono::seconds(1), [&] {
+  stage.eventually("O1", std::chrono::seconds(1), [&] {
     const bool is_bounded = std::ranges::any_of(lines, &Stranger::Line::is_closed);
     return is_bounded ? "" : "a node keeps the connections of any number of strangers";
   });
 }
 
 /// Hands the message to the node as if its sender had sent it; no checker sees that.
-void forge(Drill& drill, const Message& message) {
-  World& world = drill.world;
+void forge(Stage& stage, const Message& message) {
+  World& world = stage.world;
   world.on_node(message.to, Duration{0}, [&world, message] {
     world.node(message.to).process->host().Host::received(GroupId{}, message);
   });
   world.run_for(milliseconds(20));
 }
 
-void ignores_absurd_terms(Drill& drill, NodeId id) {
-  const std::uint64_t before = drill.status(id).counters.absurd_terms;
-  const std::uint64_t warned = drill.world.node(id).process->voice().errors();
+void ignores_absurd_terms(Stage& stage, NodeId id) {
+  const std::uint64_t before = stage.status(id).counters.absurd_terms;
+  const std::uint64_t warned = stage.world.node(id).process->voice().errors();
   const Message message{stranger_id, id, Term{std::uint64_t{1} << 40}, VoteRequest{}};
-  for (int times = 0; times < 3; ++times) forge(drill, message);
-  drill.require(drill.status(id).counters.absurd_terms == before + 3 &&
-                    drill.world.node(id).process->voice().errors() == warned + 1,
+  for (int times = 0; times < 3; ++times) forge(stage, message);
+  stage.require(stage.status(id).counters.absurd_terms == before + 3 &&
+                    stage.world.node(id).process->voice().errors() == warned + 1,
                 "O1", "three absurd terms are not counted, or not logged once");
 }
 
 /// A node of an older term learns of the present one from the answer.
-void answers_old_terms(Drill& drill, NodeId id) {
-  const Checkers& checkers = drill.world.checkers();
+void answers_old_terms(Stage& stage, NodeId id) {
+  const Checkers& checkers = stage.world.checkers();
   const Term old{checkers.newest_term().value - 1};
   SnapshotInfo snapshot;
   snapshot.meta.membership = checkers.membership();
@@ -247,53 +247,52 @@ void answers_old_terms(Drill& drill, NodeId id) {
        std::initializer_list<MessageBody>{AppendRequest{}, Heartbeat{}, SnapshotOffer{{}, snapshot},
                                           VoteRequest{}, PreVoteRequest{}}) {
     const std::uint64_t before = answers();
-    forge(drill, {stranger_id, id, old, request});
+    forge(stage, {stranger_id, id, old, request});
     // One that asks for a vote is also told that it is no member.
     const bool is_for_vote = std::holds_alternative<VoteRequest>(request) ||
                              std::holds_alternative<PreVoteRequest>(request);
-    drill.require(answers() == before + (is_for_vote ? 2 : 1), "T5",
+    stage.require(answers() == before + (is_for_vote ? 2 : 1), "T5",
                   std::string("a ") + name_of(request) + " of an older term is answered wrongly");
   }
 }
 
 }  // namespace
 
-void meets_strangers(Drill& drill) {
-  World& world = drill.world;
+void meets_strangers(Stage& stage) {
+  World& world = stage.world;
   const Term term = world.checkers().newest_term();
-  const Node& node = world.node(drill.anyone());
-  for (const Visit& visit : visits_to(node, world.node(drill.anyone()), term)) {
-    if (drill.has_failed() || !drill.chance(40)) continue;
+  const Node& node = world.node(stage.anyone());
+  for (const Visit& visit : visits_to(node, world.node(stage.anyone()), term)) {
+    if (stage.has_failed() || !stage.chance(40)) continue;
     Stranger stranger(world);
     Stranger::Line& line = stranger.dial(node.address, visit.first);
     world.run_for(milliseconds(10));
     const std::string what = node_name(node.id) + " gets " + visit.what + ", and ";
     if (!visit.later.empty()) {
-      if (!drill.require(!line.is_closed, "O1", what + "has closed the connection before")) return;
+      if (!stage.require(!line.is_closed, "O1", what + "has closed the connection before")) return;
       line.socket.send(visit.later);
     }
-    drill.require(world.run_until([&] { return line.is_closed; }, std::chrono::seconds(1)), "O1",
+    stage.require(world.run_until([&] { return line.is_closed; }, std::chrono::seconds(1)), "O1",
                   what + "keeps the connection");
-    drill.require(!visit.reason || line.refusal() == visit.reason, "O1",
+    stage.require(!visit.reason || line.refusal() == visit.reason, "O1",
                   what + "gives a wrong reason");
   }
-  if (drill.chance(30)) floods(drill, node);
-  if (!drill.has_failed()) ignores_absurd_terms(drill, node.id);
-  if (!drill.has_failed()) answers_old_terms(drill, node.id);
-  drill.require(world.checkers().newest_term() == term, "O1", "a stranger unseats the leader");
+  if (stage.chance(30)) floods(stage, node);
+  if (!stage.has_failed()) ignores_absurd_terms(stage, node.id);
+  if (!stage.has_failed()) answers_old_terms(stage, node.id);
+  stage.require(world.checkers().newest_term() == term, "O1", "a stranger unseats the leader");
 }
 
 // Each lie is one that a disk which has lost data would cause.
-void contradicts(Drill& drill) {
-  World& world = drill.world;
-  const NodeId leader = drill.leader();
-  const NodeId follower = drill.spare();
-  if (!follower || !drill.write(leader).result || !drill.settles()) return;
+void contradicts(Stage& stage) {
+  World& world = stage.world;
+  const NodeId leader = stage.leader();
+  const NodeId follower = stage.spare();
+  if (!follower || !stage.write(leader).result || !stage.settles()) return;
   const auto is_proven = [&](NodeId at, NodeId peer) {
     return world.node(at).process->host().driver().transport().is_proven(peer);
   };
   if (!is_proven(leader, follower) || !is_proven(follower, leader)) return;
-  world.happened(leader, "trial: a member contradicts another");
   const core::Core& core = world.replica(leader)->core();
   const Term term = core.term();
   const EntryId last = core.log().last();
@@ -304,7 +303,7 @@ void contradicts(Drill& drill) {
   const MessageBody claims[] = {AppendRequest{mark, last, {}}, Heartbeat{mark},
                                 SnapshotOffer{mark, snapshot}};
   NodeId rival = follower;
-  while (rival == follower) rival = drill.follower();
+  while (rival == follower) rival = stage.follower();
 
   struct Lie {
     const char* what;
@@ -312,7 +311,7 @@ void contradicts(Drill& drill) {
     NodeId stops;
   };
   const Lie lies[] = {
-      {"a second leader", {rival, follower, term, claims[drill.random.between(0, 3)]}, follower},
+      {"a second leader", {rival, follower, term, claims[stage.random.between(0, 3)]}, follower},
       {"another committed entry", {leader, follower, term, AppendRequest{mark, wrong, {}}}, leader},
       {"another snapshot", {leader, follower, term, claims[2]}, leader},
       {"more than was sent",
@@ -321,16 +320,16 @@ void contradicts(Drill& drill) {
       {"a round that has not begun",
        {follower, leader, term, HeartbeatReply{{mark.session, ReadRound{~std::uint64_t{0}}, {}}}},
        leader}};
-  const Lie& lie = lies[drill.random.between(0, std::size(lies))];
+  const Lie& lie = lies[stage.random.between(0, std::size(lies))];
   if (!is_proven(lie.message.to, lie.message.from)) return;
   world.node(lie.stops).is_lost = true;
-  forge(drill, lie.message);
+  forge(stage, lie.message);
   for (const NodeId id : world.ids()) {
-    const std::optional<Error> failure = drill.status(id).failure;
-    drill.require((failure && failure->code == Errc::corrupt) == (id == lie.stops), "O2",
+    const std::optional<Error> failure = stage.status(id).failure;
+    stage.require((failure && failure->code == Errc::corrupt) == (id == lie.stops), "O2",
                   std::string("after ") + lie.what + ", " + node_name(id) +
                       (failure ? " stops" : " runs on"));
   }
 }
 
-}  // namespace raft::sim::drills
+}  // namespace raft::sim::scenarios

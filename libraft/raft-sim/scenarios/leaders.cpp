@@ -1,0 +1,121 @@
+// Scenarios in which a leader must stay, or must give way.
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "scenarios/scenarios.hpp"
+
+namespace raft::sim::scenarios {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+/// The longest time between two ticks of a node, plus the delay of a late turn.
+constexpr Duration two_ticks = milliseconds(62);
+
+/// Makes a read and a write on every node, without a deadline. Returns how many are unanswered.
+std::shared_ptr<const std::size_t> asks_everywhere(Stage& stage) {
+  const auto open = std::make_shared<std::size_t>(2 * stage.world.ids().size());
+  for (const NodeId id : stage.world.ids()) {
+    const Command command{"waiter " + to_string(id), 1, stage.inquiries.fresh_command().bytes};
+    stage.world.on_node(id, Duration{0}, [&world = stage.world, id, command, open] {
+      const auto done = [open](const auto&) { --*open; };
+      world.replica(id)->read(ReadLevel::linearizable, replica::never, {}, done);
+      world.replica(id)->propose(command, replica::never, done);
+    });
+  }
+  return open;
+}
+
+}  // namespace
+
+// The node is isolated in one of five ways: wholly, its messages are lost, it receives none, it is
+// cut off from the leader alone, or it reaches one node only. Nodes that hear the leader refuse
+// their pre-votes (thesis 4.2.3, 9.6).
+void isolates_one(Stage& stage) {
+  World& world = stage.world;
+  const NodeId leader = stage.leader();
+  const NodeId victim = stage.spare();
+  if (!victim || !stage.options.pre_vote || !stage.options.check_quorum) return;
+  const Term term = stage.term();
+  const std::uint64_t way = stage.random.between(0, 5);
+  const NodeId only = stage.anyone();
+  for (const NodeId other : world.ids()) {
+    if (other == victim || (way == 3 && other != leader) || (way == 4 && other == only)) continue;
+    if (way != 1) world.network().block(victim, other);
+    if (way != 2) world.network().block(other, victim);
+  }
+  world.trace().event(victim, "is isolated", {way});
+  world.run_for(4 * stage.timeout);
+  world.network().heal_all();
+  world.run_for(4 * stage.timeout);
+  stage.require(stage.leader() == leader && stage.term() == term, "V7",
+                node_name(victim) + " was cut off and has unseated the leader");
+}
+
+// A leader that is cut off steps down once the last answer is an election timeout old, also if its
+// group sleeps. Requests that are under way are served soon after the election.
+void cuts_leader(Stage& stage) {
+  World& world = stage.world;
+  if (!stage.spare() || !stage.options.check_quorum) return;
+  const NodeId leader = stage.leader();
+  const Term term = stage.term();
+  const bool is_idle = stage.chance(50);
+  if (is_idle) world.run_for(3 * stage.timeout);
+  world.cut_off(leader);
+  const auto open = is_idle ? nullptr : asks_everywhere(stage);
+  world.run_for(2 * stage.timeout + two_ticks);
+  stage.require(!world.replica(leader)->core().is_leader(), "V8",
+                "a leader that reaches no peer leads on");
+  const auto is_replaced = [&] { return stage.leader() && stage.term() > term; };
+  stage.require(world.run_until(is_replaced, 20 * stage.timeout + seconds(1)), "V1",
+                "a leader that is cut off is not replaced");
+  // Broken connections end the waiting for answers that the block has lost.
+  for (const NodeId id : world.ids()) {
+    if (id != leader) world.network().reset(id, leader);
+  }
+  world.network().heal_all();
+  stage.require(
+      world.run_until([&] { return !open || *open == 0; }, 10 * stage.timeout + seconds(6)), "V20",
+      "requests still wait although a new leader is elected");
+}
+
+// All disks stall together, as one that the nodes share would. The leader's is the first and the
+// last, so that the others seem quick before and after. Snapshots are written meanwhile.
+void stalls_disks(Stage& stage) {
+  World& world = stage.world;
+  const NodeId leader = stage.leader();
+  const Term term = stage.term();
+  const Duration end = world.now() + 3 * stage.timeout;
+  const auto stall = [&](NodeId id, Duration until) {
+    world.node(id).disk_weather->stalled_until = until;
+    stage.its_operator.take_snapshot(id);
+  };
+  stage.its_operator.turn_to(GroupId{});
+  stall(leader, end);
+  stage.begin_write(leader, stage.inquiries.fresh_command());
+  world.run_for(milliseconds(stage.random.between(0, 20)));
+  for (const NodeId id : world.ids()) {
+    if (id != leader) stall(id, end - stage.timeout / 4);
+  }
+  world.run_for(4 * stage.timeout + milliseconds(500));
+  stage.require(stage.leader() == leader && stage.term() == term, "V11",
+                "the disks of all stood still, and that has unseated the leader");
+}
+
+// The leader's disk is nearly full, and a majority has space.
+void fills_leader(Stage& stage) {
+  const NodeId leader = stage.leader();
+  DiskWeather& disk = *stage.world.node(leader).disk_weather;
+  if (!stage.spare() || disk.is_shared) return;
+  disk.is_full = true;
+  stage.require(stage.serves(leader), "V12", "nothing is accepted although a majority has space");
+  const auto is_replaced = [&] { return stage.leader() && stage.leader() != leader; };
+  stage.require(stage.world.run_until(is_replaced, seconds(4) + 20 * stage.timeout), "V12",
+                "a leader without space leads on");
+  disk.is_full = false;
+}
+
+}  // namespace raft::sim::scenarios
