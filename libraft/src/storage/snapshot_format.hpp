@@ -41,7 +41,7 @@ enum class StateMark : std::uint8_t {
   split,     ///< Replicas differ, and it is open which is right.
   differs,   ///< It is wrong.
   retired,   ///< Another group was founded on it.
-  replaced,  ///< A snapshot took its place during the present split.
+  replaced,  ///< It has made way for a snapshot, in the present split or while it differs.
 };
 inline constexpr StateMark state_marks[] = {StateMark::copy, StateMark::split, StateMark::differs,
                                             StateMark::retired, StateMark::replaced};

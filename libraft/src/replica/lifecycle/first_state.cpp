@@ -68,11 +68,23 @@ Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   return none ? Result<void>() : none.error();
 }
 
-/// An empty store is not set aside: it would take the place of one that was.
-Healing::Step first_step(const Machine& machine, const Result<void>& loaded) {
-  const bool has_store = machine.applied().last.index != Index{} || machine.damage() ||
-                         (!loaded && loaded.code() == Errc::corrupt);
+/// Neither an empty store nor a peer's state is set aside: it would take the place of one that was.
+Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
+  const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
+                         machine.damage() || (!loaded && loaded.code() == Errc::corrupt);
   return has_store ? Healing::Step::quarantine : Healing::Step::restore;
+}
+
+/// Finishes what a crash has interrupted, for a state that is out of service. Only snapshots that
+/// hold that state are kept; all others may be a peer's.
+Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
+                            storage::SnapshotFiles& files, bool is_replaced) {
+  if (is_replaced || machine.is_durable()) return remove_files(files, log.last);
+  // If the newest one has rotted, all are kept.
+  static_cast<void>(
+      files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));
+  const Result<void> kept = files.quarantine(log.last, false);
+  return kept ? files.set_mark(StateMark::replaced, true) : kept;
 }
 
 }  // namespace
@@ -100,6 +112,11 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
     return Error{Errc::conflict, "another group was recovered from this replica: erase it"};
   }
   const bool is_marked = first.marks.contains(StateMark::differs);
+  const bool is_replaced = first.marks.contains(StateMark::replaced);
+  if (is_replaced && !is_marked && !first.marks.contains(StateMark::split)) {
+    const Result<void> removed = files.set_mark(StateMark::replaced, false);
+    if (!removed) return removed.error();
+  }
   const ReadEntry read_entry = [&](Index index) { return ports.storage.read(index, index, 0); };
   const Result<void> loaded =
       is_marked ? machine.load() : load_machine(machine, log, read_entry, files, first.newest);
@@ -131,8 +148,10 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                           (why.code == Errc::data_missing && applied.last.index != Index{} &&
                            !applied.membership.membership->names(id, instance));
   if (!is_damage(why) || is_strange || !in_force || !may_heal(options, *in_force)) return why;
-  if (const auto kept = files.quarantine(log.last, !is_marked); !kept) return kept.error();
-  const Healing::Step step = first_step(machine, loaded);
+  const Result<void> kept =
+      is_marked ? keep_snapshots(machine, log, files, is_replaced) : files.quarantine(log.last);
+  if (!kept) return kept.error();
+  const Healing::Step step = first_step(machine, loaded, is_marked && is_replaced);
   if (why.code == Errc::data_missing) {
     why.detail = "the state up to index " + to_string(log.base.last.index) + " is missing";
   }

@@ -154,6 +154,10 @@ Result<void> MachineRunner::apply(const Job& job) {
 Result<void> MachineRunner::restore(const Job& job) {
   auto contents = ports_.files.open(job.file);
   if (!contents) return contents.error();
+  if (job.unmarks && is_durable()) {
+    if (auto marked = ports_.files.set_mark(storage::StateMark::replaced, true); !marked)
+      return marked;
+  }
   Result<void> restored = machine_->restore(contents->meta(), contents->head_records(), *contents);
   if (!restored || !job.unmarks) return restored;
   return ports_.files.set_mark(storage::StateMark::differs, false);
@@ -168,7 +172,8 @@ Result<void> MachineRunner::keep() {
         state.meta, state.records, [&](std::size_t max) { return state.read(max); });
     if (!written && !is_damage(written.error())) return written.error();
   }
-  return ports_.files.quarantine(machine_->applied().last.index);
+  Result<void> kept = ports_.files.quarantine(machine_->applied().last.index);
+  return kept && !is_durable() ? ports_.files.set_mark(storage::StateMark::replaced, true) : kept;
 }
 
 }  // namespace raft::replica::lifecycle

@@ -94,26 +94,39 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
     if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
     return;
   }
-  if (result) {
-    snapshots_.received(wanted.snapshot);
-  } else {
+  const SnapshotInfo& file = wanted.snapshot;
+  const bool replaces = file.meta.last.index > core_.commit() && !core_.is_leader() &&
+                        !core_.log().matches(file.meta.last);
+  if (result && replaces) withdraw_if_disputed();
+  if (context_.has_failed()) return;
+  // The log begins anew after an accepted snapshot, and a crash would then take the old state with
+  // it. The leader repeats its offer, and the file is still there.
+  const lifecycle::Healing* const healing = context_.machine.state().healing();
+  const bool is_being_kept =
+      healing != nullptr && healing->step < lifecycle::Healing::Step::quarantine;
+  if (!result) {
     RAFT_LOG(context_.ports.log, warning,
-             "declined the snapshot at " + to_string(wanted.snapshot.meta.last) + " of node " +
+             "declined the snapshot at " + to_string(file.meta.last) + " of node " +
                  to_string(wanted.from) + ": " + result.error().detail);
+  } else if (!is_being_kept) {
+    snapshots_.received(file);
   }
-  core_.snapshot_received(wanted, result.has_value(), sleep_.now());
+  core_.snapshot_received(wanted, result && !is_being_kept, sleep_.now());
+}
+
+/// A state that may be the only right one is kept, as one that differs is.
+void Repair::withdraw_if_disputed() {
+  if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
+  const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
+  context_.machine.handle(lifecycle::TroubleFound{why, true});
 }
 
 // The log on disk already begins after the snapshot: after a crash, recovery repeats this restore.
-// A state that may be the only right one is kept, as one that differs is.
 void Repair::replace_state(const SnapshotInfo& file) {
   requests_.snapshot_replaces(file.meta.last.index);
   comparisons_.abandon();
   context_.machine.look();
-  if (is_disputed(comparisons_.standing()) && context_.options.integrity.heal) {
-    const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
-    context_.machine.handle(lifecycle::TroubleFound{why, true});
-  }
+  withdraw_if_disputed();
   context_.machine.handle(lifecycle::SnapshotArrived{file});
 }
 

@@ -50,6 +50,7 @@ class Repair {
 
  private:
   void tell_rulings();
+  void withdraw_if_disputed();
 
   Context& context_;
   core::Core& core_ = context_.core;

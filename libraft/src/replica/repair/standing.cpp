@@ -60,10 +60,13 @@ std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to) {
   using storage::StateMark;
   std::vector<MarkChange> changes;
   if (is_out_of_service(to)) return changes;
+  // The removal of this mark may have failed after an earlier split.
+  if (is_split(to) && !is_split(from)) changes.push_back({StateMark::replaced, false});
   if (is_split(from) != is_split(to)) changes.push_back({StateMark::split, is_split(to)});
   const bool is_replaced = to == StateStanding::replaced;
-  if ((from == StateStanding::replaced) != is_replaced)
+  if ((from == StateStanding::replaced || is_out_of_service(from)) != is_replaced) {
     changes.push_back({StateMark::replaced, is_replaced});
+  }
   if (is_copy(from) && !is_copy(to)) changes.push_back({StateMark::copy, false});
   return changes;
 }

@@ -50,7 +50,7 @@ struct MarkChange {
   bool is_set;
 };
 /// What a change of the standing writes, in an order that a crash may cut anywhere. A transfer sets
-/// `copy` itself, and the steps of healing set and remove `differs`.
+/// `copy` itself, and the steps of healing set `differs`, then `replaced`, and remove `differs`.
 std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to);
 
 }  // namespace raft::replica

@@ -21,7 +21,9 @@ struct Damage {
   /// The flaw for which the replica was taken out of service, once it has had time to store that.
   std::uint64_t known_flaw = 0;
   bool is_healing = false;
-  bool is_set_aside = false;       ///< In a dispute; until the healing ends, also after a restart.
+  bool is_set_aside = false;     ///< In a dispute; until the healing ends, also after a restart.
+  bool has_peers_store = false;  ///< A restore has succeeded, and the healing has not ended yet.
+  Index received{};  ///< The end of a peer's snapshot that the state has not reached yet.
   bool is_healed_wrongly = false;  ///< The last healing has ended with a wrong state.
   bool has_struck = false;         ///< At any time in this data directory.
   bool is_trusted = false;  ///< By the operator, whose word no later damage may turn into a lie.

@@ -133,11 +133,21 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
   }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override {
-    return restore_by(owner_.state_, [&] { return inner_.restore(snapshot, applied, meta); });
+    Result<void> restored =
+        restore_by(owner_.state_, [&] { return inner_.restore(snapshot, applied, meta); });
+    Damage& damage = owner_.node_.damage[owner_.group_];
+    if (restored && damage.is_healing) damage.has_peers_store = true;
+    return restored;
   }
   Result<void> quarantine_state() override {
     owner_.begin("quarantine_state", {State::whole, State::staged, State::quarantined});
     owner_.require(owner_.world_.profile().group.integrity.heal, "quarantines without healing");
+    const Damage& damage = owner_.node_.damage[owner_.group_];
+    if (damage.has_peers_store && !damage.is_unreadable) {
+      owner_.world_.violated(
+          owner_.group_, "H9",
+          node_name(owner_.node_.id) + " keeps a peer's state in place of its own");
+    }
     if (Result<void> refused = owner_.refusal(MachineCall::quarantine); !refused) return refused;
     owner_.state_ = State::quarantined;
     owner_.reached_ = {};

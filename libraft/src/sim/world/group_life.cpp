@@ -342,9 +342,13 @@ void GroupLife::check_damage() {
     damage.known_flaw = 0;
   }
   // A state in dispute is set aside before the leader's snapshot takes its place.
-  const bool is_replaced = world_.has_had_flaw(id_) && !replica()->core().lacks_machine();
+  const bool is_replaced =
+      world_.has_had_flaw(id_) && (!core.lacks_machine() || damage.received > core.applied_index());
   if (is_healing && is_replaced) damage.is_set_aside = true;
-  if (!is_healing && !replica()->failure()) damage.is_set_aside = false;
+  if (!is_healing && !replica()->failure()) {
+    damage.is_set_aside = damage.has_peers_store = false;
+    if (damage.received <= core.applied_index()) damage.received = {};
+  }
   if (!is_healing || damage.has_struck || damage.is_set_aside || node_.is_lost) return;
   world_.violated(id_, world_.has_copied_flaw(id_) ? "H3" : "H1",
                   node_name(node_.id) + " gives up a right state");
@@ -431,10 +435,19 @@ void GroupLife::tell_restorable() {
   told_base_ = node_.ledger.view(id_).base().last.index;
 }
 
-/// A received file got its final name: what it contains now will be restored.
+/// P6: a received file got its final name, and what it contains now will be restored. H9: the file
+/// that is kept of a state out of service is not a peer's.
 void GroupLife::renamed(const std::string& from, const std::string& to) {
   const auto parsed = storage::parse_snapshot_name(from, id_);
-  if (!parsed || parsed->kind != storage::SnapshotName::Kind::received) return;
+  if (!parsed) return;
+  Index& received = node_.damage[id_].received;
+  const std::string differs = storage::mark_name(id_, storage::StateMark::differs);
+  if (to.ends_with(".damaged") && parsed->last.index == received &&
+      node_.disk->files().look_at(differs) != nullptr) {
+    checkers_.violated("H9", node_name(node_.id) + " keeps a peer's snapshot as its own state");
+  }
+  if (parsed->kind != storage::SnapshotName::Kind::received) return;
+  received = parsed->last.index;
   const auto offer = std::find_if(offered_.begin(), offered_.end(), [&](const auto& info) {
     return storage::received_name(id_, info) == from;
   });
