@@ -36,7 +36,7 @@ void Healer::ask(Instant now) {
     }
     search_.source = next ? next : first;
     search_.wants_other_source = !search_.source;
-    search_.heard = now;
+    search_.heard = search_.asked_since = now;
   }
   if (!search_.source) return;
   const HealRequest request{core_.handed_out(),
@@ -51,8 +51,15 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
     pass_over(reply.refusal, now);
     return false;
   }
-  return reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out() &&
-         core_.lacks_machine();
+  if (reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out())
+    return core_.lacks_machine();
+  // A source that lags may never get there. One that is only slow remembers the request.
+  constexpr int doublings_max = 10;
+  if (now - search_.asked_since > timing_.snapshot_patience * (1 << search_.overdue)) {
+    search_.overdue = std::min(search_.overdue + 1, doublings_max);
+    pass_over("it has not prepared one in time", now);
+  }
+  return false;
 }
 
 void Healer::transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now) {

@@ -9,8 +9,8 @@
 
 namespace raft::replica {
 
-/// Asks one member after the other, and stays with one that prepares a snapshot. A snapshot that
-/// the leader sends meanwhile goes first, and heals as well.
+/// Asks one member after the other, and stays for a while with one that prepares a snapshot. A
+/// snapshot that the leader sends meanwhile goes first, and heals as well.
 class Healer {
  public:
   explicit Healer(const Context& context) : context_(context) {}
@@ -32,6 +32,8 @@ class Healer {
     Index last_at_damage{};
     NodeId source{};
     bool wants_other_source = true;
+    Instant asked_since{};
+    int overdue = 0;  ///< Sources that were left for it. Each one doubles the time for the next.
     Instant heard{};
     Instant ask_at{};
     Duration pause{};                          ///< Grows while members refuse or transfers fail.
