@@ -73,15 +73,36 @@ void Comparisons::handle(StandingEvent event) {
 }
 
 void Comparisons::seek_confirmation() {
-  if (!integrity_.compare || !is_copy(standing_)) return;
-  confirm_after_ = core_.log().last_index();
+  if (integrity_.compare && is_copy(standing_)) confirmation_ = {core_.log().last_index()};
 }
 
-void Comparisons::maintain() {
-  if (!confirm_after_ || core_.is_restoring()) return;
+// The members that hold their logs for a copy must also learn that it has left.
+void Comparisons::membership_applied() {
+  if (has_open_copies_) confirmation_ = {core_.log().last_index()};
+  seek_confirmation();
+}
+
+void Comparisons::maintain(Instant now) {
+  if (!confirmation_.is_due(now) || core_.is_restoring()) return;
   if (!has(core_.membership().membership->version, Feature::comparisons)) return;
-  confirm_after_ = std::min(*confirm_after_, core_.log().last_index());
-  want(*confirm_after_);
+  const Index after = std::min(confirmation_.after.value_or(Index{}), core_.log().last_index());
+  confirmation_.after = after;
+  want(after);
+}
+
+/// A member that is connected and gave no digest may give one later, which no event announces. So a
+/// copy asks again, less and less often.
+void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
+                                    Instant now) {
+  if (is_copy(standing_) && confirmation_.after >= round.index) return;
+  const auto is_connected = [&](NodeId member) { return context_.connected.contains(member); };
+  if (standing_ != StateStanding::copy || std::ranges::none_of(result.absent, is_connected)) {
+    confirmation_ = {};
+    return;
+  }
+  const Duration pause = std::max(2 * confirmation_.pause,
+                                  now - round.begun + 4 * context_.options.timing.election_timeout);
+  confirmation_ = {round.index, now + pause, pause};
 }
 
 // --- starting one ---
@@ -115,7 +136,7 @@ std::int64_t Comparisons::period_at(Instant now) const {
 }
 
 bool Comparisons::is_idle(Instant now) const {
-  if (round_ || confirm_after_) return false;
+  if (round_ || confirmation_.is_due(now)) return false;
   if (!integrity_.compare || !core_.is_leader()) return true;
   return !wanted_ && period_at(now) == led_.period;
 }
@@ -165,6 +186,7 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
   if (awaits_others && !differs) return std::nullopt;
   const Index index = round.index;
   draw_conclusions(round, result, is_receiving);
+  plan_confirmation(round, result, now);
   end(round, std::move(result), now);
   round_.reset();
   if (!differs) return std::nullopt;
@@ -268,7 +290,6 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
     if (last_) result.differing = last_->differing;
   }
   has_open_copies_ = !settled && !testimony.copies.empty();
-  if (confirm_after_ < round.index || !is_copy(standing_)) confirm_after_.reset();
   if (!testimony.trusted) return;
   const NodeId trusted = testimony.trusted;
   const bool is_declined = testimony.digests.contains(trusted) && !testimony.digest_of(trusted) &&

@@ -50,11 +50,12 @@ class Comparisons {
   void handle(StandingEvent event);
   /// If the state is a copy, one more comparison is asked for that may confirm it.
   void seek_confirmation();
+  void membership_applied();
 
   /// Asks for a comparison above `after`. To be repeated until one has ended.
   void want(Index after, NodeId trusted = {});
   /// Repeats the requests of this class itself. To be called now and then.
-  void maintain();
+  void maintain(Instant now);
   /// `is_receiving`: a peer's snapshot is on its way.
   std::optional<Finding> tick(bool is_receiving, Instant now);
   void received(const CompareRequest& request);
@@ -90,6 +91,14 @@ class Comparisons {
     Index appended{};
     Ruling appended_ruling{};
   };
+  /// The comparison that is to confirm a copy.
+  struct Confirmation {
+    std::optional<Index> after{};  ///< It must be above this; absent: none is wanted.
+    Instant not_before{};
+    Duration pause{};
+
+    bool is_due(Instant now) const { return after && now >= not_before; }
+  };
   struct OwnDigest {
     std::uint64_t value = 0;
     bool is_copy = false;
@@ -102,6 +111,7 @@ class Comparisons {
   bool ask_others(Round& round, Instant now);
   const char* doubt_after(const Round& round, const StateComparison& result) const;
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
+  void plan_confirmation(const Round& round, const StateComparison& result, Instant now);
   void end(const Round& round, StateComparison result, Instant now);
   void send(NodeId to, ServiceBody body);
 
@@ -110,7 +120,7 @@ class Comparisons {
   const Integrity& integrity_ = context_.options.integrity;
   const EntryId last_at_start_ = core_.log().last();
   StateStanding standing_;
-  std::optional<Index> confirm_after_;  ///< A comparison above it is to confirm the copy.
+  Confirmation confirmation_{};
   std::optional<Round> round_;
   std::map<Index, OwnDigest> own_digests_;  ///< The newest few, for slower members.
 

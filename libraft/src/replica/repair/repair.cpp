@@ -43,7 +43,7 @@ Ticket Repair::trust_state(NodeId trusted, Done done) {
 }
 
 void Repair::ask_for_comparison() {
-  comparisons_.maintain();
+  comparisons_.maintain(context_.ports.driver.now());
   for (const Ticket ticket : requests_.callers().all(Awaited::ruling)) {
     const Caller& caller = requests_.callers().at(ticket);
     comparisons_.want(Index{caller.event.number}.prev(), std::get<Wait>(caller.request).trusted);
@@ -90,6 +90,8 @@ void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
 
 void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result) {
   if (context_.has_failed()) return;
+  // The transfer has marked the state as a copy, also if the snapshot is never restored.
+  if (!context_.is_healing()) comparisons_.seek_confirmation();
   if (wanted.term == Term{}) {
     if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
     return;

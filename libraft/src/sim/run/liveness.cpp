@@ -7,9 +7,11 @@
 #include "core/quorum.hpp"
 #include "replica/lifecycle/machine_state.hpp"
 
+#include "protocol/features.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
+#include "storage/snapshot_format.hpp"
 
 namespace raft::sim {
 namespace {
@@ -93,6 +95,7 @@ void Liveness::judge() {
     check_priorities(world_);
     converges();
   }
+  confirms_copies();
   was_core_alone_ = !core_.empty();
   commits();
   for (Clients& clients : clients_) clients.read_everywhere();
@@ -128,6 +131,33 @@ void Liveness::heals() {
     require(false, operator_.has_seen_split() ? "H5" : "H2",
             "a damaged replica of group " + to_string(group) + " is not repaired");
   }
+}
+
+// The pause between two comparisons doubles while the faults last.
+void Liveness::confirms_copies() {
+  const GroupOptions& options = world_.profile().group;
+  if (has_failed() || !options.integrity.compare) return;
+  const std::vector<NodeId> ids = judged();
+  const auto is_confirmed = [&](GroupId group) {
+    const Membership& members = *world_.checkers(group).membership().membership;
+    const auto is_away = [&](const Member& member) {
+      return std::ranges::count(ids, member.id) == 0;
+    };
+    if (world_.has_had_flaw(group) || !has(members.version, Feature::comparisons) ||
+        std::ranges::any_of(members.members, is_away)) {
+      return true;
+    }
+    const std::string mark = storage::mark_name(group, storage::StateMark::copy);
+    return std::ranges::none_of(ids, [&](NodeId id) {
+      const Node& node = world_.node(id);
+      return node.disk->files().look_at(mark) != nullptr && node.process &&
+             !node.process->disk_error();
+    });
+  };
+  const Duration patience = 2 * world_.now() + 3 * options.timing.snapshot_patience;
+  const bool are_confirmed = world_.run_until([&] { return all_groups(is_confirmed); }, patience);
+  require(has_failed() || are_confirmed, "H10", "a state stays a copy although all members are up");
+  converges();
 }
 
 // --- the core ---

@@ -40,13 +40,14 @@ class Liveness {
   bool was_core_alone() const { return was_core_alone_; }
 
   // --- single checks; before those of the second part, all judged nodes have converged ---
-  void heals();         ///< H2, H5: no damage is left.
-  void elects();        ///< V1: a leader is elected.
-  void commits_soon();  ///< V2, before all have caught up.
-  void converges();     ///< V4, V5: all logs are equal, no change is unfinished.
-  void commits();       ///< V2: a new command soon reaches all nodes.
-  void stays_calm();    ///< V1: no further term.
-  void has_answered();  ///< V3: no call is left unanswered.
+  void heals();            ///< H2, H5: no damage is left.
+  void elects();           ///< V1: a leader is elected.
+  void commits_soon();     ///< V2, before all have caught up.
+  void converges();        ///< V4, V5: all logs are equal, no change is unfinished.
+  void confirms_copies();  ///< H10: no state stays a copy while all members are up and equal.
+  void commits();          ///< V2: a new command soon reaches all nodes.
+  void stays_calm();       ///< V1: no further term.
+  void has_answered();     ///< V3: no call is left unanswered.
 
   void idles();            ///< V9: an idle cluster sends heartbeats only.
   void takes_snapshots();  ///< D8: all nodes write equal snapshots.
