@@ -26,6 +26,7 @@ Core::Core(const Options& options, Recovered recovered, Instant now)
   last_leader_contact_ = now - options_.timing.election_timeout;
   // A lease promised in an earlier life may still run.
   promised_until_ = now + hard_.lease_seen;
+  if (!hard_.erased && log_.last_index() == Index{}) first_contact_.emplace();
   // A restarted node knows from its log whether it was removed.
   const LoggedMembership& committed = log_.membership_at(hard_.commit);
   if (!hard_.erased && log_.names(options_.id, options_.instance, hard_.commit))

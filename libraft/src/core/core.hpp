@@ -277,6 +277,8 @@ class Core {
   void on(const Message& message, const Heartbeat& heartbeat);
   void on(const Message& message, const HeartbeatReply& reply);
   bool ends_term_of_erasure(const Message& message, Index lacking);
+  EntryId* awaited();
+  void begin_to_return(const Membership& committed);
   void return_if_caught_up();
   void reject_append(const Message& message, const AppendRequest& request, NoteKind why);
   void append_as_leader(EntryBody&& body);
@@ -394,6 +396,8 @@ class Core {
   LeaderHeard leader_heard_;
   Instant promised_until_;  ///< A lease was promised until then.
   std::uint64_t next_session_ = 1;
+  /// As Erasure::awaited, while a replica that began with an empty log has no tombstone yet.
+  std::optional<EntryId> first_contact_;
   std::optional<Index> named_by_;    ///< The first committed membership known to name this node.
   std::optional<Index> removed_by_;  ///< The committed membership that does not name it any more.
   Term denied_in_;                   ///< The last term whose leader was told that its log is wrong.

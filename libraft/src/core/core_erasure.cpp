@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/core.hpp"
+#include "protocol/features.hpp"
 
 namespace raft::core {
 
@@ -15,6 +16,20 @@ bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
   become_follower(hard_.term.next(), NodeId{});
   answer_stale_term(message);
   return true;
+}
+
+/// Where a leader's log was seen to end; null: this replica does not return.
+EntryId* Core::awaited() {
+  if (hard_.erased) return &hard_.erased.awaited;
+  return first_contact_ ? &*first_contact_ : nullptr;
+}
+
+/// The log may name and remove a replica that has never stored anything, too. So one that begins
+/// empty returns as an erased one does, as soon as the cluster's version allows a tombstone.
+void Core::begin_to_return(const Membership& committed) {
+  if (!first_contact_) return;
+  if (has(committed.version, Feature::erasure)) hard_.erased = {hard_.term, {}, *first_contact_};
+  if (hard_.erased || committed.names(options_.id, options_.instance)) first_contact_.reset();
 }
 
 /// The log that an erased replica receives names it and removes it, as in its former life. So it

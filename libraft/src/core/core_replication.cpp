@@ -72,7 +72,7 @@ void Core::on(const Message& message, const AppendRequest& request) {
     log_.append(*entry);
     if ((*entry)->membership() != nullptr) membership_in_force_changed();
   }
-  if (hard_.erased && hard_.erased.awaited == EntryId{}) hard_.erased.awaited = log_.last();
+  if (EntryId* const end = awaited(); end != nullptr && *end == EntryId{}) *end = log_.last();
   raise_commit(std::min(request.mark.commit, match));
   claim(message.from, AppendAccepted{echo(request.mark), match});
 }
@@ -80,7 +80,7 @@ void Core::on(const Message& message, const AppendRequest& request) {
 void Core::reject_append(const Message& message, const AppendRequest& request, NoteKind why) {
   note(why, message.from, request.prev.index);
   if (ends_term_of_erasure(message, request.prev.index)) return;
-  if (hard_.erased) hard_.erased.awaited = std::max(hard_.erased.awaited, request.prev);
+  if (EntryId* const end = awaited()) *end = std::max(*end, request.prev);
   claim(message.from, AppendRejected{echo(request.mark), request.prev.index,
                                      log_.last_not_above({request.prev.term, request.prev.index})});
 }
@@ -90,9 +90,8 @@ void Core::on(const Message& message, const Heartbeat& heartbeat) {
   const Index counted_on = heartbeat.mark.commit;
   if (counted_on > log_.last_index() && ends_term_of_erasure(message, counted_on)) return;
   // In an idle group no append follows a snapshot.
-  if (hard_.erased && hard_.erased.awaited == EntryId{} && counted_on == log_.last_index()) {
-    hard_.erased.awaited = log_.last();
-  }
+  EntryId* const end = awaited();
+  if (end != nullptr && *end == EntryId{} && counted_on == log_.last_index()) *end = log_.last();
   // A leader sends no commit index above what this log is known to match.
   raise_commit(std::min(heartbeat.mark.commit, log_.last_index()));
   claim(message.from, HeartbeatReply{echo(heartbeat.mark)});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "sim/clients/status_check.hpp"
 #include "sim/world/process.hpp"
@@ -238,6 +239,7 @@ void GroupLife::tick() {
 void GroupLife::stepped() {
   if (!replica()) return;
   checkers_.after_step(view(), world_.now());
+  check_removal();
   check_raise();
   check_damage();
   check_is_frozen();
@@ -301,6 +303,21 @@ void GroupLife::check_is_frozen() {
                    core.log().stable(), core.commit(), core.applied_index()};
   if (std::exchange(frozen_, now).value_or(now) == now) return;
   world_.violated(id_, "D5", node_name(node_.id) + " has failed, and goes on with the protocol");
+}
+
+/// M10: a removal from before a replica has stored anything does not stop it.
+void GroupLife::check_removal() {
+  if (replica()->core().log().last_index() == Index{})
+    committed_when_empty_ = checkers_.committed();
+  if (committed_when_empty_ == Index{} || !replica()->core().removed()) return;
+  const CommittedLog& log = checkers_.log();
+  for (LoggedMembership logged = log.membership();;
+       logged = log.membership_at(logged.index.prev())) {
+    if (!logged.membership || !logged.membership->names(node_.id, node_.instance)) return;
+    if (logged.index <= committed_when_empty_) break;
+  }
+  if (!has(replica()->core().membership().membership->version, Feature::erasure)) return;
+  world_.violated(id_, "M10", node_name(node_.id) + " obeys a removal from before it joined");
 }
 
 /// A10: the failure of a machine stops its replica, whichever call has met it.

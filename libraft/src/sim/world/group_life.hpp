@@ -101,6 +101,7 @@ class GroupLife final : private replica::Worker {
   void follow_phases();
   void follow_verdict();
   void follow_failure();
+  void check_removal();
   void check_raise();
   void check_damage();
   void check_is_frozen();
@@ -134,10 +135,11 @@ class GroupLife final : private replica::Worker {
   using Frozen = std::tuple<Term, RoleNow, EntryId, Index, Index, Index>;
   std::optional<Frozen> frozen_;  ///< Its core since it has failed.
   Index committed_at_start_;
-  Duration chunk_at_{0};     ///< When the last chunk of a snapshot came.
-  Duration verdict_age_{0};  ///< For how long it has been out of service on a working disk.
-  Duration failure_age_{0};  ///< For how long it has run on with a failed machine.
-  Counters counters_;        ///< As of the last status.
+  Index committed_when_empty_;  ///< In the group, when this replica's log was last seen empty.
+  Duration chunk_at_{0};        ///< When the last chunk of a snapshot came.
+  Duration verdict_age_{0};     ///< For how long it has been out of service on a working disk.
+  Duration failure_age_{0};     ///< For how long it has run on with a failed machine.
+  Counters counters_;           ///< As of the last status.
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.
 };
