@@ -39,13 +39,15 @@ struct GroupFiles {
   std::vector<LoggedMembership> memberships{};
   std::vector<SnapshotFile> snapshots{};
   Term last_term{};  ///< Of the entry at `last`; see recover().
+  /// Why another survivor with the same log is the better choice for recover(); empty: none is.
+  std::string doubt{};
 };
 
 struct LIBRAFT_STD_ABI Inspection {
   std::optional<NodeIdentity> identity{};  ///< Without an address. Absent: lost or damaged.
   std::map<GroupId, GroupFiles> groups{};
-  /// What is wrong, a sentence each. None: a node starts from this directory, as far as libraft's
-  /// own files go.
+  /// What is wrong, a sentence each. None: a node starts from this directory without the help of
+  /// others, as far as libraft's own files go.
   std::vector<std::string> findings{};
   bool needs_conversion = false;  ///< The log is of release aa8bf2e; the next start converts it.
 };
@@ -62,7 +64,8 @@ std::string to_string(const Inspection&);
 ///
 /// Entries that the node has but does not know to be committed are kept: some may have been
 /// acknowledged to clients. What was acknowledged and has not reached this node is lost. So
-/// choose the survivor with the highest GroupFiles::last_term, and of those the highest `last`.
+/// choose the survivor with the highest GroupFiles::last_term, and of those the highest `last`. Of
+/// equal ones, take one without a GroupFiles::doubt. The choice settles a split.
 ///
 /// One write decides: after a crash the node belongs to the old cluster or to the new one, and the
 /// call may be repeated. A lost identity is made anew from the log, which must name `node`. Errors:

@@ -8,6 +8,7 @@
 #include "node/data_directory.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/lifecycle/first_state.hpp"
+#include "replica/repair/survivor.hpp"
 #include "storage/log_store.hpp"
 
 namespace raft::node {
@@ -62,8 +63,12 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
     return Error{Errc::conflict, "node " + to_string(self) + " is not the only member of group " +
                                      to_string(group) + ": recover it first"};
   }
+  const auto marks = files.marks();
+  if (!marks) return marks.error();
+  const replica::Survivor survivor = replica::judge_survivor(*marks, files);
   replica::Machine machine(state);
-  Result<void> done = load(machine, *log, store, files);
+  Result<void> done = survivor.is_usable ? survivor.is_unused : survivor.is_usable;
+  if (done) done = load(machine, *log, store, files);
   if (done) done = apply_rest(machine, store, log->last);
   if (!done) return done.error();
   Result<replica::Capture> capture = machine.capture();
@@ -121,10 +126,7 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   }
   const auto marks = old_files.marks();
   if (!marks) return marks.error();
-  if (marks->contains(storage::StateMark::differs)) {
-    return Error{Errc::corrupt, "a comparison has found this replica's state wrong (" +
-                                    old_files.path_of(storage::StateMark::differs) + ")"};
-  }
+  if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
   // Its store is about to get entries that may never be committed.

@@ -1,5 +1,6 @@
 #include <libraft/offline.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "node/data_directory.hpp"
 #include "node/index_skip.hpp"
 #include "replica/bootstrap/founding.hpp"
+#include "replica/repair/survivor.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/log_store.hpp"
 #include "storage/snapshot_files.hpp"
@@ -96,6 +98,15 @@ class Examination {
     }
   }
 
+  void examine_marks(const storage::SnapshotFiles& files, GroupFiles& group) {
+    const auto marks = files.marks();
+    if (!marks) return wrong(marks.error());
+    const replica::Survivor survivor = replica::judge_survivor(*marks, files);
+    if (!survivor.is_usable) wrong(survivor.is_usable.error());
+    if (!survivor.is_unused) wrong(survivor.is_unused.error());
+    group.doubt = survivor.doubt;
+  }
+
   void examine_snapshots(const std::map<GroupId, RecoveredLog>& logs) {
     const auto files = storage::PosixFiles::open_present(node::snapshots_folder_in(directory_));
     const auto names = files ? (*files)->list() : files.error();
@@ -110,6 +121,9 @@ class Examination {
       found.groups[parsed->group].snapshots.push_back({(*files)->path_of(name), info->meta.last,
                                                        info->bytes,
                                                        info->meta.membership.membership->version});
+    }
+    for (const auto& [group, log] : logs) {
+      if (names) examine_marks(storage::SnapshotFiles(**files, group), found.groups[group]);
     }
     if (machine_ == MachineKind::is_durable) return;
     for (const auto& [group, log] : logs) {
@@ -139,6 +153,21 @@ const Member* find_member(const std::map<GroupId, GroupFiles>& groups, NodeId id
   return found;
 }
 
+/// The operator has chosen this state, so the new cluster begins without a doubt.
+Result<void> trust_state(const std::string& directory, GroupId group) {
+  const auto folder = storage::PosixFiles::open_present(node::snapshots_folder_in(directory));
+  if (!folder) return folder.error();
+  storage::SnapshotFiles files(**folder, group);
+  const auto marks = files.marks();
+  if (!marks) return marks.error();
+  const auto changes =
+      replica::mark_changes(replica::standing_of(*marks), replica::StateStanding::trusted);
+  for (const replica::MarkChange change : changes) {
+    if (auto changed = files.set_mark(change.mark, change.is_set); !changed) return changed;
+  }
+  return {};
+}
+
 std::string plural(std::uint64_t count, const std::string& thing) {
   return std::to_string(count) + " " + thing + (count == 1 ? "" : "s");
 }
@@ -152,6 +181,7 @@ std::string describe(GroupId id, const GroupFiles& group) {
   text += ", committed at least up to " + to_string(group.commit) + "\n";
   text += "  last entry: term " + to_string(group.last_term) + ", index " + to_string(group.last) +
           "\n";
+  if (!group.doubt.empty()) text += "  in doubt: " + group.doubt + "\n";
   // The last one that is known to be committed, and those that may follow it.
   Index settled;
   for (const LoggedMembership& logged : group.memberships) {
@@ -204,6 +234,12 @@ std::string to_string(const Inspection& inspection) {
   for (const auto& [id, group] : inspection.groups) text += describe(id, group);
   if (inspection.needs_conversion)
     text += "written by release aa8bf2e; the next start converts it\n";
+  if (std::ranges::any_of(inspection.groups,
+                          [](const auto& item) { return !item.second.doubt.empty(); })) {
+    text +=
+        "to recover, choose the survivor with the highest last entry, by term and then by index; "
+        "of equal ones, one that is not in doubt\n";
+  }
   for (const std::string& finding : inspection.findings) text += "wrong: " + finding + "\n";
   if (inspection.findings.empty()) text += "nothing is wrong\n";
   return text;
@@ -273,6 +309,10 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   if (!files) return files.error();
   if (const auto written = storage::write_identity(**files, *identity); !written) {
     return written.error();
+  }
+  for (const auto& [id, group] : groups) {
+    if (group.doubt.empty()) continue;
+    if (const auto trusted = trust_state(directory, id); !trusted) return trusted.error();
   }
   return cluster;
 }

@@ -8,7 +8,7 @@ raft_layer(replica TOGETHER SOURCES
   machine/backup.cpp machine/machine.cpp machine/sessions.cpp machine/skipped_commands.cpp
   members/preference.cpp members/upkeep.cpp members/versions.cpp
   repair/comparisons.cpp repair/digest.cpp repair/healer.cpp repair/repair.cpp repair/standing.cpp
-  repair/verdict.cpp
+  repair/survivor.cpp repair/verdict.cpp
   requests/callers.cpp requests/forwarded.cpp requests/forwarding.cpp requests/log_reading.cpp
   requests/requests.cpp requests/results.cpp requests/waiting.cpp
   sleep/node_heartbeats.cpp sleep/sleep.cpp

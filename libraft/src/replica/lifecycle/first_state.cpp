@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "protocol/features.hpp"
+#include "replica/repair/survivor.hpp"
 
 namespace raft::replica::lifecycle {
 namespace {
@@ -108,9 +109,8 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
   auto marks = files.marks();
   if (!marks) return marks.error();
   FirstState first{Serving{}, log.base.last.index, {}, *std::move(marks), log.bytes};
-  if (first.marks.contains(StateMark::retired)) {
-    return Error{Errc::conflict, "another group was recovered from this replica: erase it"};
-  }
+  const Result<void> is_unused = judge_survivor(first.marks, files).is_unused;
+  if (!is_unused) return is_unused.error();
   const bool is_marked = first.marks.contains(StateMark::differs);
   const bool is_replaced = first.marks.contains(StateMark::replaced);
   if (is_replaced && !is_marked && !first.marks.contains(StateMark::split)) {
