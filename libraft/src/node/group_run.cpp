@@ -32,7 +32,8 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
                seed_of(*node.directory().identity(), options.group, earlier_runs),
                [this](const std::string& path, const std::vector<Member>& founders) {
                  return node::import_backup(path, founders, files_);
-               }}) {}
+               },
+               node::entry_after_skip}) {}
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();

@@ -24,9 +24,8 @@ SnapshotMeta skipped(SnapshotMeta meta) {
 
 /// The same for the first snapshot of a new group, whose term follows that of the snapshot.
 SnapshotMeta first_snapshot(const SnapshotMeta& state, Term known, std::vector<Member> founders) {
-  SnapshotMeta meta = replica::with_founders(skipped(state), std::move(founders));
-  meta.last.term =
-      term_after_skip(std::max(known, meta.last.term), std::chrono::system_clock::now());
+  SnapshotMeta meta = replica::with_founders(state, std::move(founders));
+  meta.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
   return meta;
 }
 
@@ -101,11 +100,18 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
 
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
   constexpr std::uint64_t distance_min = std::uint64_t{1} << 16;
+  constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 27;  // In the year 2024.
   constexpr std::int64_t clock_max = std::int64_t{1} << 31;
   constexpr std::chrono::sys_days epoch{std::chrono::year{2020} / 1 / 1};
-  const std::int64_t clock = std::chrono::floor<std::chrono::seconds>(now - epoch).count();
-  return {std::max(last.value + distance_min,
-                   static_cast<std::uint64_t>(std::clamp<std::int64_t>(clock, 0, clock_max)))};
+  const std::int64_t seconds = std::chrono::floor<std::chrono::seconds>(now - epoch).count();
+  const auto clock = static_cast<std::uint64_t>(std::clamp<std::int64_t>(seconds, 0, clock_max));
+  if (clock > std::max(last.value, earliest_clock)) return {clock};
+  return {last.value + distance_min + clock % distance_min};
+}
+
+EntryId entry_after_skip(EntryId last) {
+  const auto now = std::chrono::system_clock::now();
+  return {term_after_skip(last.term, now), index_after_skip(last.index, now)};
 }
 
 Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Member self,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/bootstrap/prior_state.hpp"
 #include "replica/requests/callers.hpp"
 #include "storage/boot_mark.hpp"
 
@@ -210,9 +209,9 @@ Result<void> Beginning::take_first_state() {
   const bool from_store = options_.founding.from_store;
   if ((path.empty() && !from_store) || !gathering_->is_founder()) return {};
   const std::vector<Member>& founders = gathering_->members();
-  Result<SnapshotMeta> state = from_store
-                                   ? snapshot_prior_state(*ports_.machine, founders, *ports_.files)
-                                   : ports_.take_backup(path, founders);
+  Result<SnapshotMeta> state =
+      from_store ? snapshot_prior_state(*ports_.machine, founders, *ports_.files, ports_.skip)
+                 : ports_.take_backup(path, founders);
   if (!state) return state.error();
   founded_on_.hard_state.term = state->last.term;
   founded_on_.hard_state.commit = state->last.index;

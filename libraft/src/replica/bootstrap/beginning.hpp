@@ -17,6 +17,7 @@
 #include "protocol/limits.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/bootstrap/member_search.hpp"
+#include "replica/bootstrap/prior_state.hpp"
 #include "replica/ports.hpp"
 #include "replica/replica.hpp"
 #include "storage/kv_engine.hpp"
@@ -56,6 +57,7 @@ class Beginning {
     /// Both or neither: for a machine that has data before its log has.
     StateMachine* machine = nullptr;
     storage::SnapshotFiles* files = nullptr;
+    Skip skip = nullptr;
   };
 
   Beginning(const GroupOptions& options, Home home, const Ports& ports);

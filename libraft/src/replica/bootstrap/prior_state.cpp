@@ -49,9 +49,9 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
 
 Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           const std::vector<Member>& founders,
-                                          storage::SnapshotFiles& files) {
+                                          storage::SnapshotFiles& files, Skip skip) {
   Machine own(machine);
-  // The store of an earlier cluster keeps its term, its time and its sessions.
+  // The store of an earlier cluster keeps its time and its sessions.
   const Result<Index> durable = own.durable_index();
   if (!durable) return durable.error();
   if (*durable > Index{}) {
@@ -62,7 +62,13 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
   if (!capture) return capture.error();
   // The snapshot is ahead of the store, so the founder restores it and forgets the former members.
   EntryId& last = capture->meta.last;
-  last = last.index == Index{} ? origin : EntryId{last.term, last.index.next()};
+  if (last.index == Index{}) {
+    last = origin;
+  } else {
+    last = skip != nullptr ? skip(last) : EntryId{last.term, last.index.next()};
+  }
+  // An interrupted attempt has left its file under another name.
+  if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   return files.write(with_founders(capture->meta, founders), capture->records,
                      [&](std::size_t max) { return capture->read(max); });
 }

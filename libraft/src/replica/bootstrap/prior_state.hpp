@@ -19,10 +19,13 @@ namespace raft::replica {
 Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                                const Founding& founding, bool founds);
 
+/// Gives an entry above all that the cluster of this one may have reached. Null: the next index.
+using Skip = EntryId (*)(EntryId last);
+
 /// Writes the machine's state as a snapshot, on which a cluster is founded as on a backup. Blocks,
 /// and does not change the machine.
 Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           const std::vector<Member>& founders,
-                                          storage::SnapshotFiles& files);
+                                          storage::SnapshotFiles& files, Skip skip);
 
 }  // namespace raft::replica

@@ -71,7 +71,7 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
       beginning_(options, host.driver().home(),
                  {host.identity(), host.driver().transport(), host, ports_, parts.store,
                   parts.engine, host.log(options.group), parts.take_backup, &host.founder_choice(),
-                  &parts.machine, &parts.files}) {}
+                  &parts.machine, &parts.files, parts.skip}) {}
 
 Result<void> HostedGroup::open() {
   Result<std::optional<RecoveredLog>> recovered = beginning_.open();

@@ -39,6 +39,7 @@ class HostedGroup final {
     storage::SnapshotFiles& files;
     std::uint64_t seed = 0;  ///< For election timeouts.
     Beginning::TakeBackup take_backup{};
+    Skip skip = nullptr;
   };
 
   using Phase = lifecycle::GroupPhase::Phase;
