@@ -81,9 +81,10 @@ Healing::Step first_step(const Machine& machine, const Result<void>& loaded, boo
 Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, bool is_replaced) {
   if (is_replaced || machine.is_durable()) return remove_files(files, log.last);
-  // If the newest one has rotted, all are kept.
-  static_cast<void>(
-      files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));
+  // Removes a file that was received and not accepted. If the newest one has rotted, all are kept.
+  if (log.last > log.base.last.index)
+    static_cast<void>(
+        files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));
   const Result<void> kept = files.quarantine(log.last, false);
   return kept ? files.set_mark(StateMark::replaced, true) : kept;
 }

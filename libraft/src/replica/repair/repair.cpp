@@ -96,24 +96,31 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
     if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
     return;
   }
-  const SnapshotInfo& file = wanted.snapshot;
-  const bool replaces = file.meta.last.index > core_.commit() && !core_.is_leader() &&
-                        !core_.log().matches(file.meta.last);
-  if (result && replaces) withdraw_if_disputed();
-  if (context_.has_failed()) return;
-  // The log begins anew after an accepted snapshot, and a crash would then take the old state with
-  // it. The leader repeats its offer, and the file is still there.
+  const EntryId last = wanted.snapshot.meta.last;
+  if (!result) {
+    RAFT_LOG(context_.ports.log, warning,
+             "declined the snapshot at " + to_string(last) + " of node " + to_string(wanted.from) +
+                 ": " + result.error().detail);
+    return core_.snapshot_received(wanted, false, sleep_.now());
+  }
+  const bool replaces =
+      last.index > core_.commit() && !core_.is_leader() && !core_.log().matches(last);
+  if (replaces) withdraw_if_disputed();
+  received_ = wanted;
+  accept_received();
+}
+
+/// The log begins anew after an accepted snapshot, and a crash would then take the old state with
+/// it. So the core hears of the file only once that state is kept.
+void Repair::accept_received() {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   const bool is_being_kept =
       healing != nullptr && healing->step < lifecycle::Healing::Step::quarantine;
-  if (!result) {
-    RAFT_LOG(context_.ports.log, warning,
-             "declined the snapshot at " + to_string(file.meta.last) + " of node " +
-                 to_string(wanted.from) + ": " + result.error().detail);
-  } else if (!is_being_kept) {
-    snapshots_.received(file);
-  }
-  core_.snapshot_received(wanted, result && !is_being_kept, sleep_.now());
+  if (!received_ || is_being_kept || context_.has_failed()) return;
+  const core::SnapshotWanted wanted = *received_;
+  received_.reset();
+  snapshots_.received(wanted.snapshot);
+  core_.snapshot_received(wanted, true, sleep_.now());
 }
 
 /// A state that may be the only right one is kept, as one that differs is.
@@ -153,6 +160,7 @@ void Repair::tick(Instant now) {
       requests_.answer(*ticket, Applied{});
     snapshots_.verify_newest();
   }
+  accept_received();
   if (!context_.is_healing()) return;
   context_.wake();
   if (!context_.machine.state().needs_snapshot() || !snapshots_.receiver().is_idle()) return;

@@ -50,6 +50,7 @@ class Repair {
 
  private:
   void tell_rulings();
+  void accept_received();
   void withdraw_if_disputed();
 
   Context& context_;
@@ -59,6 +60,7 @@ class Repair {
   Snapshots& snapshots_;
   Comparisons comparisons_;
   Healer healer_{context_};
+  std::optional<core::SnapshotWanted> received_;  ///< From the leader; the core does not know yet.
   /// Peers that heal: HealRequest::confirmed_after, and this log's end when they first asked so.
   std::map<NodeId, std::pair<Index, Index>> borrowers_;
 };
