@@ -278,7 +278,7 @@ class Core {
   void on(const Message& message, const HeartbeatReply& reply);
   bool ends_term_of_erasure(const Message& message, Index lacking);
   EntryId* awaited();
-  void begin_to_return(const Membership& committed);
+  void follow_return(const LoggedMembership& committed);
   void return_if_caught_up();
   void reject_append(const Message& message, const AppendRequest& request, NoteKind why);
   void append_as_leader(EntryBody&& body);

@@ -26,10 +26,24 @@ EntryId* Core::awaited() {
 
 /// The log may name and remove a replica that has never stored anything, too. So one that begins
 /// empty returns as an erased one does, as soon as the cluster's version allows a tombstone.
-void Core::begin_to_return(const Membership& committed) {
-  if (!first_contact_) return;
-  if (has(committed.version, Feature::erasure)) hard_.erased = {hard_.term, {}, *first_contact_};
-  if (hard_.erased || committed.names(options_.id, options_.instance)) first_contact_.reset();
+void Core::follow_return(const LoggedMembership& committed) {
+  const auto is_named_by = [this](const LoggedMembership& logged) {
+    return logged.membership->names(options_.id, options_.instance);
+  };
+  if (first_contact_) {
+    if (has(committed.membership->version, Feature::erasure))
+      hard_.erased = {hard_.term, {}, *first_contact_};
+    if (hard_.erased || is_named_by(committed)) first_contact_.reset();
+  }
+  // It was a member when the leader first reached it, or later. So a removal from here on is news,
+  // also one that is committed in the same turn.
+  const Erasure& erased = hard_.erased;
+  if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
+  if (committed.index <= std::max(erased.awaited.index, log_.base().last.index)) return;
+  const LoggedMembership& before = log_.membership_at(committed.index.prev());
+  if (!is_named_by(before)) return;
+  hard_.erased = {};
+  named_by_ = before.index;
 }
 
 /// The log that an erased replica receives names it and removes it, as in its former life. So it

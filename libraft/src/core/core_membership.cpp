@@ -131,7 +131,7 @@ void Core::membership_committed(const LoggedMembership& current) {
   note(NoteKind::membership_committed, {}, current.index);
   ready_.needs_other_peers = true;
   const Membership& membership = *current.membership;
-  begin_to_return(membership);
+  follow_return(current);
   if (membership.names(options_.id, options_.instance)) {
     if (!named_by_ && !hard_.erased) named_by_ = current.index;
     if (removed_by_ < current.index) removed_by_.reset();  // It was added again.
