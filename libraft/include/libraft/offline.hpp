@@ -65,7 +65,9 @@ std::string to_string(const Inspection&);
 /// Entries that the node has but does not know to be committed are kept: some may have been
 /// acknowledged to clients. What was acknowledged and has not reached this node is lost. So
 /// choose the survivor with the highest GroupFiles::last_term, and of those the highest `last`. Of
-/// equal ones, take one without a GroupFiles::doubt. The choice settles a split.
+/// equal ones, take one without a GroupFiles::doubt. The choice settles a split. A group whose
+/// state is out of service, or from which another was recovered, does not start afterwards and is
+/// to be erased; if all groups are so, the call fails.
 ///
 /// One write decides: after a crash the node belongs to the old cluster or to the new one, and the
 /// call may be repeated. A lost identity is made anew from the log, which must name `node`. Errors:

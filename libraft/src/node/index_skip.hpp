@@ -20,7 +20,7 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
 /// The same for terms, which serve as fencing tokens: the seconds since 2020, since no cluster
 /// averages an election a second. If the clock is behind, the distance still differs from second to
-/// second. Nodes refuse a leap of 2^32 terms.
+/// second, but a later start need not have the higher term. Nodes refuse a leap of 2^32 terms.
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
 
 /// Both, for the present time.

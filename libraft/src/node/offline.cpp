@@ -41,6 +41,8 @@ class Examination {
   }
 
   Inspection found;
+  /// The groups on which no cluster can be founded. The others are not affected.
+  std::map<GroupId, Error> unusable;
 
  private:
   void wrong(const Error& error) {
@@ -98,13 +100,13 @@ class Examination {
     }
   }
 
-  void examine_marks(const storage::SnapshotFiles& files, GroupFiles& group) {
+  void examine_marks(const storage::SnapshotFiles& files, GroupId group) {
     const auto marks = files.marks();
     if (!marks) return wrong(marks.error());
     const replica::Survivor survivor = replica::judge_survivor(*marks, files);
-    if (!survivor.is_usable) wrong(survivor.is_usable.error());
-    if (!survivor.is_unused) wrong(survivor.is_unused.error());
-    group.doubt = survivor.doubt;
+    if (!survivor.is_usable) unusable.emplace(group, survivor.is_usable.error());
+    if (!survivor.is_unused) unusable.emplace(group, survivor.is_unused.error());
+    found.groups[group].doubt = survivor.doubt;
   }
 
   void examine_snapshots(const std::map<GroupId, RecoveredLog>& logs) {
@@ -123,7 +125,7 @@ class Examination {
                                                        info->meta.membership.membership->version});
     }
     for (const auto& [group, log] : logs) {
-      if (names) examine_marks(storage::SnapshotFiles(**files, group), found.groups[group]);
+      if (names) examine_marks(storage::SnapshotFiles(**files, group), group);
     }
     if (machine_ == MachineKind::is_durable) return;
     for (const auto& [group, log] : logs) {
@@ -220,6 +222,7 @@ Result<Inspection> inspect(const std::string& directory, MachineKind machine) {
                                   : read.error().detail);
   }
   examination.examine_data(identity);
+  for (const auto& [group, why] : examination.unusable) found.findings.push_back(why.detail);
   return std::move(found);
 }
 
@@ -271,6 +274,9 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
                                      "once, or call legacy::convert(), which converts it"};
   }
   const std::map<GroupId, GroupFiles>& groups = examination.found.groups;
+  if (!groups.empty() && examination.unusable.size() == groups.size()) {
+    return examination.unusable.begin()->second;
+  }
   const Member* const named = find_member(groups, node);
   if (named == nullptr) {
     return Error{Errc::conflict, "no membership in " + directory + " names node " +
