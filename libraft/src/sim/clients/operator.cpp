@@ -113,8 +113,7 @@ NodeId Operator::anyone() {
   return up[random_.between(0, up.size())];
 }
 
-void Operator::change(MembershipChange change) {
-  const NodeId node = anyone();
+void Operator::change(MembershipChange change, NodeId node) {
   if (!node) return;
   const GroupId group = group_;
   // A request that arrives late must not bring back nodes that were added and removed since: they
@@ -220,6 +219,14 @@ void Operator::remove(NodeId id) {
   MembershipChange removal;
   removal.remove.push_back(id);
   change(std::move(removal));
+}
+
+void Operator::remove_through_leader(GroupId group, const std::set<NodeId>& ids) {
+  turn_to(group);
+  MembershipChange removal;
+  removal.remove.assign(ids.begin(), ids.end());
+  change(std::move(removal), world_.leader(group));
+  turn_to(GroupId{});
 }
 
 /// Replaces `id` in one joint change by a node that is up and no member.

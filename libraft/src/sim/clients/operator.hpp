@@ -27,6 +27,8 @@ class Operator {
   void start(NodeId id);
   void join_new();
   void remove(NodeId id);
+  /// Removes nodes that are gone for good, in one change.
+  void remove_through_leader(GroupId group, const std::set<NodeId>& ids);
   void replace(NodeId id);
   /// How several members change in one step.
   enum class Regroup : std::uint8_t {
@@ -75,7 +77,8 @@ class Operator {
   bool erases() const { return world_.profile().has(Fault::group_erase); }
   /// Nodes that are up and were never a member; starts new ones, if there is room.
   std::vector<Member> newcomers(const Membership& members, std::size_t wanted);
-  void change(MembershipChange change);
+  void change(MembershipChange change) { this->change(std::move(change), anyone()); }
+  void change(MembershipChange change, NodeId node);
   void check_change(GroupId group, const MembershipChange& change, Index since);
   void replace_damaged(NodeId id);
   /// Whether this directory was a member of every group.

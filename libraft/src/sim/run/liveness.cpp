@@ -11,6 +11,7 @@
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
+#include "storage/disk_space.hpp"
 #include "storage/snapshot_format.hpp"
 
 namespace raft::sim {
@@ -95,6 +96,9 @@ void Liveness::judge() {
     check_priorities(world_);
     converges();
   }
+  cramp_rest();
+  damage_core();
+  remove_rest();
   confirms_copies();
   was_core_alone_ = !core_.empty();
   commits();
@@ -143,7 +147,7 @@ void Liveness::confirms_copies() {
     const auto is_away = [&](const Member& member) {
       return std::ranges::count(ids, member.id) == 0;
     };
-    if (world_.has_had_flaw(group) || !has(members.version, Feature::comparisons) ||
+    if (operator_.sees_split(group) || !has(members.version, Feature::comparisons) ||
         std::ranges::any_of(members.members, is_away)) {
       return true;
     }
@@ -230,6 +234,11 @@ bool Liveness::choose_core() {
   for (const NodeId id : world_.ids()) {
     (is_member(id) && is_fit(id) ? core_ : rest_).insert(id);
   }
+  if (world_.profile().core_is_damaged && core_.size() >= 5) {
+    spare_ =
+        *std::next(core_.begin(), static_cast<std::ptrdiff_t>(random_.between(0, core_.size())));
+    core_.erase(spare_);
+  }
   std::vector<NodeId> candidates(core_.begin(), core_.end());
   for (std::size_t left = candidates.size(); left > 0 && is_quorum(core_); --left) {
     const std::size_t drawn = random_.between(0, left);
@@ -242,7 +251,9 @@ bool Liveness::choose_core() {
     core_ = std::move(fewer);
     rest_.insert(id);
   }
-  if (is_quorum(core_) && !rest_.empty()) return true;
+  const bool can_work = is_quorum(core_) && !rest_.empty();
+  if (spare_) core_.insert(spare_);
+  if (can_work) return true;
   core_.clear();
   rest_.clear();
   return false;
@@ -281,6 +292,58 @@ void Liveness::strike(NodeId id) {
     default:
       return world_.crash(id);
   }
+}
+
+/// Dead nodes come back behind the log's beginning, and have no room for a snapshot. So they hear
+/// the leader and never catch up.
+void Liveness::cramp_rest() {
+  if (has_failed() || core_.empty() || !world_.profile().rest_is_cramped) return;
+  commits();
+  for (const GroupId group : world_.groups()) {
+    operator_.turn_to(group);
+    for (const NodeId id : judged()) operator_.take_snapshot(id);
+  }
+  operator_.turn_to(GroupId{});
+  world_.run_for(seconds(2));
+  for (const NodeId id : rest_) {
+    Node& node = world_.node(id);
+    const auto is_behind = [&](GroupId group) {
+      return std::ranges::all_of(judged(), [&](NodeId other) {
+        return world_.works(other, group) &&
+               world_.replica(other, group)->core().log().base().last.index >
+                   node.ledger.view(group).last().index;
+      });
+    };
+    if (has_failed() || world_.is_up(id) || !is_fit(id) || !all_groups(is_behind)) continue;
+    world_.happened(id, "returns without room");
+    node.disk->faults().set_free_bytes(storage::low_space_bytes / 2);
+    operator_.start(id);
+  }
+}
+
+/// H2: a replica heals from a sound majority, whatever the other members do.
+void Liveness::damage_core() {
+  if (has_failed() || !core_.contains(spare_) || !can_be_damaged(world_, spare_, {})) return;
+  std::set<NodeId> sound = core_;
+  sound.erase(spare_);
+  if (!is_quorum(sound) || !is_member(spare_)) return;
+  damage_state(world_, spare_, {}, true);
+  clients_.front().inquiries().compare(spare_);
+  const Duration patience =
+      100 * timeout_ + 8 * world_.profile().group.timing.snapshot_patience + catching_up;
+  const bool has_healed = world_.run_until([&] { return is_sound(world_, {}); }, patience);
+  require(has_failed() || has_healed, "H2",
+          node_name(spare_) + " does not heal beside a sound majority");
+  elects();
+  converges();
+}
+
+void Liveness::remove_rest() {
+  if (has_failed() || core_.empty() || !world_.profile().rest_is_removed) return;
+  for (const GroupId group : world_.groups()) operator_.remove_through_leader(group, rest_);
+  world_.run_for(10 * timeout_ + some_steps);
+  elects();
+  converges();
 }
 
 std::vector<NodeId> Liveness::judged() const {

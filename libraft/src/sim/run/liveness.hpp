@@ -62,6 +62,9 @@ class Liveness {
   std::vector<Membership> memberships() const;
   bool is_quorum(const std::set<NodeId>& nodes) const;
   void strike(NodeId id);
+  void cramp_rest();
+  void damage_core();
+  void remove_rest();
   void settle();
   void bring_up();
   void bring_back_all();
@@ -85,6 +88,7 @@ class Liveness {
   const Duration timeout_;  ///< T.
   std::set<NodeId> core_;   ///< Empty: all nodes come back.
   std::set<NodeId> rest_;
+  NodeId spare_;  ///< Of the core, which is a majority also without it; 0: there is none.
   bool was_core_alone_ = false;
   bool is_given_up_ = false;
 };

@@ -60,6 +60,13 @@ void draw_end(Profile& profile) {
   if (dice.chance(6)) profile.calm = 50;
   profile.takes_snapshots = dice.chance(30);
   profile.lets_hours_pass = dice.chance(25) && profile.has(Fault::idle_hours);
+  const Integrity& integrity = profile.group.integrity;
+  profile.core_is_damaged = dice.chance(80) && profile.allowed.contains(Fault::damage) &&
+                            integrity.compare && integrity.heal;
+  profile.rest_is_removed = dice.chance(40) && profile.allowed.contains(Fault::membership);
+  // Without pre-votes a node that lags may unseat the leader.
+  profile.rest_is_cramped = dice.chance(60) && profile.allowed.contains(Fault::low_space) &&
+                            profile.group.pre_vote && profile.group.check_quorum;
   // A preferred leader would be among the nodes that stay away.
   if (profile.has(Fault::priorities) || !profile.allowed.contains(Fault::crash))
     profile.only_core_recovers = false;

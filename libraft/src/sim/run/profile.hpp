@@ -44,6 +44,9 @@ struct Profile {
   // After the faults.
   bool only_core_recovers = false;  ///< A majority comes back, the others stay faulty.
   bool core_restarts = false;       ///< The core loses its power once more.
+  bool core_is_damaged = false;     ///< One of its states becomes unreadable.
+  bool rest_is_cramped = false;     ///< Its dead nodes return, without room for a snapshot.
+  bool rest_is_removed = false;     ///< By the operator, from all groups.
   int calm = 8;                     ///< For so many election timeouts there may be no new term.
   bool takes_snapshots = false;     ///< Everywhere, to be compared.
   bool lets_hours_pass = false;
