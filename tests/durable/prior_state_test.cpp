@@ -2,6 +2,7 @@
 #include <optional>
 
 #include <libraft/node.hpp>
+#include <libraft/offline.hpp>
 #include <libraft/server.hpp>
 #include "durable/scratch.hpp"
 #include "examples/rocksdb_counters.hpp"
@@ -179,6 +180,8 @@ TEST_CASE("a store whose log is lost gets advice, and founds a new cluster", "[p
   two.start({.join = {one.address}});
   CHECK(two.server->execute("add kept 1") == "4");
   CHECK(two.list() == "kept=4 ");
+  // The former cluster may have given out indexes after the store's last one.
+  CHECK(one.store->counters.durable_index().value >= skipped_indexes_min);
   for (const Site* site : {&one, &two}) {
     CHECK_THAT(site->store->restored, Contains(one.address) && !Contains(former.address));
   }

@@ -11,6 +11,7 @@
 #include "node/durable_words.hpp"
 #include "node/index_skip.hpp"
 #include "node/nodes.hpp"
+#include "storage/snapshot_format.hpp"
 
 using boost::system::error_code;
 using raft::Errc;
@@ -328,6 +329,45 @@ TEST_CASE("a new cluster continues at the time of day, or far ahead if the clock
   CHECK(skip(today, today + 1) == today + raft::skipped_indexes_min);
   CHECK(skip(today, today - 1) == today + (std::uint64_t{1} << 32));
   CHECK(skip(30, GENERATE(-1, 0, 5'000'000)) == (std::uint64_t{1} << 32) + (1 << 20));
+}
+
+TEST_CASE("two restores of one backup begin in different terms", "[node][offline]") {
+  using namespace std::chrono_literals;
+  const std::chrono::system_clock::time_point today{1'800'000'000s};
+  const raft::Term first = raft::node::term_after_skip({7}, today);
+  // The backup's cluster was itself restored: just now, or when the clock was ahead.
+  const raft::Term last{first.value + GENERATE(2U, 100'000U)};
+  const raft::Term second = raft::node::term_after_skip(last, today + 6s);
+  CHECK(second > last);
+  CHECK(raft::node::term_after_skip(last, today + 12s) > second);
+  CHECK(raft::node::term_after_skip({7}, {}).value > 65'000);
+}
+
+TEST_CASE("inspection and recovery judge a survivor by the same marks", "[node][offline]") {
+  using raft::storage::StateMark;
+  test::Nodes nodes;
+  leave_data(nodes);
+  const std::string directory = nodes.directory(1);
+  const StateMark mark =
+      GENERATE(StateMark::differs, StateMark::retired, StateMark::copy, StateMark::split);
+  const std::string file = directory + "/snapshots/" + raft::storage::mark_name({}, mark);
+  write(file, "");
+  const raft::Inspection found = inspect(directory);
+  const auto recovered = raft::recover(directory, {1}, MachineKind::is_volatile);
+  if (mark == StateMark::differs || mark == StateMark::retired) {
+    REQUIRE(found.findings.size() == 1);
+    CHECK_THAT(found.findings.front(), Catch::Matchers::Contains(file));
+    REQUIRE_FALSE(recovered);
+    CHECK(recovered.error().detail == found.findings.front());
+    test::Words words;
+    CHECK_FALSE(raft::skip_indexes(directory, words));
+    return;
+  }
+  CHECK(found.findings.empty());
+  CHECK_THAT(to_string(found), Catch::Matchers::Contains("in doubt: ") &&
+                                   Catch::Matchers::Contains("choose the survivor"));
+  CHECK(recovered);
+  CHECK(inspect(directory).groups.at({}).doubt.empty());
 }
 
 // Would catch a survivor that gives out the indexes of entries that only the lost nodes had.

@@ -31,6 +31,7 @@ raft_test(replica_parts_test QUICK SOURCES
   slow_nodes_test.cpp
   snapshot_flow_test.cpp
   snapshot_transfer_test.cpp
+  standing_test.cpp
   status_test.cpp
   trust_test.cpp
   without_leader_test.cpp

@@ -17,8 +17,10 @@ constexpr GroupId erased_group{2};
 constexpr NodeId erased_node{3};
 constexpr InstanceId erased_instance{3, 3};
 
-EntryPtr entry_naming(std::uint64_t index, const std::vector<std::uint64_t>& ids) {
+EntryPtr entry_naming(std::uint64_t index, const std::vector<std::uint64_t>& ids,
+                      std::uint32_t version = 1) {
   auto membership = std::make_shared<Membership>();
+  membership->version.library = version;
   for (const std::uint64_t id : ids) membership->members.push_back({NodeId{id}, {id, id}, "host"});
   return std::make_shared<const Entry>(Entry{Term{4}, Index{index}, {}, MembershipPtr(membership)});
 }
@@ -139,6 +141,41 @@ TEST_CASE("a damaged log is erased, unless its vote is lost", "[replica][erasure
     CHECK(node.erase().code() == Errc::corrupt);
     CHECK(node.disk.files().list().value().size() == 3);
   }
+}
+
+TEST_CASE("a replica that begins empty ignores a removal from before it joined",
+          "[replica][erasure]") {
+  ErasingNode node;
+  node.disk.engine().restore({});
+  node.start();
+  node.receive(1, 6, AppendRequest{{}, {Term{4}, Index{4}}, {}});
+  const bool restarts = GENERATE(false, true);
+  for (const EntryPtr& entry :
+       {entry_naming(1, {1, 2}, 2), entry_naming(2, {1, 2, 3}, 2), entry_naming(3, {1, 2}, 2)}) {
+    node.append(entry);
+    if (restarts) node.start();
+    CHECK_FALSE(node.core->removed());
+  }
+  node.append(entry_naming(4, {1, 2, 3}, 2));
+  CHECK(node.core->was_named());
+  CHECK_FALSE(node.log.recover().value().hard_state.erased);
+  node.append(entry_naming(5, {1, 2}, 2));
+  CHECK(node.core->removed());
+}
+
+TEST_CASE("a replica that is removed while it catches up learns of it", "[replica][erasure]") {
+  ErasingNode node;
+  node.disk.engine().restore({});
+  node.start();
+  node.receive(1, 6, AppendRequest{{}, {Term{4}, Index{2}}, {}});
+  node.receive(1, 6,
+               AppendRequest{{{}, {}, Index{3}},
+                             {},
+                             {entry_naming(1, {1, 2}, 2), entry_naming(2, {1, 2, 3}, 2),
+                              entry_naming(3, {1, 2}, 2)}});
+  CHECK(node.core->removed());
+  node.start();
+  CHECK(node.core->removed());
 }
 
 TEST_CASE("an erased replica does not take its former removal for a new one",

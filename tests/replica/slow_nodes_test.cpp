@@ -180,6 +180,22 @@ TEST_CASE("bytes of a long frame count as contact, as far as the sender's clock 
   CHECK((state != nullptr && !state->lease.runs_at(leader.driver.time)));
 }
 
+// Without that heartbeat the follower would take the time of the transfer for silence.
+TEST_CASE("a heartbeat goes before a long first append on a connection", "[slow]") {
+  HandGroup group(3);
+  const NodeId leader = group.leader();
+  const NodeId follower = group.follower();
+  group.replica(leader).peer_connected(follower);
+  group.replica(leader).propose({{}, 0, Bytes(100'000, 'x')}, replica::never,
+                                [](const Result<Applied>&) {});
+  group.replica(leader).pump();
+  std::vector<Message> sent = group.node(leader).outbox.messages;
+  std::erase_if(sent, [&](const Message& message) { return message.to != follower; });
+  REQUIRE(sent.size() == 2);
+  CHECK(std::holds_alternative<Heartbeat>(sent.front().body));
+  CHECK(std::get<AppendRequest>(sent.back().body).entries.size() == 1);
+}
+
 TEST_CASE("a restarted replica serves no stale read before its replay", "[slow]") {
   Texts t(false, {});
   t.restart(t.follower);

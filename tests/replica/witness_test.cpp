@@ -14,6 +14,16 @@ Result<void> trust(Texts& t, NodeId through, NodeId trusted) {
   return t.await(told);
 }
 
+/// The state in the kept snapshot with the highest index.
+std::string newest_kept(Texts& t, NodeId id) {
+  const storage::FileSystem& folder = t.group.node(id).disk.files();
+  const std::string name = t.files(id, ".damaged").back();
+  REQUIRE(storage::verify_snapshot(folder, name));
+  storage::SnapshotFiles::Contents kept(folder, name,
+                                        storage::read_snapshot_head(folder, name).value());
+  return read_all(kept).value();
+}
+
 /// The leader is wrong, the third node has a copy of that, and only the follower is right.
 void spread_wrong_state(Texts& t) {
   t.take_down(t.third);
@@ -88,6 +98,62 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
   CHECK(t.compare(t.leader).verdict == Verdict::split);  // Although all states are equal now.
   CHECK(trust(t, t.leader, t.follower).code() == Errc::conflict);
   CHECK(trust(t, t.leader, t.leader));
+}
+
+// Catches a start that takes the peer's snapshot, or the restored store, for the state to keep.
+TEST_CASE("a state in dispute is kept through a power cut at any step", "[healing]") {
+  GroupOptions options = checked();
+  options.retention.log_hold_bytes_max = 1;
+  const bool is_durable = GENERATE(false, true);
+  bool is_cut = true;
+  for (std::uint64_t changes = 0; is_cut; ++changes) {
+    CAPTURE(is_durable, changes);
+    Texts t(is_durable, options);
+    spread_wrong_state(t);
+    const std::string right = t.expected;
+    t.take_down(t.follower);
+    t.fill();
+    t.group.heal();
+    t.restart(t.follower);
+    sim::Disk& disk = t.group.node(t.follower).disk;
+    disk.faults().power_off_after(changes);
+    is_cut = t.group.run_until([&] { return !disk.faults().is_powered(); }, 3s);
+    core::Random random(changes);
+    disk.power_on(random);
+    disk.faults().forget();
+    t.restart(t.follower);
+    t.group.run_for(3s);
+    REQUIRE(trust(t, t.leader, t.leader));
+    REQUIRE(t.group.run_until([&] { return !t.status(t.follower).damage; }));
+    if (is_durable) {
+      CHECK(t.text[t.follower].quarantined == std::vector{right});
+    } else {
+      REQUIRE_FALSE(t.files(t.follower, ".damaged").empty());
+      CHECK(right.starts_with(newest_kept(t, t.follower)));
+    }
+  }
+}
+
+TEST_CASE("a copy is confirmed once a missing member is removed, or answers", "[healing]") {
+  GroupOptions options = checked();
+  options.timing.snapshot_patience = 2s;
+  Texts t(false, options);
+  t.take_down(t.follower);
+  t.fill();
+  t.group.heal();
+  t.restart(t.follower);
+  const bool is_dead = GENERATE(true, false);
+  is_dead ? t.take_down(t.third) : t.group.isolate(t.third);
+  t.group.run_for(5s);
+  REQUIRE(t.files(t.follower, ".copy").size() == 1);
+  if (is_dead) {
+    MembershipChange change;
+    change.remove = {t.third};
+    t.group.replica(t.leader).change_membership(change, [](const Result<void>&) {});
+  } else {
+    t.group.heal();
+  }
+  CHECK(t.group.run_until([&] { return t.files(t.follower, ".copy").empty(); }, 20s));
 }
 
 TEST_CASE("a trust that was refused has no effect when its member replays it", "[healing]") {
@@ -182,12 +248,7 @@ TEST_CASE("a state in memory that healing replaces is kept as a backup", "[heali
   const std::string wrong = t.text[t.follower].content;
   t.compare(t.leader);
   t.await_healing(t.follower);
-  const storage::FileSystem& folder = t.group.node(t.follower).disk.files();
-  const std::string name = t.files(t.follower, ".damaged").back();
-  REQUIRE(storage::verify_snapshot(folder, name));
-  storage::SnapshotFiles::Contents kept(folder, name,
-                                        storage::read_snapshot_head(folder, name).value());
-  CHECK(read_all(kept).value() == wrong);
+  CHECK(newest_kept(t, t.follower) == wrong);
 }
 
 TEST_CASE("healing passes over a source that is stuck", "[healing]") {
@@ -198,6 +259,31 @@ TEST_CASE("healing passes over a source that is stuck", "[healing]") {
   t.text[wrong].content[3] = '?';
   t.compare(t.leader);
   CHECK(t.group.run_until([&] { return t.status(wrong).counters.healings == 1; }, 15s));
+}
+
+TEST_CASE("healing passes over a source that cannot catch up, at its pace", "[healing]") {
+  GroupOptions options = checked();
+  options.timing.snapshot_patience = 2s;
+  Texts t(true, options, 5);
+  const NodeId behind = t.leader == NodeId{1} ? NodeId{2} : NodeId{1};
+  const NodeId wrong = t.leader == NodeId{5} ? NodeId{4} : NodeId{5};
+  t.take_down(behind);
+  t.fill();
+  t.group.node(behind).disk.faults().set_free_bytes(1 << 20);
+  t.group.heal();
+  t.restart(behind);
+  int questions = 0;
+  t.group.loses = [&](const ServiceMessage& message) {
+    if (std::holds_alternative<HealRequest>(message.body)) ++questions;
+    return false;
+  };
+  t.text[wrong].content[3] = '?';
+  t.group.replica(t.leader).compare([](const Result<void>&) {});
+  t.await_damage(wrong);
+  const Instant begun = t.group.node(wrong).driver.time;
+  CHECK(t.group.run_until([&] { return t.status(wrong).counters.healings == 1; }, 20s));
+  CHECK(t.status(behind).counters.snapshots_installed == 0);
+  CHECK(questions <= (t.group.node(wrong).driver.time - begun) / options.timing.heartbeat + 2);
 }
 
 TEST_CASE("voters that have all lost their states heal from a learner", "[healing]") {
