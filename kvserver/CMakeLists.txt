@@ -35,15 +35,20 @@ target_include_directories(kvserver_http PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/gen
 libraft_precompile(kvserver_store)
 libraft_compile_quickly(kvserver_http)
 
-# The compiler reads the files of a folder together, since their headers take longer than they do.
+# The compiler reads the files of a few folders together, since their headers take longer than they
+# do.
 foreach(target kvserver_store kvserver_http)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   get_target_property(sources ${target} SOURCES)
+  list(REMOVE_ITEM sources api/json.cpp)
   foreach(source ${sources})
-    cmake_path(GET source PARENT_PATH folder)
-    if(folder MATCHES "kv|api|cache|http|process" AND NOT source STREQUAL api/json.cpp)
-      set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${folder})
+    set(group process)
+    if(source MATCHES "^(api|cache|input|ui)/")
+      set(group api)
+    elseif(source MATCHES "^(kv|http)/")
+      set(group ${CMAKE_MATCH_1})
     endif()
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
 endforeach()
 

@@ -2,7 +2,7 @@
 # link. What users link is put together from the layers' objects at the end.
 
 # raft_layer(NAME [QUICK] [TOGETHER] SOURCES ... USES ...) makes the library raft_NAME, for the
-# archives and the tests. TOGETHER: the compiler reads ten files at once, since their headers take
+# archives and the tests. TOGETHER: the compiler reads all files at once, since their headers take
 # longer than they do.
 function(raft_layer name)
   cmake_parse_arguments(LAYER "QUICK;TOGETHER" "" "SOURCES;USES" ${ARGN})
@@ -11,7 +11,7 @@ function(raft_layer name)
     ${PROJECT_SOURCE_DIR}/libraft/include ${PROJECT_SOURCE_DIR}/libraft/src)
   target_link_libraries(raft_${name} PUBLIC ${LAYER_USES} PRIVATE libraft_flags)
   set_target_properties(raft_${name} PROPERTIES
-    UNITY_BUILD ${LAYER_TOGETHER} UNITY_BUILD_BATCH_SIZE 10)
+    UNITY_BUILD ${LAYER_TOGETHER} UNITY_BUILD_BATCH_SIZE 0)
   if(LAYER_QUICK)
     libraft_compile_quickly(raft_${name})
   else()

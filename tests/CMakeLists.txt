@@ -49,12 +49,12 @@ add_custom_target(raft_quick_tests)
 add_dependencies(raft_tests raft_quick_tests)
 
 # raft_test_program(NAME SOURCES ... USES ...) makes a test program, without registering it. The
-# compiler reads its files in groups, since their headers take longer than they do.
+# compiler reads all its files at once, since their headers take longer than they do.
 function(raft_test_program name)
   cmake_parse_arguments(TEST "" "" "SOURCES;USES" ${ARGN})
   add_executable(${name} ${TEST_SOURCES})
   set_target_properties(${name} PROPERTIES
-    UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20 POSITION_INDEPENDENT_CODE OFF)
+    UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0 POSITION_INDEPENDENT_CODE OFF)
   target_link_libraries(${name} PRIVATE ${TEST_USES} catch_main libraft_flags test_flags)
   target_precompile_headers(${name} REUSE_FROM catch_main)
   add_dependencies(raft_tests ${name})

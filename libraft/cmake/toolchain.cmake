@@ -84,6 +84,9 @@ function(libraft_precompile target)
   endif()
 endfunction()
 
+set(LIBRAFT_LESS_OPTIMISED "" CACHE STRING
+    "Further options for the parts that take longest to compile and hold no data, such as -O1")
+
 # libraft_compile_quickly(TARGET): a library of many templates that mostly waits. To optimise it with
 # a sanitizer's checks takes longer than all that is saved.
 function(libraft_compile_quickly target)
@@ -91,6 +94,7 @@ function(libraft_compile_quickly target)
     target_compile_options(${target} PRIVATE -O0)
     libraft_precompile(${target} raft_net)
   else()
+    target_compile_options(${target} PRIVATE ${LIBRAFT_LESS_OPTIMISED})
     libraft_precompile(${target})
   endif()
 endfunction()

@@ -6,6 +6,7 @@ add_library(raft_scenarios STATIC EXCLUDE_FROM_ALL
 set_target_properties(raft_scenarios PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(raft_scenarios PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(raft_scenarios PUBLIC raft_sim PRIVATE libraft_flags)
+libraft_compile_quickly(raft_scenarios)
 
 add_executable(raft-sim
   apart.cpp
@@ -18,6 +19,7 @@ add_executable(raft-sim
   report.cpp
   subject.cpp
   summary_text.cpp)
-set_target_properties(raft-sim PROPERTIES UNITY_BUILD ON)
+set_target_properties(raft-sim PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+target_compile_options(raft-sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
 target_compile_definitions(raft-sim PRIVATE RAFT_SIM_VERSION="${PROJECT_VERSION}")
 target_link_libraries(raft-sim PRIVATE raft_scenarios libraft_flags Boost::program_options)

@@ -23,3 +23,6 @@ raft_register(change_feed_example
   COMMAND ${CMAKE_COMMAND} -DPROGRAM=$<TARGET_FILE:change_feed>
     -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}/feed-data
     -P ${CMAKE_CURRENT_SOURCE_DIR}/change_feed_example.cmake)
+
+# It mostly waits, so it begins early.
+set_property(TEST ${test_prefix}node_test PROPERTY COST 2)

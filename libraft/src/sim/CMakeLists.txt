@@ -22,3 +22,11 @@ raft_layer(sim TOGETHER SOURCES
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
+target_compile_options(raft_sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
+
+# Two units, so that two cores share the work.
+set_target_properties(raft_sim PROPERTIES UNITY_BUILD_MODE GROUP)
+get_target_property(sources raft_sim SOURCES)
+set_source_files_properties(${sources} PROPERTIES UNITY_GROUP world)
+list(FILTER sources INCLUDE REGEX "^(checkers|disk|network|report)/")
+set_source_files_properties(${sources} PROPERTIES UNITY_GROUP parts)
