@@ -3,8 +3,7 @@
 // step, so a scenario that plays and converges has shown that nothing was lost, voted twice or
 // applied twice.
 //
-// Those that are not here are shown by scenarios, or concern files, connections or threads:
-// tests/scenarios/scenarios.md tells which test shows which.
+// Those that are not here are shown by scenarios, or concern files, connections or threads.
 #include "core/changes.hpp"
 #include "core/scenario.hpp"
 
