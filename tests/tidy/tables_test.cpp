@@ -64,7 +64,8 @@ TEST_CASE("the manual lists every metric", "[tidy][tables]") {
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
   expect_rows("docs/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
-              matches_in(sources_below("libraft/src"), R"re("([A-Z]\d+)[":])re"));
+              matches_in(sources_below("libraft/src") + sources_below("libraft/raft-sim"),
+                         R"re("([A-Z]\d+)[":])re"));
 }
 
 TEST_CASE("the tests that the guarantees cite exist", "[tidy][tables]") {
