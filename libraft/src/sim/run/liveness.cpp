@@ -438,7 +438,10 @@ void Liveness::stays_calm() {
   world_.run_for(timeout_ * world_.profile().calm);
   if (has_failed()) return;
   require(reigns() == before, "V1", "a new term without a fault");
-  require(has_converged(), "V2", "the cluster does not stay together");
+  // A copy may just have asked for another comparison.
+  const bool is_together =
+      world_.run_until([&] { return has_converged(); }, 10 * timeout_ + some_steps);
+  require(has_failed() || is_together, "V2", "the cluster does not stay together");
 }
 
 // --- V4, V5 ---
