@@ -564,7 +564,8 @@ std::uint64_t Liveness::news() const {
 }
 
 void Liveness::idles() {
-  if (has_failed()) return;
+  // A member that never catches up keeps comparisons waiting, so the cluster is not idle.
+  if (has_failed() || (!core_.empty() && world_.profile().rest_is_cramped)) return;
   // First lets old packets arrive and be answered.
   std::uint64_t told = 0;
   // A probe and its answer for each pair; two of them may fall into one second.
