@@ -23,10 +23,9 @@ SnapshotMeta skipped(SnapshotMeta meta) {
 }
 
 /// The same for the first snapshot of a new group, whose term follows that of the snapshot.
-SnapshotMeta first_snapshot(const SnapshotMeta& state, Term known, std::vector<Member> founders) {
-  SnapshotMeta meta = replica::with_founders(state, std::move(founders));
-  meta.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
-  return meta;
+SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> founders) {
+  state.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
+  return replica::with_founders(std::move(state), std::move(founders));
 }
 
 Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& store, Index last) {
