@@ -24,6 +24,7 @@ void fit_to_real_store(Profile& profile) {
   profile.is_durable = true;
   profile.groups = 1;
   profile.group.integrity = {};
+  profile.core_is_damaged = false;
   profile.origin = Profile::Origin::nothing;
   for (const Fault fault :
        {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
