@@ -52,6 +52,14 @@ def slow_snapshot(cluster):
         status = leader.status()
         return (status["leader"], status["term"]) != (leader.number, term)
 
+    def connections():
+        return leader.logged().count(f"connected with node {follower.number} ")
+
+    def is_reconnected():
+        """Each connection begins a transfer, which drops the chunks that are under way."""
+        return "both nodes have dialled at once" if connections() > connected + 1 else None
+
+    connected = connections()
     with Stalls(cluster) as stalls, cluster.network.throttling(1.6 * MBIT):
         if is_deposed():
             raise Inconclusive("there was an election before the links were slow")
@@ -62,7 +70,8 @@ def slow_snapshot(cluster):
         promises.SLOW_LINK.check_timing(not is_deposed(), "it is deposed", stalls.excuse)
         # The receiver rightly asks again for a chunk whose sender has stalled.
         evidence = f"{carried} bytes were sent for a snapshot of {size}"
-        promises.SLOW_LINK.check_timing(carried <= allowed, evidence, stalls.excuse)
+        promises.SLOW_LINK.check_timing(carried <= allowed, evidence,
+                                        lambda: is_reconnected() or stalls.excuse())
 
 
 def slow_disk(cluster):
