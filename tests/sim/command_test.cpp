@@ -14,6 +14,8 @@
 #include "raft-sim/attempt.hpp"
 #include "raft-sim/reach.hpp"
 #include "raft-sim/record.hpp"
+#include "scenarios/scenarios.hpp"
+#include "sim/run/simulation.hpp"
 #include "util/assert.hpp"
 
 namespace raft_sim {
@@ -76,8 +78,11 @@ TEST_CASE("a run in a process of its own gives what it gives here", "[sim][comma
   raft::sim::Options options;
   options.nodes = 3;
   options.operations = 40;
-  const Summary here = raft::sim::run(4, options, raft::sim::register_subject());
-  const Summary there = attempt(raft::sim::script_of(4, options));
+  const std::string script = raft::sim::script_of(4, options);
+  const Summary here = raft::sim::replay(script, options, raft::sim::register_subject(),
+                                         raft::sim::scenarios::play_some)
+                           .value();
+  const Summary there = attempt(script);
   CHECK(there.trace_hash == here.trace_hash);
   CHECK(there.steps == here.steps);
   CHECK(there.operations_done == here.operations_done);

@@ -41,7 +41,8 @@ TEST_CASE("any two faults meet, and every fault meets every size of cluster", "[
 TEST_CASE("a run has only the faults that its options name", "[sim][swarm]") {
   Options options;
   options.operations = 100;
-  options.faults = GENERATE(std::set<Fault>{}, std::set<Fault>{Fault::partition});
+  // A partition breaks connections.
+  options.faults = GENERATE(std::set<Fault>{}, std::set<Fault>{Fault::partition, Fault::reset});
   for (std::uint64_t seed = 1; seed <= 15; ++seed) {
     std::ostringstream trace;
     options.trace = &trace;

@@ -198,7 +198,8 @@ void Clients::written(const Write& write, const Result<Applied>& result) {
   }
   const bool has_session = !write.command.client.empty();
   const bool is_certain = !write.is_in_doubt && is_certainly_not_applied(result.code());
-  const bool may_go_on = !has_stopped_ && write.attempts < attempts_max;
+  const bool may_go_on = !has_stopped_ && write.attempts < attempts_max &&
+                         world_.profile().allowed.contains(Fault::client_retry);
   if (has_session && result.code() == Errc::session_expired && write.attempts == 1) {
     checkers_.violated("D6", "a live session expired: " + client.session);
   }
