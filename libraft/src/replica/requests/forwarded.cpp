@@ -109,7 +109,7 @@ void Forwarded::received(NodeId from, JoinRequest request, Reply reply) {
 /// A completion that sends the result to the node that forwarded the request.
 Done Forwarded::answer_with(NodeId to, RequestId id, Reply reply) {
   auto shared = std::make_shared<Reply>(std::move(reply));
-  return [this, to, id, shared](Result<void> result) {
+  return [this, to, id, shared](const Result<void>& result) {
     ServiceReply answer;
     answer.id = id;
     if (!result) {
