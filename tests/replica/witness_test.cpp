@@ -100,6 +100,26 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
   CHECK(trust(t, t.leader, t.leader));
 }
 
+// Catches a wrong leader's snapshot that overwrites the trusted state, and is then trusted too.
+TEST_CASE("a dispute begins again if a member that has lost it sends its snapshot", "[healing]") {
+  GroupOptions options = checked();
+  options.retention.log_hold_bytes_max = 1;
+  Texts t(true, options);
+  spread_wrong_state(t);
+  const std::string right = t.expected;
+  t.group.loses = [&](const ServiceMessage& message) {
+    return message.from == t.follower && std::holds_alternative<DigestReply>(message.body);
+  };
+  REQUIRE(trust(t, t.follower, t.follower));
+  t.take_down(t.follower);
+  t.fill();
+  t.group.loses = nullptr;
+  t.group.reconnect();
+  t.group.run_for(5s);
+  CHECK(t.text[t.follower].quarantined == std::vector{right});
+  CHECK(trust(t, t.leader, t.follower).code() == Errc::conflict);
+}
+
 // Catches a start that takes the peer's snapshot, or the restored store, for the state to keep.
 TEST_CASE("a state in dispute is kept through a power cut at any step", "[healing]") {
   GroupOptions options = checked();

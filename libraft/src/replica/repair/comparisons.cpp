@@ -72,6 +72,12 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
+/// The snapshot may be that of a member that has lost the dispute, which then begins again.
+void Comparisons::transfer_begun() {
+  if (is_contested_ && !core_.lacks_machine()) handle(StandingEvent::split);
+  handle(StandingEvent::transfer_begun);
+}
+
 void Comparisons::seek_confirmation() {
   if (integrity_.compare && is_copy(standing_)) confirmation_ = {core_.log().last_index()};
 }
@@ -279,11 +285,15 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);
   const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
   const bool is_kept = !is_receiving && !core_.is_restoring();
-  if (settled && settled == testimony.digest_of(core_.id()) && is_kept) {
+  const bool is_right = settled && settled == testimony.digest_of(core_.id());
+  is_contested_ = is_right && !result.differing.empty() && (is_contested_ || is_split(standing_));
+  if (is_right && is_kept) {
     handle(has_ruled && testimony.trusted == core_.id() ? StandingEvent::trusted
                                                         : StandingEvent::confirmed);
-  } else if (settled || result.verdict == Verdict::split) {
-    handle(settled ? StandingEvent::settled : StandingEvent::split);
+  } else if (is_contested_ || result.verdict == Verdict::split) {
+    handle(StandingEvent::split);
+  } else if (settled) {
+    handle(StandingEvent::settled);
   }
   if (is_split(standing_) && result.verdict != Verdict::split) {
     result.verdict = Verdict::split;

@@ -48,6 +48,8 @@ class Comparisons {
   StateStanding standing() const { return standing_; }
   /// Changes the standing, and its marks on disk.
   void handle(StandingEvent event);
+  /// Of a peer's snapshot.
+  void transfer_begun();
   /// If the state is a copy, one more comparison is asked for that may confirm it.
   void seek_confirmation();
   void membership_applied();
@@ -127,6 +129,8 @@ class Comparisons {
   std::optional<StateComparison> last_;
   Instant last_ended_at_{};
   bool has_open_copies_ = false;
+  /// A split is settled in this state's favour, but members that differ may not know that yet.
+  bool is_contested_ = false;
   Ruling ruling_{};
   Doubt doubt_{};
 

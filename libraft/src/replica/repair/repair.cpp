@@ -84,7 +84,7 @@ void Repair::tell_rulings() {
 // --- a peer's snapshot ---
 
 void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
-  if (context_.options.integrity.compare) comparisons_.handle(StandingEvent::transfer_begun);
+  if (context_.options.integrity.compare) comparisons_.transfer_begun();
   snapshots_.receiver().start(wanted);
 }
 
