@@ -230,4 +230,23 @@ TEST_CASE("a leader counts the answers that came while it slept", "[replica][sle
   CHECK(leader.core().is_leader());
 }
 
+TEST_CASE("probes wake a replica only if they bring news", "[replica][sleep]") {
+  HandGroup group(3);
+  group.connect();
+  const NodeId id = group.leader();
+  const NodeId peer = group.follower();
+  replica::Replica& leader = group.replica(id);
+  for (const NodeId each : group.ids()) group.node(each).driver.lets_sleep = true;
+  REQUIRE(group.run_until([&] { return leader.is_asleep(); }));
+
+  const ClusterVersion newest = replica::newest_version({});
+  VersionReply reply{group.node(peer).instance, newest, newest};
+  leader.receive(ServiceMessage{peer, id, VersionRequest{}}, {});
+  leader.receive(ServiceMessage{peer, id, reply}, {});
+  CHECK(leader.is_asleep());
+  ++reply.priority;
+  leader.receive(ServiceMessage{peer, id, reply}, {});
+  CHECK_FALSE(leader.is_asleep());
+}
+
 }  // namespace raft::test::leadership::leadership_cases

@@ -48,7 +48,8 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     sleep_.received(from, *sleep);
     return context_.wake();
   }
-  sleep_.wake_up(from);
+  // Probes may have the period of the attempts to sleep, and would then end each of them.
+  if (!versions_.is_routine(message)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
   // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
   // it a snapshot or ask for its versions. The reply to that may come after a removal.

@@ -101,6 +101,16 @@ void Versions::answered(NodeId from, const VersionReply& reply) {
   }
 }
 
+bool Versions::is_routine(const ServiceMessage& message) const {
+  const auto* const reply = std::get_if<VersionReply>(&message.body);
+  if (reply == nullptr) return std::holds_alternative<VersionRequest>(message.body);
+  const auto asked = peers_.find(message.from);
+  if (asked == peers_.end()) return false;
+  const std::optional<VersionReply>& last = asked->second.reply;
+  return last && last->instance == reply->instance && last->newest == reply->newest &&
+         last->accepted == reply->accepted && last->priority == reply->priority;
+}
+
 const VersionReply* Versions::probed(NodeId peer) const {
   const auto asked = peers_.find(peer);
   if (!probes_ || asked == peers_.end() || asked->second.unanswered > unanswered_max)

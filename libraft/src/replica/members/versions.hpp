@@ -44,6 +44,8 @@ class Versions {
   bool ask(const Membership& membership, Instant now);
   void answer(NodeId to, const Health& health, bool is_full);
   void answered(NodeId from, const VersionReply& reply);
+  /// Whether the message is a request, or a reply with the versions and the priority of the last.
+  bool is_routine(const ServiceMessage& message) const;
   /// The connection to the peer has ended, or was replaced.
   void forget(NodeId peer) { peers_.erase(peer); }
 
