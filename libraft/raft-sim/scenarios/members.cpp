@@ -67,9 +67,9 @@ std::vector<WrongChange> wrong_changes(const Membership& members, const Member& 
 /// The change must succeed with so many entries.
 bool changes(Stage& stage, const MembershipChange& change, std::uint64_t entries,
              const std::string& what) {
-  const Index before = stage.world.checkers().committed();
+  const std::uint64_t before = stage.world.checkers().ordered_entries();
   return stage.succeeds(stage.change(stage.anyone(), change), what) && stage.settles() &&
-         stage.require(stage.world.checkers().committed().value == before.value + entries, "V21",
+         stage.require(stage.world.checkers().ordered_entries() == before + entries, "V21",
                        what + " does not take " + std::to_string(entries) + " entries");
 }
 

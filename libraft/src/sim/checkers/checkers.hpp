@@ -133,6 +133,10 @@ class Checkers {
   void catch_up_to(Index index);
   const CommittedLog& log() const { return ghost_.committed; }
   Index committed() const { return ghost_.committed.last(); }
+  /// Without those of comparisons, which replicas ask for by themselves.
+  std::uint64_t ordered_entries() const {
+    return committed().value - ghost_.committed.comparisons();
+  }
   /// The newest leader; 0 before the first.
   NodeId newest_leader() const;
   Term newest_term() const;

@@ -44,6 +44,7 @@ void CommittedLog::append(const Entry& entry, Place place, Term by, MembershipPt
     commands_.emplace(added.command, entry.index);
   }
   if (const MembershipPtr* set = entry.membership()) memberships_[entry.index] = *set;
+  if (std::holds_alternative<Compare>(entry.body)) ++comparisons_;
   newest_by_[by] = entry.index;
   entries_.push_back(std::move(added));
 }

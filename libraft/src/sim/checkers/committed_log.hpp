@@ -31,6 +31,7 @@ class CommittedLog {
   Index last() const { return {entries_.size()}; }
   EntryId last_id() const;
   bool empty() const { return entries_.empty(); }
+  std::uint64_t comparisons() const { return comparisons_; }
   /// Null above last() and at 0.
   const CommittedEntry* at(Index index) const;
   bool has(EntryId id) const;
@@ -58,6 +59,7 @@ class CommittedLog {
   std::map<Index, MembershipPtr> memberships_;
   std::map<Term, Index> newest_by_;  ///< The newest entry that each term's leader committed.
   std::map<std::uint64_t, Index> commands_;
+  std::uint64_t comparisons_ = 0;
 };
 
 }  // namespace raft::sim
