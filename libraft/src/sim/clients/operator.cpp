@@ -429,14 +429,16 @@ bool Operator::is_misled(NodeId id, GroupId group) const {
   });
 }
 
-/// Whether the node needs a new directory: its own is lost, or a group has removed it and
-/// groups are not erased in this run.
+/// Whether the node needs a new directory: its own is lost, or a group has removed it and cannot be
+/// erased, in this run or because the replica fails for its damage first.
 bool Operator::must_begin_anew(NodeId id, const Memberships& committed) const {
   const Node& node = world_.node(id);
   if (node.is_lost) return true;
   return std::any_of(committed.begin(), committed.end(), [&](const auto& item) {
     const auto& [group, members] = item;
-    if (!erases() && is_removed(id, group, members)) return true;
+    const auto failure = node.failures.find(group);
+    const bool is_damaged = failure != node.failures.end() && failure->second.code == Errc::corrupt;
+    if ((!erases() || is_damaged) && is_removed(id, group, members)) return true;
     // The member of this id has no directory any more.
     return members != nullptr && members->find(id) != nullptr && !members->names(id, node.instance);
   });

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/quorum.hpp"
 #include "protocol/features.hpp"
 #include "sim/world/world.hpp"
 #include "storage/snapshot_format.hpp"
@@ -60,8 +61,18 @@ void lose_state(World& world, NodeId id, GroupId group) {
 
 bool is_beyond_repair(const World& world) {
   return std::ranges::any_of(world.groups(), [&](GroupId group) {
+    const MembershipPtr committed = world.checkers(group).membership().membership;
+    if (committed == nullptr) return false;
+    const Membership& members = *committed;
+    const auto is_left = [&](NodeId id) {
+      const Node& node = world.node(id);
+      const auto is_elsewhere = [&](const auto& item) {
+        return item.first != group && item.second.has_struck;
+      };
+      return !node.is_lost || std::ranges::none_of(node.damage, is_elsewhere);
+    };
+    if (!world.profile().group.integrity.heal && !core::has_quorum(members, is_left)) return true;
     if (!world.has_copied_flaw(group)) return false;
-    const Membership& members = *world.checkers(group).membership().membership;
     const auto is_source = [&](NodeId id) {
       const Node& node = world.node(id);
       return !node.is_lost && members.names(id, node.instance) &&

@@ -46,7 +46,8 @@ void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
 /// Removes the store and the snapshots of a node that is down; its log stays.
 void lose_state(World& world, NodeId id, GroupId group);
 /// A wrong state was copied before any replica could know that it is wrong, and the replicas that
-/// are left cannot repair that.
+/// are left cannot repair that. Or, without healing, a node has become a voter that a group needs,
+/// before anybody could know that its damage in another group costs its whole directory.
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim
