@@ -249,4 +249,22 @@ TEST_CASE("probes wake a replica only if they bring news", "[replica][sleep]") {
   CHECK_FALSE(leader.is_asleep());
 }
 
+TEST_CASE("any word of a member wakes a leader that fell asleep without it", "[replica][sleep]") {
+  HandGroup group(3);
+  group.connect();
+  const NodeId id = group.leader();
+  const NodeId peer = group.follower();
+  replica::Replica& leader = group.replica(id);
+  group.run_for(std::chrono::seconds(1));
+  group.isolate(peer);
+  group.run_for(std::chrono::seconds(1));
+  for (const NodeId each : group.ids()) group.node(each).driver.lets_sleep = true;
+  REQUIRE(group.run_until([&] { return leader.is_asleep(); }));
+
+  const ClusterVersion newest = replica::newest_version({});
+  leader.receive(ServiceMessage{peer, id, VersionReply{group.node(peer).instance, newest, newest}},
+                 {});
+  CHECK_FALSE(leader.is_asleep());
+}
+
 }  // namespace raft::test::leadership::leadership_cases

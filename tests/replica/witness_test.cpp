@@ -111,6 +111,21 @@ TEST_CASE("a dispute begins again if a member that has lost it sends its snapsho
     return message.from == t.follower && std::holds_alternative<DigestReply>(message.body);
   };
   REQUIRE(trust(t, t.follower, t.follower));
+  if (GENERATE(false, true)) {  // A comparison that settles nothing changes nothing.
+    t.group.loses = [&](const ServiceMessage& message) {
+      return (message.from == t.follower || message.to == t.follower) &&
+             std::holds_alternative<DigestReply>(message.body);
+    };
+    t.group.replica(t.leader).peer_lost(t.follower);
+    t.group.run_for(20ms);
+    t.group.replica(t.leader).peer_connected(t.follower);
+    t.group.replica(t.follower).compare([](const Result<void>&) {});
+    t.group.run_for(2s);
+    t.group.isolate(t.follower);
+    for (const NodeId id : {t.leader, t.third}) t.group.replica(t.follower).peer_lost(id);
+    t.group.run_for(20ms);
+    REQUIRE(t.verdict(t.follower) == Verdict::incomplete);
+  }
   t.take_down(t.follower);
   t.fill();
   t.group.loses = nullptr;

@@ -49,7 +49,7 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     return context_.wake();
   }
   // Probes may have the period of the attempts to sleep, and would then end each of them.
-  if (!versions_.is_routine(message)) sleep_.wake_up(from);
+  if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
   // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
   // it a snapshot or ask for its versions. The reply to that may come after a removal.

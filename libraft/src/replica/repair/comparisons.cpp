@@ -73,8 +73,9 @@ void Comparisons::handle(StandingEvent event) {
 }
 
 /// The snapshot may be that of a member that has lost the dispute, which then begins again.
-void Comparisons::transfer_begun() {
-  if (is_contested_ && !core_.lacks_machine()) handle(StandingEvent::split);
+void Comparisons::transfer_begun(NodeId source) {
+  source_ = source;
+  if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
   handle(StandingEvent::transfer_begun);
 }
 
@@ -279,6 +280,16 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 
 // --- results ---
 
+/// After a comparison that this state has won. A member without a digest may have the other state.
+void Comparisons::note_losers(const Testimony& testimony, const StateComparison& result) {
+  std::set<NodeId> others(result.differing.begin(), result.differing.end());
+  others.insert(result.absent.begin(), result.absent.end());
+  std::erase_if(others, [&](NodeId member) {
+    return testimony.healing.contains(member) || !(is_split(standing_) || losers_.contains(member));
+  });
+  losers_ = std::move(others);
+}
+
 /// A split lasts until it is settled, and not only until one side is absent.
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const Testimony& testimony = round.testimony;
@@ -286,11 +297,13 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
   const bool is_kept = !is_receiving && !core_.is_restoring();
   const bool is_right = settled && settled == testimony.digest_of(core_.id());
-  is_contested_ = is_right && !result.differing.empty() && (is_contested_ || is_split(standing_));
+  if (is_right) note_losers(testimony, result);
+  if (settled && !is_right) losers_.clear();
+
   if (is_right && is_kept) {
     handle(has_ruled && testimony.trusted == core_.id() ? StandingEvent::trusted
                                                         : StandingEvent::confirmed);
-  } else if (is_contested_ || result.verdict == Verdict::split) {
+  } else if ((is_right && losers_.contains(source_)) || result.verdict == Verdict::split) {
     handle(StandingEvent::split);
   } else if (settled) {
     handle(StandingEvent::settled);

@@ -48,8 +48,8 @@ class Comparisons {
   StateStanding standing() const { return standing_; }
   /// Changes the standing, and its marks on disk.
   void handle(StandingEvent event);
-  /// Of a peer's snapshot.
-  void transfer_begun();
+  /// Of that peer's snapshot.
+  void transfer_begun(NodeId source);
   /// If the state is a copy, one more comparison is asked for that may confirm it.
   void seek_confirmation();
   void membership_applied();
@@ -112,6 +112,7 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* doubt_after(const Round& round, const StateComparison& result) const;
+  void note_losers(const Testimony& testimony, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
   void plan_confirmation(const Round& round, const StateComparison& result, Instant now);
   void end(const Round& round, StateComparison result, Instant now);
@@ -129,8 +130,9 @@ class Comparisons {
   std::optional<StateComparison> last_;
   Instant last_ended_at_{};
   bool has_open_copies_ = false;
-  /// A split is settled in this state's favour, but members that differ may not know that yet.
-  bool is_contested_ = false;
+  /// A split is settled in this state's favour, but these members may not know that yet.
+  std::set<NodeId> losers_;
+  NodeId source_;  ///< Of the last transfer.
   Ruling ruling_{};
   Doubt doubt_{};
 

@@ -84,7 +84,8 @@ void Repair::tell_rulings() {
 // --- a peer's snapshot ---
 
 void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
-  if (context_.options.integrity.compare) comparisons_.transfer_begun();
+  if (context_.options.integrity.compare) comparisons_.transfer_begun(wanted.from);
+  if (wanted.term != Term{}) received_.reset();  // The new transfer may remove its file.
   snapshots_.receiver().start(wanted);
 }
 

@@ -48,6 +48,14 @@ bool Sleep::may_peers_sleep(Instant now) const {
   });
 }
 
+bool Sleep::has_given_up(NodeId peer) const {
+  const core::Leader* const leader = core_.leader_state();
+  if (!asleep_since_ || leader == nullptr) return false;
+  const auto known = leader->peers.find(peer);
+  return known != leader->peers.end() &&
+         is_gone(known->second, context_.options.timing, *asleep_since_);
+}
+
 void Sleep::received(NodeId from, const SleepRequest& request) {
   if (from == core_.leader()) sleep_asked_ = request;
   if (context_.has_failed()) to_wake_.push_back(from);  // Its leader must not count on it.

@@ -26,6 +26,9 @@ class Sleep {
   /// Absent: the replica is awake.
   const std::optional<Instant>& since() const { return asleep_since_; }
 
+  /// Whether this leader fell asleep without the peer, which must wake it when it is back.
+  bool has_given_up(NodeId peer) const;
+
   /// `by`: a peer that is awake.
   void wake_up(NodeId by = {});
   /// A request keeps the group awake for a while. Returns now().
