@@ -117,14 +117,13 @@ TEST_CASE("a dispute begins again if a member that has lost it sends its snapsho
              std::holds_alternative<DigestReply>(message.body);
     };
     t.group.replica(t.leader).peer_lost(t.follower);
-    t.group.run_for(20ms);
+    REQUIRE(t.group.run_until([&] { return t.status(t.leader).counters.comparisons == 2; }));
     t.group.replica(t.leader).peer_connected(t.follower);
     t.group.replica(t.follower).compare([](const Result<void>&) {});
     t.group.run_for(2s);
     t.group.isolate(t.follower);
     for (const NodeId id : {t.leader, t.third}) t.group.replica(t.follower).peer_lost(id);
-    t.group.run_for(20ms);
-    REQUIRE(t.verdict(t.follower) == Verdict::incomplete);
+    REQUIRE(t.group.run_until([&] { return t.verdict(t.follower) == Verdict::incomplete; }));
   }
   t.take_down(t.follower);
   t.fill();
@@ -189,6 +188,28 @@ TEST_CASE("a copy is confirmed once a missing member is removed, or answers", "[
     t.group.heal();
   }
   CHECK(t.group.run_until([&] { return t.files(t.follower, ".copy").empty(); }, 20s));
+}
+
+// Catches a member that holds its log for a copy which has long been confirmed.
+TEST_CASE("a member that has missed the confirmation of a copy asks again", "[healing]") {
+  GroupOptions options = checked();
+  options.timing.snapshot_patience = 2s;
+  Texts t(false, options);
+  t.take_down(t.third);
+  t.fill();
+  t.group.heal();
+  t.group.loses = [&](const ServiceMessage& message) {
+    return message.from == t.follower && message.to == t.leader &&
+           std::holds_alternative<DigestReply>(message.body);
+  };
+  t.restart(t.third);
+  t.group.run_for(5s);
+  REQUIRE(t.status(t.leader).comparison.value().absent == std::vector{t.follower});
+  t.group.loses = nullptr;
+  t.group.run_for(15s);
+  const Index before = t.status(t.leader).first_index;
+  t.fill();
+  CHECK(t.status(t.leader).first_index > before);
 }
 
 TEST_CASE("a trust that was refused has no effect when its member replays it", "[healing]") {

@@ -87,7 +87,7 @@ void Replica::restored(const SnapshotInfo& file) {
 void Replica::membership_applied(const LoggedMembership& logged) {
   context_.applied_membership = logged;
   requests_.membership_applied();
-  repair_.comparisons().membership_applied();
+  repair_.comparisons().seek_confirmation();
 }
 
 void Replica::machine_reached(Index index) {

@@ -80,13 +80,7 @@ void Comparisons::transfer_begun(NodeId source) {
 }
 
 void Comparisons::seek_confirmation() {
-  if (integrity_.compare && is_copy(standing_)) confirmation_ = {core_.log().last_index()};
-}
-
-// The members that hold their logs for a copy must also learn that it has left.
-void Comparisons::membership_applied() {
-  if (has_open_copies_) confirmation_ = {core_.log().last_index()};
-  seek_confirmation();
+  if (integrity_.compare && awaits_confirmation()) confirmation_ = {core_.log().last_index()};
 }
 
 void Comparisons::maintain(Instant now) {
@@ -97,13 +91,14 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// A member that is connected and gave no digest may give one later, which no event announces. So a
-/// copy asks again, less and less often.
+/// A member that is connected and gave no digest may give one later, which no event announces. So
+/// this one asks again, less and less often.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
-  if (is_copy(standing_) && confirmation_.after >= round.index) return;
+  if (awaits_confirmation() && confirmation_.after >= round.index) return;
   const auto is_connected = [&](NodeId member) { return context_.connected.contains(member); };
-  if (standing_ != StateStanding::copy || std::ranges::none_of(result.absent, is_connected)) {
+  if (!awaits_confirmation() || is_split(standing_) ||
+      std::ranges::none_of(result.absent, is_connected)) {
     confirmation_ = {};
     return;
   }

@@ -50,9 +50,8 @@ class Comparisons {
   void handle(StandingEvent event);
   /// Of that peer's snapshot.
   void transfer_begun(NodeId source);
-  /// If the state is a copy, one more comparison is asked for that may confirm it.
+  /// If a copy is unconfirmed, one more comparison is asked for that may confirm it.
   void seek_confirmation();
-  void membership_applied();
 
   /// Asks for a comparison above `after`. To be repeated until one has ended.
   void want(Index after, NodeId trusted = {});
@@ -112,6 +111,9 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* doubt_after(const Round& round, const StateComparison& result) const;
+  /// Its own copy, or one that it holds its log for. Others may have had digests that it has
+  /// missed.
+  bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const Testimony& testimony, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
   void plan_confirmation(const Round& round, const StateComparison& result, Instant now);
