@@ -154,6 +154,17 @@ Bytes NodeModel::digest() const {
     add_leader(digest, *leader, now_, options_.timing);
   }
 
+  const core::Candidate* const candidacy = core.candidacy();
+  digest.add(candidacy != nullptr);
+  if (candidacy != nullptr) {
+    digest.add(std::max(candidacy->goes_first_until - now_, Duration{0}));
+    digest.add(std::uint64_t{candidacy->votes.size()});
+    for (const auto& [id, granted] : candidacy->votes) {
+      digest.add(id);
+      digest.add(granted);
+    }
+  }
+
   digest.add(mirror_.handed_out);
   digest.add(mirror_.last_session);
   digest.add(mirror_.removed_by);

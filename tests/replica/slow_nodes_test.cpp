@@ -76,6 +76,139 @@ TEST_CASE("a leader stays while it captures for a peer, but not if its machine h
   CHECK(t.status(t.third).counters.snapshots_installed == 1);
 }
 
+TEST_CASE("a leader stays through a long read, but not through one that hangs", "[slow]") {
+  Texts t(true, {});
+  t.group.hold_jobs(t.leader);
+  t.group.replica(t.leader).read(
+      ReadLevel::stale, replica::never, [](Index) {}, [](const Result<void>&) {});
+  send_write(t, t.follower);
+  t.group.run_for(3s);
+  CHECK(t.group.leader() == t.leader);
+  t.group.run_for(2s);
+  CHECK(t.group.leader() != t.leader);
+}
+
+TEST_CASE("without handovers for slowness a leader stays, unless its disk is full", "[slow]") {
+  GroupOptions options;
+  options.hand_over_when_slow = false;
+  Texts t(true, options);
+  SECTION("its machine hangs") { t.group.hold_jobs(t.leader); }
+  SECTION("its disk is slow") { run_with_slow_disks(t, {t.leader}, 10s); }
+  send_write(t, t.leader);
+  t.group.run_for(10s);
+  CHECK(t.group.leader() == t.leader);
+  t.group.node(t.leader).storage.full = true;
+  t.group.run_for(3s);
+  CHECK(t.group.leader() != t.leader);
+}
+
+TEST_CASE("a former leader answers what it took, and holds up nothing else", "[slow]") {
+  Texts t(true, {});
+  t.group.node(t.follower).driver.lets_sleep = true;  // It hears the heartbeats of the nodes.
+  t.group.hold_jobs(t.leader);
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.follower)
+      .propose({{}, 0, "first"}, replica::never, [told](const Result<Applied>& result) {
+        *told = result ? Result<void>() : result.error();
+      });
+  t.group.run_for(700ms);
+  REQUIRE(t.group.leader() != t.leader);
+  CHECK(t.write_through(t.follower, "second"));
+  t.group.run_for(1min);
+  CHECK_FALSE(told->has_value());
+  SECTION("once its machine goes on") {
+    t.group.release_jobs();
+    CHECK(t.await(told));
+  }
+  SECTION("also if it has been removed meanwhile") {
+    MembershipChange change;
+    change.remove = {t.leader};
+    const auto removed = HandGroup::nobody();
+    t.group.replica(t.follower).change_membership(change, HandGroup::tell(removed));
+    REQUIRE(t.await(removed));
+    t.group.run_for(1s);
+    t.group.release_jobs();
+    CHECK(t.await(told));
+  }
+  SECTION("or says that it cannot") {
+    t.group.replica(t.leader).fail({Errc::machine_failed, {}});
+    CHECK(t.await(told).code() == Errc::unknown_outcome);
+  }
+  CHECK(t.text[t.follower].content.ends_with("firstsecond"));
+}
+
+TEST_CASE("a single pause of the leader's disk is forgotten, also in an idle group", "[slow]") {
+  Texts t(false, {});
+  t.group.node(t.leader).storage.is_slow = true;
+  send_write(t, t.leader);
+  t.group.run_for(450ms);
+  t.group.node(t.leader).storage.is_slow = false;
+  t.group.node(t.leader).storage.confirm_all();
+  t.group.run_for(1min);
+  CHECK(t.group.leader() == t.leader);
+  CHECK_FALSE(health_of(t, t.leader, t.leader).is_slow);
+}
+
+TEST_CASE("a follower whose syncs outlast the election timeout is not silent", "[slow]") {
+  GroupOptions options;
+  options.limits.gathered_bytes_max = 0;  // Appends follow each other, in place of heartbeats.
+  Texts t(false, options);
+  const Term term = t.status(t.leader).term;
+  t.take_down(t.third);
+  t.group.node(t.follower).storage.is_slow = true;
+  for (int ticks = 1; ticks <= 300; ++ticks) {
+    send_write(t, t.leader);
+    t.group.run_for(10ms);
+    if (ticks % 60 == 0) t.group.node(t.follower).storage.confirm_all();
+  }
+  CHECK(t.status(t.leader).term == term);
+  CHECK(t.status(t.leader).role == RoleNow::leader);
+}
+
+TEST_CASE("answers do not pile up on a follower whose disk hangs", "[slow]") {
+  Texts t(false, {.thrifty = false});
+  t.group.node(t.follower).storage.is_stalled = true;
+  t.write("not acknowledged there");
+  for (int reads = 0; reads < 100; ++reads) {
+    REQUIRE(t.read(t.leader, ReadLevel::linearizable));
+    t.group.run_for(10ms);
+  }
+  CHECK(t.group.replica(t.follower).core().claims().size() == 1);
+}
+
+TEST_CASE("a new leader waits for its first answers while bytes arrive, but not for ever",
+          "[slow]") {
+  HandGroup group(3);
+  const NodeId id = group.leader();
+  replica::Replica& leader = group.replica(id);
+  group.isolate(id);
+  for (const NodeId peer : group.ids()) {
+    if (peer != id) leader.peer_connected(peer);
+  }
+  const auto hear_for = [&](Duration duration) {
+    for (Duration passed{0}; passed < duration; passed += 50ms) {
+      const Instant now = group.node(id).driver.time;
+      leader.peer_is_sending(NodeId{id.value % 3 + 1}, now.time_since_epoch(), now);
+      group.run_for(50ms);
+    }
+  };
+  hear_for(9s);
+  CHECK(leader.core().is_leader());
+  hear_for(2s);
+  CHECK_FALSE(leader.core().is_leader());
+}
+
+TEST_CASE("a node that stops is not chosen as the successor", "[slow]") {
+  Texts t(false, {});
+  const bool is_first = GENERATE(false, true);
+  const NodeId stopping = is_first ? t.follower : t.third;
+  t.group.replica(stopping).wind_down();
+  t.group.run_for(100ms);
+  CHECK(transfer(t, stopping).code() == Errc::conflict);
+  REQUIRE(transfer(t, {}));
+  CHECK(t.group.leader() == (is_first ? t.third : t.follower));
+}
+
 TEST_CASE("a command that is slow on all nodes moves no leader", "[slow]") {
   Texts t(true, {});
   const Term term = t.status(t.leader).term;

@@ -17,7 +17,7 @@ enum class Errc : std::uint8_t {
   not_leader = 1,    ///< Not applied. Between nodes: ask another one.
   no_leader,         ///< Not applied. There was no leader until the deadline.
   busy,              ///< Not applied. Too much is in flight; back off.
-  dropped,           ///< Not applied. Between nodes: another entry was committed in its place.
+  dropped,           ///< Not applied. Another entry, or a later command, has taken its place.
   unknown_outcome,   ///< May or may not be applied. Retry only with a session.
   session_expired,   ///< Not applied; whether an earlier request of that number was is forgotten.
   conflict,          ///< The present state does not allow it; the detail says why.

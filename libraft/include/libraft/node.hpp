@@ -68,10 +68,10 @@ class Group {
   Group& operator=(const Group&) = delete;
 
   /// Replicates and applies one command. Completes with (error_code, Applied).
-  /// Errors: busy, too_large, invalid_argument (a session's client above 64 bytes, or its sequence
-  /// 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome: cancelled,
-  /// or ProposeOptions::deadline passed, or the leader died. timed_out: not applied, for it reached
-  /// the leader too late.
+  /// Errors: busy, dropped, too_large, invalid_argument (a session's client above 64 bytes, or its
+  /// sequence 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome:
+  /// cancelled, or ProposeOptions::deadline passed, or the leader died. timed_out: not applied, for
+  /// it reached the leader too late.
   ///
   /// Commands that one thread proposes on one node take effect in the order of the calls, whatever
   /// happens to the leader. One may fail, but it is never applied after a later one, unless the

@@ -51,10 +51,12 @@ struct Limits {
   /// While a batch of entries is being written, new ones gather up to so much and are then written
   /// together. 0: each is written at once.
   std::size_t gathered_bytes_max = std::size_t{256} << 10;
-  std::size_t uncommitted_bytes_max = std::size_t{64} << 20;  ///< Beyond: `busy`.
-  std::size_t apply_bytes_max = std::size_t{8} << 20;         ///< Handed out but not yet applied.
-  std::size_t log_cache_bytes = std::size_t{32} << 20;        ///< In memory for peers that lag.
-  std::size_t pending_proposals_max = 65536;                  ///< Waiting callers; beyond: `busy`.
+  /// Beyond: `busy`. So it is when the commands of waiting callers exceed this and
+  /// `apply_bytes_max` together.
+  std::size_t uncommitted_bytes_max = std::size_t{64} << 20;
+  std::size_t apply_bytes_max = std::size_t{8} << 20;   ///< Handed out but not yet applied.
+  std::size_t log_cache_bytes = std::size_t{32} << 20;  ///< In memory for peers that lag.
+  std::size_t pending_proposals_max = 65536;            ///< Waiting callers; beyond: `busy`.
   std::size_t pending_reads_max = 65536;
   /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
   std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
@@ -166,6 +168,9 @@ struct GroupOptions {
   /// Asks each member every second how it is, so that followers too notice one that hangs or cannot
   /// serve: see MemberVersion::is_silent and MemberVersion::health.
   bool probe_members = false;
+  /// A leader whose disk or state machine hangs, or is much slower than those of others, transfers
+  /// leadership. Off: it stays, and sets the pace of the group.
+  bool hand_over_when_slow = true;
 };
 
 /// PEM files for TLS between nodes. Both sides of a connection must have a certificate signed

@@ -37,9 +37,11 @@ class Histogram {
 /// Whether a member keeps up, as it told last.
 struct MemberHealth {
   Index applied{};
-  /// How long its last write of the log took, or the present one takes. 0: it writes nothing.
+  /// How long its writes of the log have taken lately, or the present one takes. 0: it has written
+  /// nothing yet.
   Duration sync_time{0};
-  /// The same for committed entries, from their turn until the state machine has applied them.
+  /// The same for committed entries, from their turn until the state machine has applied them. On
+  /// a leader, the first seconds of a read or a capture do not count.
   Duration apply_delay{0};
   bool is_short = false;      ///< It has a Status::shortage.
   bool is_restoring = false;  ///< From a snapshot; it serves nothing meanwhile.

@@ -18,7 +18,7 @@ void stalls_leader(Stage& stage) {
   const NodeId leader = stage.leader();
   const bool lags = stage.random.between(0, 2) == 0;
   MachineFaults& faults = world.node(leader).machine_faults;
-  faults.lag = seconds(4);
+  faults.costs = {.job = seconds(4)};
   (lags ? faults.slow_until : faults.hung_until) = world.now() + hours(1);
   stage.require(stage.serves(stage.followers().front()), "V14",
                 "no writes while the machine of the leader " + to_string(leader) + " is stuck");
@@ -32,7 +32,7 @@ void slows_leader(Stage& stage) {
   const bool is_of_machine = world.profile().machine_blocks && stage.random.between(0, 2) == 0;
   if (node.disk_weather->is_shared && !is_of_machine) return;
   if (is_of_machine) {
-    node.machine_faults.lag = stage.timeout / 2;
+    node.machine_faults.costs = {.job = stage.timeout / 2};
     node.machine_faults.slow_until = world.now() + hours(1);
   } else {
     node.disk_weather->latency_min = stage.timeout / 4;

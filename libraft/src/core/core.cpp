@@ -8,6 +8,24 @@
 #include "util/assert.hpp"
 
 namespace raft::core {
+namespace {
+
+/// Whether an answer to the leader says all that an earlier one of its kind does.
+bool outdates(const Message& newer, const Message& older) {
+  if (newer.to != older.to || newer.term != older.term) return false;
+  const auto follows = [](const PeerMark& mark, const PeerMark& earlier) {
+    return mark.session == earlier.session && mark.round >= earlier.round;
+  };
+  if (const auto* reply = std::get_if<HeartbeatReply>(&newer.body)) {
+    return follows(reply->mark, std::get<HeartbeatReply>(older.body).mark);
+  }
+  const auto* accepted = std::get_if<AppendAccepted>(&newer.body);
+  if (accepted == nullptr) return false;
+  const auto& earlier = std::get<AppendAccepted>(older.body);
+  return accepted->match == earlier.match && follows(accepted->mark, earlier.mark);
+}
+
+}  // namespace
 
 Core::Core(const Options& options, Recovered recovered, Instant now)
     : options_(options),
@@ -174,7 +192,7 @@ void Core::persisted(std::uint64_t number, Instant now) {
   RAFT_ASSERT(number <= staged_.back().number, "confirmed before it was handed out");
   while (!staged_.empty() && staged_.front().number <= number) {
     const Staged& batch = staged_.front();
-    syncs_.ended(std::min(batch.taken, now_), now_);
+    fitness_.syncs.ended(std::min(batch.taken, now_), now_, options_.timing.election_timeout);
     durable_hard_ = batch.hard_state;
     if (batch.base) ready_.restore = batch.base;
     log_.confirm(batch.number, batch.last);
@@ -194,7 +212,9 @@ void Core::applied(Index upto, Instant now) {
     restoring_.reset();
   }
   applied_ = std::max(applied_, upto);
-  if (!unapplied_.empty()) applies_.ended(std::min(unapplied_.front().since, now_), now_);
+  if (const std::optional<Instant> since = applying_since()) {
+    fitness_.applies.ended(std::min(*since, now_), now_, options_.timing.election_timeout);
+  }
   while (!unapplied_.empty() && unapplied_.front().index <= upto) {
     unapplied_bytes_ -= unapplied_.front().bytes;
     unapplied_.pop_front();
@@ -246,6 +266,7 @@ void Core::peer_connected(NodeId id, Instant now) {
     const auto peer = leader->peers.find(id);
     if (peer == leader->peers.end()) return;
     peer->second.is_lost = false;
+    peer->second.first_answer_due = first_answer_due();
     peer->second.restart(fresh_session());  // This turn sends it a probe.
     recall_spares();
   }
@@ -279,6 +300,7 @@ void Core::stood_still(Duration duration) {
   if (Leader* leader = leading()) {
     for (auto& [id, peer] : leader->peers) {
       peer.last_heard += duration;
+      peer.bytes_arrived += duration;
       if (peer.heard_clock != Duration{0}) peer.heard_clock += duration;
       peer.heartbeat_sent.reset();
     }
@@ -322,7 +344,17 @@ void Core::shrink_log() {
 /// Sends a message as soon as all that it claims is on disk: now, or after a later persisted().
 void Core::claim(NodeId to, MessageBody body) {
   Message message{options_.id, to, hard_.term, std::move(body)};
-  (is_confirmed(message) ? ready_.send : claims_).push_back(std::move(message));
+  if (is_confirmed(message)) return ready_.send.push_back(std::move(message));
+  // While the disk hangs, each read round of the leader would add an answer.
+  const auto is_of_kind = [&](const Message& other) {
+    return other.body.index() == message.body.index();
+  };
+  const auto last = std::find_if(claims_.rbegin(), claims_.rend(), is_of_kind);
+  if (last != claims_.rend() && outdates(message, *last)) {
+    *last = std::move(message);
+  } else {
+    claims_.push_back(std::move(message));
+  }
 }
 
 bool Core::is_confirmed(const Message& message) const {

@@ -16,6 +16,7 @@
 #include "core/group_commit.hpp"
 #include "core/lease.hpp"
 #include "core/log.hpp"
+#include "core/pace.hpp"
 #include "core/progress.hpp"
 #include "core/random.hpp"
 #include "core/read_queue.hpp"
@@ -37,6 +38,7 @@ struct Options {
   bool thrifty = false;
   /// Campaigns only after so long without a leader, unless its log is needed.
   Duration campaign_delay{0};
+  bool hand_over_when_slow = true;
 };
 
 /// What the disk and the state machine gave back at the start.
@@ -47,13 +49,17 @@ struct Recovered {
 
 struct Follower {};
 
+struct Candidate {
+  std::map<NodeId, bool> votes;  ///< Its own vote only once that is on disk.
+  Instant goes_first_until{};    ///< See Core::goes_first().
+};
+
 /// Asks for pre-votes before it raises the term (thesis 9.6).
 struct PreCandidate {
   std::map<NodeId, bool> votes;
-};
-
-struct Candidate {
-  std::map<NodeId, bool> votes;  ///< Its own vote only once that is on disk.
+  Instant since{};  ///< When it first asked for these.
+  /// The election of the present term, which votes that a slow link holds up may still decide.
+  std::optional<Candidate> undecided{};
 };
 
 /// A leadership that is being handed over.
@@ -117,6 +123,8 @@ class Core {
   void begin_comparison(Instant now, NodeId trusted = {});
   /// When the core chooses a successor, it takes these voters last.
   void avoid_as_successors(std::vector<NodeId> voters) { avoided_ = std::move(voters); }
+  /// This node is not to be chosen as a successor. If it leads, it hands over.
+  void decline_leadership(bool declines) { fitness_.declines = declines; }
   /// Replaces Options::campaign_delay.
   void set_campaign_delay(Duration delay) { options_.campaign_delay = delay; }
   /// Leader only. 0: the voter that would serve best. This node: a pending transfer ends.
@@ -128,10 +136,9 @@ class Core {
   void persisted(std::uint64_t number, Instant now);
   /// The machine has everything up to here, also after a restore.
   void applied(Index upto, Instant now = {});
-  /// The machine is capturing a snapshot for a peer, as that of any leader would have to. The wait
-  /// of entries until `now` is no reason to hand over, unless the capture hangs. The driver calls
-  /// this with every tick meanwhile.
-  void captures_for_peer(Instant now);
+  /// On a leader: the machine does work that the next leader would have too, such as a read. The
+  /// wait of entries until `now` is not held against it. Told with every tick meanwhile.
+  void excuse_machine(Instant now);
   /// The machine's state is unusable. Nothing is handed out, and another node is to lead, until a
   /// snapshot is installed or replace_machine() is called.
   void lose_machine();
@@ -156,6 +163,8 @@ class Core {
   /// Bytes of the peer arrived at `at`, and all that it sent before its clock showed `clock` has
   /// been received. What it sent later is held up by the link, which is no silence of the peer.
   void peer_is_sending(NodeId peer, Duration clock, Instant at, Instant now);
+  /// On a leader that has sent nothing for a while: its next messages may wait behind others.
+  void await_first_answers(Instant now);
   /// On a follower: answers heartbeats that the link may be holding up.
   void reassure_leader(Instant now);
   /// This process stood still for so long, suspended or stopped. What others sent meanwhile is
@@ -172,6 +181,8 @@ class Core {
   RoleNow role() const;
   bool is_leader() const { return std::holds_alternative<Leader>(role_); }
   const Leader* leader_state() const { return std::get_if<Leader>(&role_); }
+  /// Its campaign in the current term, while that is not decided.
+  const Candidate* candidacy() const;
   /// Of the current term, as far as known; it may be gone.
   NodeId leader() const { return leader_; }
   /// The leader that requests can be forwarded to: 0 while it is unknown, and after its connection
@@ -217,6 +228,8 @@ class Core {
   bool has_space() const;
   /// How well this replica keeps up.
   Health health() const;
+  /// When the machine was given the oldest entry that it has not applied.
+  std::optional<Instant> applying_since() const;
   /// How many reads were granted by the lease, without a read round.
   std::uint64_t lease_reads() const { return lease_reads_; }
 
@@ -255,6 +268,8 @@ class Core {
   bool has_just_founded() const;
   bool is_only_voter() const;
   bool is_sticky() const;
+  bool goes_first(NodeId rival, EntryId rival_last) const;
+  Candidate* campaigning() { return const_cast<Candidate*>(candidacy()); }
   std::optional<NoteKind> reason_to_refuse(EntryId candidate_last, bool forced,
                                            InstanceId voter) const;
   void on(const Message& message, const PreVoteRequest& request);
@@ -299,6 +314,8 @@ class Core {
   void fail_reads();
 
   // core_slow_links.cpp
+  Instant first_answer_due() const;
+  bool is_in_contact(const Progress& peer) const;
   void announce(NodeId id, Progress& peer, const std::vector<EntryPtr>& entries);
 
   // core_thrift.cpp
@@ -344,7 +361,6 @@ class Core {
   // core_transfer.cpp
   void on(const Message& message, const TimeoutNow& request);
   std::optional<Instant> writing_since() const;
-  std::optional<Instant> applying_since() const;
   Outlook outlook() const;
   void send_timeout_now_if_ready();
   void abort_transfer();
@@ -367,6 +383,13 @@ class Core {
     Index index;
     std::size_t bytes;
     Instant since;
+  };
+
+  /// What this node tells of itself in its Health.
+  struct Fitness {
+    Pace syncs;
+    Pace applies;
+    bool declines = false;
   };
 
   /// The last message of the leader.
@@ -417,8 +440,7 @@ class Core {
 
   std::optional<SnapshotWanted> receiving_;
   std::vector<NodeId> avoided_;
-  Pace syncs_;
-  Pace applies_;
+  Fitness fitness_;
   Succession succession_;
 
   bool dirty_ = false;

@@ -13,6 +13,9 @@ namespace {
 constexpr Duration soon_min = std::chrono::milliseconds(20);
 constexpr Duration soon_max = std::chrono::milliseconds(60);
 
+/// In election timeouts. Pre-votes that took longer have probably waited for a partition to end.
+constexpr int round_trip_max = 8;
+
 std::uint64_t count(Duration duration) { return static_cast<std::uint64_t>(duration.count()); }
 
 }  // namespace
@@ -132,7 +135,10 @@ void Core::forget_leader() {
 
 void Core::campaign_for_pre_votes() {
   note(NoteKind::pre_campaign);
-  role_ = PreCandidate{{{options_.id, true}}};
+  PreCandidate next{{{options_.id, true}}, now_};
+  if (const auto* asking = std::get_if<PreCandidate>(&role_)) next.since = asking->since;
+  if (const Candidate* open = candidacy()) next.undecided = *open;
+  role_ = std::move(next);
   // A leader whose connection broke may reconnect, but the next pre-votes do not wait for it.
   if (leader_lost_) {
     campaign_soon();
@@ -146,7 +152,13 @@ void Core::campaign_for_pre_votes() {
 void Core::campaign(bool forced) {
   hard_.term = hard_.term.next();
   hard_.vote = options_.id;
-  role_ = Candidate{};
+  const Duration timeout = options_.timing.election_timeout;
+  const auto* asked = std::get_if<PreCandidate>(&role_);
+  const Duration round_trip = asked != nullptr ? now_ - asked->since : Duration{0};
+  // Time for this election to fail, and for the pre-votes of the next.
+  const Instant next_asked =
+      now_ + 2 * timeout + 2 * std::min(round_trip, round_trip_max * timeout);
+  role_ = Candidate{{}, round_trip >= timeout ? next_asked : Instant{}};
   leader_ = NodeId{};
   reset_election_timer();
   // Nodes that lost their leader together may split the votes: the first retries come sooner than a
@@ -180,9 +192,23 @@ void Core::count_pre_votes() {
   }
 }
 
+const Candidate* Core::candidacy() const {
+  const auto* asking = std::get_if<PreCandidate>(&role_);
+  return asking != nullptr && asking->undecided ? &*asking->undecided
+                                                : std::get_if<Candidate>(&role_);
+}
+
+/// Where a round trip takes longer than an election timeout, random timers no longer keep two
+/// candidates apart. So of two with equal logs, the smaller id refuses the other's pre-vote.
+bool Core::goes_first(NodeId rival, EntryId rival_last) const {
+  const Candidate* const own = candidacy();
+  return own != nullptr && now_ < own->goes_first_until && options_.id < rival &&
+         rival_last == log_.last();
+}
+
 // A candidate's own vote counts once it is on disk, like every other vote.
 void Core::count_votes() {
-  auto* candidate = std::get_if<Candidate>(&role_);
+  Candidate* const candidate = campaigning();
   if (candidate == nullptr) return;
   if (durable_hard_.term == hard_.term && durable_hard_.vote == options_.id) {
     candidate->votes[options_.id] = true;
@@ -211,7 +237,7 @@ void Core::become_leader() {
   leader.term_start = log_.last_index().next();
   role_ = std::move(leader);
   for (const Member& member : membership().membership->members) {
-    if (member.id != options_.id) add_peer(member.id);
+    if (member.id != options_.id) add_peer(member.id).first_answer_due = first_answer_due();
   }
   append_as_leader(Noop{});
 }
@@ -252,7 +278,9 @@ std::optional<NoteKind> Core::reason_to_refuse(EntryId candidate_last, bool forc
 void Core::on(const Message& message, const PreVoteRequest& request) {
   tell_if_removed(message.from);
   std::optional<NoteKind> refusal = reason_to_refuse(request.last, false, request.voter);
-  if (request.campaign <= hard_.term) refusal = NoteKind::vote_refused_already_voted;
+  if (request.campaign <= hard_.term || goes_first(message.from, request.last)) {
+    refusal = NoteKind::vote_refused_already_voted;
+  }
   if (refusal) note(*refusal, message.from);
   // The candidate's log is older than this one, so it may vote for this node.
   const bool waits = !leader_at_hand() && !std::holds_alternative<Candidate>(role_);
@@ -289,7 +317,7 @@ void Core::on(const Message& message, const VoteRequest& request) {
 }
 
 void Core::on(const Message& message, const VoteReply& reply) {
-  auto* candidate = std::get_if<Candidate>(&role_);
+  Candidate* const candidate = campaigning();
   if (candidate == nullptr) return;
   candidate->votes.emplace(message.from, reply.granted);
   count_votes();
@@ -336,8 +364,7 @@ void Core::check_quorum() {
   const auto is_heard = [&](NodeId id) {
     if (id == options_.id) return true;
     const auto peer = leader.peers.find(id);
-    return peer != leader.peers.end() &&
-           now_ - peer->second.last_heard < options_.timing.election_timeout;
+    return peer != leader.peers.end() && is_in_contact(peer->second);
   };
   // A leader that is being removed is a voter of no half, so it does not count itself.
   if (has_quorum(*membership().membership, is_heard)) return;

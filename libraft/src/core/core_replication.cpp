@@ -123,6 +123,7 @@ Progress* Core::answered(const Message& message, const PeerMark& mark, Index mat
   }
   peer.last_heard = now_;
   peer.heard_clock = message.clock;
+  peer.first_answer_due = {};
   peer.is_lost = false;
   peer.is_full = mark.is_full;
   peer.health = mark.health;
@@ -304,7 +305,11 @@ void Core::heartbeat_if_due() {
   const bool renews_lease = options_.lease_reads && serves_reads() && !leader.reads.under_way() &&
                             !leader.lease.is_given_up();
   const auto is_due = [&](const auto& item) {
-    return now_ - item.second.last_sent >= options_.timing.heartbeat;
+    const Progress& peer = item.second;
+    // The answers to appends wait for the peer's disk, and those to heartbeats do not.
+    const bool is_overdue =
+        !peer.heartbeat_sent && now_ - peer.last_heard >= 2 * options_.timing.heartbeat;
+    return is_overdue || now_ - peer.last_sent >= options_.timing.heartbeat;
   };
   // All peers get the round at once, since reads may have to wait for its end.
   const bool begins_round = renews_lease && std::ranges::any_of(leader.peers, is_due);

@@ -20,6 +20,7 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
     if (found == leader->peers.end()) return;
     Progress& peer = found->second;
     peer.last_heard = std::max(peer.last_heard, delayed(peer.heard_clock));
+    peer.bytes_arrived = at;
     return;
   }
   if (id != leader_ || leader_lost_) return;
@@ -28,6 +29,30 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   election_deadline_ += contact - last_leader_contact_;
   last_leader_contact_ = contact;
   reassure_leader(now_);
+}
+
+/// Before a peer has had a message of this leader, it cannot say that the next ones are held up. So
+/// at the start of a term or a connection it is given this long, while its node is heard at all.
+Instant Core::first_answer_due() const {
+  constexpr int queue_max = 20;  // In election timeouts.
+  return now_ + queue_max * options_.timing.election_timeout;
+}
+
+// Sooner than at the start of a term: the followers may have woken this leader because they stop.
+void Core::await_first_answers(Instant now) {
+  constexpr int queue_max = 5;
+  now_ = std::max(now_, now);
+  if (!is_leader()) return;
+  for (auto& [id, peer] : leading()->peers) {
+    peer.first_answer_due = now_ + queue_max * options_.timing.election_timeout;
+  }
+}
+
+bool Core::is_in_contact(const Progress& peer) const {
+  const Instant contact = now_ < peer.first_answer_due
+                              ? std::max(peer.last_heard, peer.bytes_arrived)
+                              : peer.last_heard;
+  return now_ - contact < options_.timing.election_timeout;
 }
 
 void Core::reassure_leader(Instant now) {

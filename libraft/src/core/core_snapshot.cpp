@@ -14,9 +14,6 @@ constexpr std::uint32_t doublings_max = 5;
 /// are entries kept for it.
 constexpr int absence_max = 20;
 
-/// A capture for a peer that takes more election timeouts, 2 min by default, counts as hanging.
-constexpr int capture_max = 240;
-
 /// The index that a snapshot for a peer must reach. Earlier releases founded groups on snapshots
 /// that name another group's members, which a receiver would take for its own. Such a base is known
 /// by the entry after it: only a founding begins a term with a membership.
@@ -43,7 +40,6 @@ void Core::request_snapshot(NodeId id, Progress& peer) {
   }
   note(NoteKind::peer_needs_snapshot, id, peer.next);
   peer.become_snapshot();
-  peer.offer_again = now_ + capture_max * options_.timing.election_timeout;  // The first is due.
   peer.kept_behind = log_.base().last.index;
   ready_.snapshot_to.push_back({id, minimum});
 }

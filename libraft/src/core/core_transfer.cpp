@@ -91,12 +91,14 @@ bool Core::has_space() const {
 
 Health Core::health() const {
   using State = Health::State;
+  const bool declines = fitness_.declines && applied_ != Index{};
   const State state = lacks_machine() ? State::healing
                       : restoring_    ? State::restoring
+                      : declines      ? State::unknown
                                       : State::serving;
   const Duration timeout = options_.timing.election_timeout;
-  return {state, applied_, syncs_.at(now_, writing_since(), timeout),
-          applies_.at(now_, applying_since(), timeout)};
+  return {state, applied_, fitness_.syncs.at(now_, writing_since(), timeout),
+          fitness_.applies.at(now_, applying_since(), timeout)};
 }
 
 std::optional<Instant> Core::writing_since() const {
@@ -107,13 +109,8 @@ std::optional<Instant> Core::applying_since() const {
   return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
 }
 
-void Core::captures_for_peer(Instant now) {
-  const Leader* leader = leader_state();
-  const auto still_waits = [now](const auto& item) {
-    const Progress& peer = item.second;
-    return peer.state == Progress::State::snapshot && !peer.offered && now < peer.offer_again;
-  };
-  if (leader == nullptr || std::ranges::none_of(leader->peers, still_waits)) return;
+void Core::excuse_machine(Instant now) {
+  if (!is_leader()) return;
   for (Unapplied& entry : unapplied_) entry.since = now;
 }
 
@@ -128,7 +125,8 @@ Outlook Core::outlook() const {
           writing_since(),
           applying_since(),
           leader.unwilling,
-          avoided_};
+          avoided_,
+          options_.hand_over_when_slow};
 }
 
 void Core::hand_over_if_troubled() {

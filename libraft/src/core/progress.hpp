@@ -95,7 +95,7 @@ struct Progress {
   /// The entries behind this one are kept for it: from when it needs a snapshot until it has caught
   /// up behind that. Else it might need another one, for ever.
   std::optional<Index> kept_behind;
-  Instant offer_again{};                      ///< When the first or the next offer is due.
+  Instant offer_again{};                      ///< When the next offer is due.
   std::optional<Instant> no_snapshot_before;  ///< After a failure.
   std::uint32_t snapshot_failures = 0;        ///< In a row; doubles that pause.
 
@@ -114,9 +114,11 @@ struct Progress {
   bool is_read_spare = false;    ///< The last read round did not need it.
   Instant has_clients_until{};   ///< It has forwarded a request lately.
 
-  Health health;            ///< As it told last.
-  bool is_lost = false;     ///< Its connection broke, and there is no new one.
-  Duration heard_clock{0};  ///< Its own, at its last answer in this session; 0: not known.
+  Health health;               ///< As it told last.
+  bool is_lost = false;        ///< Its connection broke, and there is no new one.
+  Duration heard_clock{0};     ///< Its own, at its last answer in this session; 0: not known.
+  Instant first_answer_due{};  ///< Until then, or its answer, any bytes of its node are contact.
+  Instant bytes_arrived{};     ///< The last of those.
 };
 
 }  // namespace raft::core

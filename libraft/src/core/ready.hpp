@@ -48,7 +48,7 @@ struct SnapshotWanted {
 
 /// Why a leader hands over by itself.
 enum class Trouble : std::uint8_t {
-  no_machine,  ///< It is being restored, or waits for a snapshot.
+  no_machine,  ///< It is being restored, waits for a snapshot, or is stopping.
   full_disk,
   stuck_disk,
   stuck_machine,  ///< From here on the load may be the cause, and move with the leader.

@@ -14,9 +14,7 @@ namespace {
 /// hand over to a node that has not checked yet.
 constexpr Duration full_before_handover = std::chrono::seconds(2);
 
-// In election timeouts. A pace is forgotten sooner than slowness counts, so that the peers must
-// have been quick meanwhile, and not only before.
-constexpr int pace_counts_for = 2;
+// In election timeouts.
 constexpr int slow_before_handover = 4;
 constexpr int handovers_forgotten_after = 240;
 
@@ -50,7 +48,7 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   for (const auto& [id, peer] : outlook.peers) {
     const Member* member = outlook.membership.find(id);
     if (member == nullptr || member->role != Role::voter) continue;
-    if (is_silent(peer, outlook) || !peer.health.has_machine() || !is_better_off(peer)) continue;
+    if (is_silent(peer, outlook) || !peer.health.can_lead() || !is_better_off(peer)) continue;
     const Duration::rep lags = lag_of(peer.health) / (outlook.election_timeout / 5);
     const std::tuple rank(lags == 0, !peer.is_full && writes_promptly(peer, outlook),
                           id != outlook.unwilling, std::ranges::count(outlook.avoided, id) == 0,
@@ -63,9 +61,10 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   return best;
 }
 
-/// A peer that has written nothing lately may share the disk.
+/// A peer that does not write the same entries may share the disk.
 bool has_quicker_disk(const Progress& peer, const Outlook& outlook) {
-  return peer.health.sync_time > Duration{0} && !is_silent(peer, outlook) &&
+  return peer.health.sync_time > Duration{0} && peer.state == Progress::State::replicate &&
+         !is_silent(peer, outlook) &&
          is_much_slower(outlook.own.sync_time, peer.health.sync_time, outlook.election_timeout);
 }
 
@@ -101,9 +100,7 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
       return has_quicker_disk(peer, outlook);
     case Trouble::stuck_machine:
     case Trouble::slow_machine:
-      return has_quicker_machine(peer, outlook) &&
-             !is_much_slower(peer.health.sync_time, outlook.own.sync_time,
-                             outlook.election_timeout);
+      return has_quicker_machine(peer, outlook) && 2 * lag_of(peer.health) <= lag_of(outlook.own);
     case Trouble::full_disk:
       return !peer.is_full && writes_promptly(peer, outlook);
     default:
@@ -134,12 +131,6 @@ bool is_much_slower(Duration own, Duration other, Duration election_timeout) {
   return own >= election_timeout / 5 && own / 4 >= other;
 }
 
-Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {
-  const bool is_recent = now - ended_ < pace_counts_for * election_timeout;
-  return std::max(is_recent ? std::max(took_, Duration{1}) : Duration{0},
-                  now - pending.value_or(now));
-}
-
 NodeId best_successor(const Outlook& outlook) {
   return best_of(outlook, [](const Progress&) { return true; });
 }
@@ -151,11 +142,11 @@ std::optional<Error> objection_to(NodeId target, const Outlook& outlook) {
   if (!peer.health.has_machine()) {
     return Error{Errc::conflict, node + " cannot serve until its state is restored"};
   }
-  // An idle leader has no pace to compare with, and a single slow write is no slow disk.
-  const Duration own = lag_of(outlook.own);
-  const bool is_stuck = lag_of(peer.health) >= outlook.election_timeout;
-  if (outlook.own.has_machine() && (own > Duration{0} || is_stuck) &&
-      is_much_slower(lag_of(peer.health), own, outlook.election_timeout)) {
+  if (peer.health.declines()) {
+    return Error{Errc::conflict, node + " is stopping, or reaches no majority"};
+  }
+  if (outlook.own.can_lead() &&
+      is_much_slower(lag_of(peer.health), lag_of(outlook.own), outlook.election_timeout)) {
     return Error{Errc::conflict, node + " is much slower than the leader"};
   }
   return std::nullopt;
@@ -167,14 +158,14 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
   const std::optional<Trouble> slowness = lasting_slowness(outlook);
   const Duration stuck_for = outlook.election_timeout * (1 << doublings_);
   const std::pair<bool, Trouble> troubles[] = {
-      {!outlook.own.has_machine(), Trouble::no_machine},
+      {!outlook.own.can_lead(), Trouble::no_machine},
       {now - outlook.full_since.value_or(now) >= full_before_handover, Trouble::full_disk},
       {is_disk_stuck_alone(outlook), Trouble::stuck_disk},
       {now - outlook.applying_since.value_or(now) >= stuck_for, Trouble::stuck_machine},
       {slowness.has_value(), slowness.value_or(Trouble::slow_disk)}};
   for (const auto& found : troubles) {
-    if (!found.first) continue;
     const Trouble trouble = found.second;
+    if (!found.first || (trouble >= Trouble::stuck_disk && !outlook.hand_over_when_slow)) continue;
     const NodeId to =
         best_of(outlook, [&](const Progress& peer) { return is_remedy(peer, trouble, outlook); });
     if (!to) continue;
@@ -182,11 +173,13 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
       doublings_ = std::min(doublings_ + 1, slow_doublings_max);
       doubled_at_ = now;
     }
+    slow_for_ = {};
     return {Handover{to, trouble, outlook.own}};
   }
   const Instant since = outlook.writing_since.value_or(now);
-  return {std::nullopt,
-          now - since >= outlook.election_timeout / 2 && !are_disks_tested(outlook, since)};
+  return {std::nullopt, outlook.hand_over_when_slow &&
+                            now - since >= outlook.election_timeout / 2 &&
+                            !are_disks_tested(outlook, since)};
 }
 
 std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
@@ -195,11 +188,15 @@ std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
   const bool has_slow_disk = others_suffice(
       outlook, [&](const Progress& peer) { return has_quicker_disk(peer, outlook); });
   const bool is_slow = has_slow_disk || has_quicker_machines(outlook);
-  const bool has_paused = now - std::exchange(advised_at_, now) >= timeout;
-  if (!is_slow || has_paused) slow_since_.reset();
-  if (!is_slow) return std::nullopt;
-  if (!slow_since_) slow_since_ = now;
-  if (now - *slow_since_ < timeout * (slow_before_handover << doublings_)) return std::nullopt;
+  const Duration needed = timeout * (slow_before_handover << doublings_);
+  // A longer gap is a sleep, a suspension or another node's term.
+  const Duration passed = now - std::exchange(advised_at_, now);
+  if (passed < timeout) slow_for_ += is_slow ? passed : -passed;
+  slow_for_ = std::clamp(slow_for_, Duration{0}, needed);
+  if (!is_slow || slow_for_ < needed) return std::nullopt;
+  // A pace outlasts its cause, so the leader must be holding up an entry right now.
+  const auto since = has_slow_disk ? outlook.writing_since : outlook.applying_since;
+  if (now - since.value_or(now) < timeout / 10) return std::nullopt;
   return has_slow_disk ? Trouble::slow_disk : Trouble::slow_machine;
 }
 

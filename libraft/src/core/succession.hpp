@@ -16,21 +16,6 @@ namespace raft::core {
 /// Whether a disk or a state machine that takes `own` is slow beside one that takes `other`.
 bool is_much_slower(Duration own, Duration other, Duration election_timeout);
 
-/// How long the last piece of some work took. What is long ago says nothing.
-class Pace {
- public:
-  void ended(Instant begun, Instant now) {
-    took_ = now - begun;
-    ended_ = now;
-  }
-  /// `pending`: when the oldest piece began that has not ended.
-  Duration at(Instant now, std::optional<Instant> pending, Duration election_timeout) const;
-
- private:
-  Duration took_{0};
-  Instant ended_{};
-};
-
 /// What a leader knows of itself and its peers at one moment.
 struct Outlook {
   const std::map<NodeId, Progress>& peers;
@@ -43,9 +28,10 @@ struct Outlook {
   std::optional<Instant> applying_since;  ///< The oldest entry that the machine has not applied.
   NodeId unwilling;                       ///< Has not taken over when it was asked last.
   std::span<const NodeId> avoided;
+  bool hand_over_when_slow = true;
 };
 
-/// The voter that would serve best; 0: none answers and has a state machine.
+/// The voter that would serve best; 0: none answers and can lead.
 NodeId best_successor(const Outlook& outlook);
 /// Why leadership must not go to this peer.
 std::optional<Error> objection_to(NodeId target, const Outlook& outlook);
@@ -66,7 +52,7 @@ class Succession {
  private:
   std::optional<Trouble> lasting_slowness(const Outlook& outlook);
 
-  std::optional<Instant> slow_since_;
+  Duration slow_for_{0};  ///< Grows while this leader is slow, and shrinks while it is not.
   Instant advised_at_{};
   /// Of the time that slowness must last: one for each recent handover, so that a load which slows
   /// down whichever node leads does not send leadership round and round.

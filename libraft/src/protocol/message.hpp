@@ -48,6 +48,10 @@ struct Health {
 
   /// A release that tells nothing is taken to have one.
   bool has_machine() const { return state <= State::serving; }
+  /// It is stopping, or reaches no majority. It tells its index and withholds its state, which
+  /// release 0.3.0 takes for no report.
+  bool declines() const { return state == State::unknown && applied != Index{}; }
+  bool can_lead() const { return has_machine() && !declines(); }
   bool operator==(const Health&) const = default;
 };
 

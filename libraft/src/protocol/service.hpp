@@ -51,7 +51,7 @@ struct ProposeRequest {
 struct ProposeReply {
   RequestId id;
   std::uint8_t error = 0;  ///< An Errc; 0: applied.
-  EntryId entry;  ///< 0 without an error: applied, but the connection had no room for the reply.
+  EntryId entry;           ///< 0 without an error: it may be applied, but its reply cannot be sent.
   Bytes reply;
 
   bool operator==(const ProposeReply&) const = default;

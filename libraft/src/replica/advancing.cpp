@@ -36,17 +36,19 @@ void Replica::machine_changed(bool was_healing) {
 
 void Replica::prepare(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   requests_.prepare_reads(job.reads, piece);
-  if (job.entries.empty()) return;
-  piece.wants_digest = repair_.comparisons().begins_at(*job.entries.back());
   piece.begun = sleep_.last_look();
+  piece.wants_digest = !job.entries.empty() && repair_.comparisons().begins_at(*job.entries.back());
 }
 
 void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   using JobKind = lifecycle::Job::Kind;
   requests_.reads_done(piece);
   if (job.kind == JobKind::restore) return restored(job.file);
-  if (job.kind == JobKind::apply)
-    context_.counters.apply_us.record(microseconds(sleep_.now() - piece.begun));
+  if (job.kind == JobKind::apply) {
+    const Duration took = sleep_.now() - piece.begun;
+    context_.counters.apply_us.record(microseconds(took));
+    requests_.job_took(job.entries, took);
+  }
   if (!job.entries.empty()) applied(job.entries, std::move(piece.outcomes));
   if (!piece.capture || !*piece.capture || context_.has_failed()) return;
   if (job.kind == JobKind::capture) return snapshots_.captured(std::move(**piece.capture));
@@ -64,7 +66,6 @@ void Replica::applied(const std::vector<EntryPtr>& entries, std::vector<Outcome>
       membership_applied({entry.index, *membership});
     requests_.applied(entry, outcomes[at]);
   }
-  requests_.drop_overtaken(entries.back()->id());
   core_.applied(entries.back()->index, sleep_.last_look());
   machine_reached(entries.back()->index);
   context_.wake();
@@ -77,7 +78,6 @@ void Replica::restored(const SnapshotInfo& file) {
   repair_.state_replaced();
   snapshots_.file_is_there(file);
   membership_applied(meta.membership);
-  requests_.drop_overtaken(meta.last);
   core_.applied(meta.last.index);
   machine_reached(meta.last.index);
   snapshots_.remove_old_files();

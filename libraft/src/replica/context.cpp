@@ -18,6 +18,7 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
   core.check_quorum = options.check_quorum;
   core.lease_reads = options.lease_reads;
   core.thrifty = options.thrifty;
+  core.hand_over_when_slow = options.hand_over_when_slow;
   core.campaign_delay = campaign_delay(options.priority, options.timing);
   return core;
 }

@@ -64,7 +64,10 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     context_.send(from, DigestReply{asked->index, {}});
     return context_.wake();
   }
-  if (!may_be_stranger && is_stranger) {
+  // A leader that has removed itself still answers what it took.
+  const bool is_answer = std::holds_alternative<ProposeReply>(message.body) ||
+                         std::holds_alternative<ServiceReply>(message.body);
+  if (!may_be_stranger && is_stranger && !(is_answer && requests_.awaits_answer_of(from))) {
     if (std::holds_alternative<DigestReply>(message.body)) return;
     return disconnect_stranger(
         from, std::string("it is not a member, but sent a ") + name_of(message.body));
@@ -138,14 +141,9 @@ void Replica::peer_lost(NodeId peer) {
   context_.wake();
 }
 
-/// The request that wakes a sleeping follower may be held up, too.
-void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up) {
-  if (context_.has_failed()) return;
-  if (!sleep_.since()) {
-    core_.peer_is_sending(peer, clock, at, sleep_.now());
-  } else if (peer == core_.leader() && held_up >= 2 * context_.options.timing.heartbeat) {
-    core_.reassure_leader(sleep_.now());
-  }
+void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
+  if (context_.has_failed() || sleep_.since()) return;
+  core_.peer_is_sending(peer, clock, at, sleep_.now());
   if (core_.has_ready()) context_.wake();
 }
 

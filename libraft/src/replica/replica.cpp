@@ -20,7 +20,8 @@ std::string in_milliseconds(Duration duration) {
 std::string reason_of(const core::Handover& handover) {
   switch (handover.why) {
     case core::Trouble::no_machine:
-      return "this node's state is being replaced";
+      return handover.health.declines() ? "this node is stopping"
+                                        : "this node's state is being replaced";
     case core::Trouble::full_disk:
       return "this node's disk is short of space";
     case core::Trouble::stuck_disk:
@@ -150,10 +151,11 @@ void Replica::tick() try {
   if (context_.has_failed()) return;
   const Instant now = sleep_.now();
   core_.disk_is_full(context_.shortage().has_value(), now);
-  if (snapshots_.sender().has_waiting() && context_.machine.state().is_capturing())
-    core_.captures_for_peer(now);
+  core_.decline_leadership(!upkeep_.may_lead());
+  if (does_leaders_work(now)) core_.excuse_machine(now);
   core_.tick(now);
   requests_.expire();
+  requests_.leave_former_leaders();
   context_.machine.go_on();
   if (context_.has_failed()) return;
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
@@ -174,6 +176,20 @@ void Replica::tick() try {
   if (core_.has_ready() || requests_.callers().waiting_for({Awaited::leader})) context_.wake();
 } catch (const std::bad_alloc&) {
   out_of_memory();
+}
+
+/// Reads and captures would follow the leadership. One that takes too long counts as hanging, but a
+/// peer that needs a snapshot would never get it if each leader gave up on its capture.
+bool Replica::does_leaders_work(Instant now) const {
+  // In election timeouts.
+  constexpr int job_max = 8;
+  constexpr int capture_for_peer_max = 240;
+  const lifecycle::MachineState& machine = context_.machine.state();
+  const bool captures = machine.is_running(lifecycle::Job::Kind::capture);
+  if (!captures && !machine.is_running(lifecycle::Job::Kind::read)) return false;
+  const int limit = captures && snapshots_.sender().has_waiting() ? capture_for_peer_max : job_max;
+  return now - context_.machine.job_begun().value_or(now) <
+         limit * context_.options.timing.election_timeout;
 }
 
 /// What keeps a replica from serving goes into its log once a minute.
@@ -262,6 +278,7 @@ void Replica::carry_out(core::Ready& ready) {
   if (ready.persist) persist(*ready.persist);
   if (context_.has_failed()) return;
   if (ready.restore) repair_.replace_state(snapshots_.take_received(ready.restore->last.index));
+  requests_.drop_overtaken();
   // Before applying, so that a worker reads meanwhile.
   for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
   if (!ready.apply.empty())
@@ -344,7 +361,7 @@ void Replica::soft_state_changed(const core::SoftState& soft) {
                                         to_string(core_.term())
                                   : "no leader in term " + to_string(core_.term()));
     context_.ports.driver.leader_changed(group(), context_.told_leader, core_.term());
-    requests_.leave_former_leader();
+    requests_.leader_changed();
   }
   requests_.end_transfers();
   fail_if_removed();
@@ -422,6 +439,7 @@ void Replica::out_of_memory() {
 void Replica::wind_down() {
   sleep_.wake_up();
   context_.ports.phase.enter(lifecycle::GroupPhase::Phase::winding_down);
+  core_.decline_leadership(true);
   requests_.answer_all({Awaited::comparison, Awaited::ruling, Awaited::applied, Awaited::membership,
                         Awaited::leadership, Awaited::abdication},
                        Error{Errc::stopped, {}});

@@ -65,8 +65,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void receive(ServiceMessage message, Reply reply);
   void peer_connected(NodeId peer);
   void peer_lost(NodeId peer);
-  /// See Core::peer_is_sending(). `held_up`: by how much the link's delay has grown lately.
-  void peer_is_sending(NodeId peer, Duration clock, Instant at, Duration held_up = {});
+  /// See Core::peer_is_sending().
+  void peer_is_sending(NodeId peer, Duration clock, Instant at);
   /// Bytes have come on the peer's connection for snapshots.
   void chunks_are_arriving(NodeId peer, Instant at) {
     snapshots_.receiver().bytes_arrived(peer, at);
@@ -122,6 +122,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void no_entries_to_apply(const core::LogFetch& wanted, const Error& error);
   void soft_state_changed(const core::SoftState& soft);
   void observe(const core::Note& note);
+  bool does_leaders_work(Instant now) const;
   void tell_trouble(Instant now);
   bool is_quiet(Instant now) const;
   bool needs_to_wake(Instant now) const;

@@ -12,7 +12,7 @@ namespace {
 using Healths = std::map<NodeId, MemberHealth>;
 
 void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) {
-  if (health.state == Health::State::unknown) return;
+  if (health.state == Health::State::unknown && !health.declines()) return;
   all[id] = {health.applied,
              health.sync_time,
              health.apply_delay,
@@ -21,7 +21,7 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
              health.state == Health::State::healing};
 }
 
-/// A disk that has written nothing lately is not known to be quick.
+/// A disk that has written nothing is not known to be quick.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

@@ -34,8 +34,16 @@ std::optional<ServiceMessage> not_begun(const ServiceMessage& question, GroupId 
   return ServiceMessage{own, question.from, std::move(answer)};
 }
 
-/// Neither a leader that falls asleep nor a comparison must count on a replica that has stopped.
+/// A peer's caller, a leader that falls asleep or a comparison must not count on a replica that has
+/// stopped.
 std::optional<ServiceBody> notice_of_absence(const ServiceBody& request) {
+  constexpr auto not_leader = static_cast<std::uint8_t>(Errc::not_leader);
+  if (const auto* proposal = std::get_if<ProposeRequest>(&request)) {
+    return ProposeReply{proposal->id, not_leader, {}, {}};
+  }
+  if (const auto* change = std::get_if<ChangeRequest>(&request)) {
+    return ServiceReply{change->id, not_leader, {}, {}, {}, {}};
+  }
   if (std::holds_alternative<SleepRequest>(request)) return WakeRequest{};
   const auto* digest = std::get_if<DigestRequest>(&request);
   if (digest != nullptr) return DigestReply{digest->index, {}};
@@ -326,14 +334,11 @@ void Host::tell_inflows() {
   if (!heartbeats_.is_inflow_due(now())) return;
   for (auto& item : inflows_) {
     const NodeId peer = item.first;
-    const Inflow inflow = std::exchange(item.second, {item.second.clock, item.second.offset});
+    const Inflow inflow = std::exchange(item.second, {item.second.clock});
     if (inflow.control) heartbeats_.bytes_arrived(peer, *inflow.control);
     if (!inflow.control && !inflow.bulk) continue;
     for_each_replica([&](Replica& replica) {
-      if (const std::optional<Instant> at = inflow.control) {
-        replica.peer_is_sending(peer, inflow.clock, *at,
-                                at->time_since_epoch() - inflow.clock - inflow.offset);
-      }
+      if (inflow.control) replica.peer_is_sending(peer, inflow.clock, *inflow.control);
       if (inflow.bulk) replica.chunks_are_arriving(peer, *inflow.bulk);
     });
   }
@@ -525,15 +530,9 @@ void Host::clock_arrived(NodeId peer, Duration clock) {
   const auto found = inflows_.find(peer);
   if (found == inflows_.end()) return;
   Inflow& inflow = found->second;
-  const Duration before = std::exchange(inflow.clock, std::max(inflow.clock, clock));
+  inflow.clock = std::max(inflow.clock, clock);
   // With one group, each whole message counts by itself.
-  if (!shares_heartbeats()) return;
-  const Instant now = this->now();
-  inflow.control = now;
-  // The offset may creep up, since clocks drift.
-  const Duration offset = now.time_since_epoch() - inflow.clock;
-  const bool is_first = before == Duration{0} || inflow.offset == Duration{0};
-  inflow.offset = is_first ? offset : std::min(offset, inflow.offset + (inflow.clock - before) / 8);
+  if (shares_heartbeats()) inflow.control = now();
 }
 
 void Host::received(GroupId group, Message message) {

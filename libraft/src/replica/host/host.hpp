@@ -159,8 +159,7 @@ class Host : public TransportHandler, public Driver {
  private:
   /// What has come from a peer since the groups were last told.
   struct Inflow {
-    Duration clock{0};   ///< The peer's, in its last message for any group.
-    Duration offset{0};  ///< Between both clocks, by the quickest of the recent messages.
+    Duration clock{0};  ///< The peer's, in its last message for any group.
     std::optional<Instant> control{};
     std::optional<Instant> bulk{};
   };

@@ -59,6 +59,10 @@ class MachineRunner {
 
   const MachineState& state() const { return state_; }
   bool is_durable() const { return machine_->is_durable(); }
+  /// Of the job that is running.
+  std::optional<Instant> job_begun() const {
+    return state_.job() ? std::optional(piece_.begun) : std::nullopt;
+  }
   /// As of the last look(); 0 for a volatile machine.
   Index durable_index() const { return durable_index_; }
   Duration oldest_session() const { return machine_->oldest_session(); }

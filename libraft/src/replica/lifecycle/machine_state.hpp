@@ -167,7 +167,7 @@ class MachineState {
   bool needs_snapshot() const;
   const Shortage* shortage() const;
   bool has_entries() const { return follows_log() && !wishes()->entries.empty(); }
-  bool is_capturing() const { return job_ && job_->kind == Job::Kind::capture; }
+  bool is_running(Job::Kind kind) const { return job_ && job_->kind == kind; }
   bool is_idle() const;
 
  private:

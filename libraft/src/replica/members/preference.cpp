@@ -36,10 +36,13 @@ void Preference::step_ended(bool has_succeeded) {
   if (!has_succeeded) fit_since_.reset();
 }
 
-/// Rendezvous hashing breaks ties: a node that leaves moves no leader but its own.
+/// Rendezvous hashing: a node that leaves moves no leader but its own.
+std::uint64_t Preference::lot_of(NodeId voter) const {
+  return core::Random(core::Random(options_.group.value).next() ^ voter.value).next();
+}
+
 Preference::Rank Preference::rank_of(NodeId voter, std::uint32_t priority) const {
-  if (!options_.spread_leaders || priority == 0) return {priority, 0};
-  return {priority, core::Random(core::Random(options_.group.value).next() ^ voter.value).next()};
+  return {priority, options_.spread_leaders && priority > 0 ? lot_of(voter) : 0};
 }
 
 bool Preference::outranks_leader() const {
@@ -52,12 +55,13 @@ bool Preference::outranks_leader() const {
   return !membership.is_joint() && membership.is_voter(core_.id());
 }
 
+/// Voters of the same rank would split the votes if they asked together, so their lots decide.
 int Preference::voters_preferred() const {
-  const Rank own = rank_of(core_.id(), versions_.priority());
+  const Rank own{versions_.priority(), lot_of(core_.id())};
   int count = 0;
   for (const NodeId voter : core_.membership().membership->voters()) {
     const std::optional<std::uint32_t> priority = versions_.priority_of(voter);
-    if (voter != core_.id() && priority && rank_of(voter, *priority) > own) ++count;
+    if (voter != core_.id() && priority && Rank{*priority, lot_of(voter)} > own) ++count;
   }
   return count;
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/quorum.hpp"
 #include "protocol/features.hpp"
 
 namespace raft::replica {
@@ -39,20 +40,29 @@ void Upkeep::maintain_version() {
                to_string(agreed) + ": earlier releases cannot run this cluster any more");
 }
 
+bool Upkeep::may_lead() const {
+  if (context_.is_stopping()) return false;
+  if (core_.is_leader() || !core_.leader()) return true;
+  return core::has_quorum(*core_.membership().membership, [&](NodeId voter) {
+    if (voter == core_.id() || voter == core_.leader()) return true;
+    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(voter);
+    return heard ? !heard->is_silent : context_.connected.contains(voter);
+  });
+}
+
 void Upkeep::follow_preference() {
   if (core_.is_leader()) core_.avoid_as_successors(preference_.reluctant());
   const auto ended = [this](const Result<void>& result) {
     preference_.step_ended(result.has_value());
   };
-  switch (preference_.next_step(
-      !context_.is_stopping() && !context_.is_healing() && !context_.shortage(), sleep_.now())) {
+  switch (preference_.next_step(core_.health().can_lead() && !context_.shortage(), sleep_.now())) {
     case Preference::Step::probe:
       requests_.read(ReadLevel::linearizable,
                      sleep_.now() + context_.options.timing.election_timeout, {}, ended);
       break;
     case Preference::Step::take_over:
       RAFT_LOG(context_.ports.log, info, "asking for leadership, as this node is preferred");
-      requests_.ask(Transfer{core_.id()}, Done(ended));
+      requests_.ask(Transfer{core_.id(), core_.term()}, Done(ended));
       break;
     case Preference::Step::none:
       break;

@@ -20,6 +20,8 @@ class Upkeep {
   void maintain_version();
   void follow_preference();
 
+  /// False while this node is stopping, or follows a leader and hears no majority.
+  bool may_lead() const;
   void tell_versions(NodeId peer);
   void set_priority(std::uint32_t priority);
   bool is_idle() const {

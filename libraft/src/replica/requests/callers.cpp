@@ -40,6 +40,7 @@ void Callers::remove(Ticket ticket) {
   if (is_write(row.caller.request)) --writes_;
   if (only_waits(row.caller.request)) --waits_;
   unlogged_bytes_ -= row.caller.bytes;
+  logged_bytes_ -= row.caller.logged_bytes;
   callers_.erase(found);
 }
 
@@ -63,6 +64,19 @@ void Callers::end_chain() {
   in_former_chains_ += std::exchange(in_chain_, 0);
 }
 
+void Callers::cut_chain(std::uint64_t question) {
+  constexpr std::uint64_t cut_off = ~std::uint64_t{0};
+  ++cuts_;
+  for (auto behind = by_event_.lower_bound({Event{Awaited::answer, question + 1}, 0});
+       behind != by_event_.end() && behind->first.what == Awaited::answer; ++behind) {
+    Caller& caller = at(behind->second);
+    if (caller.chain != chain_) continue;
+    caller.chain = cut_off;
+    --in_chain_;
+    ++in_former_chains_;
+  }
+}
+
 void Callers::leave_chain(Caller& caller) {
   const std::uint64_t chain = std::exchange(caller.chain, 0);
   if (chain != 0) --(chain == chain_ ? in_chain_ : in_former_chains_);
@@ -73,6 +87,9 @@ void Callers::count_bytes(Caller& caller) {
   unlogged_bytes_ -= caller.bytes;
   caller.bytes = proposal == nullptr ? 0 : proposal->command.bytes.size();
   unlogged_bytes_ += caller.bytes;
+  logged_bytes_ -= caller.logged_bytes;
+  caller.logged_bytes = proposal != nullptr && proposal->entry ? size_of(*proposal->entry) : 0;
+  logged_bytes_ += caller.logged_bytes;
 }
 
 void Callers::hurry(Ticket ticket, Instant latest) {

@@ -70,6 +70,7 @@ struct Change {
 
 struct Transfer {
   NodeId target;  ///< 0: anyone but the present leader.
+  Term term{};    ///< Unless 0, no leader of another term is asked.
 };
 
 struct TakeSnapshot {};
@@ -137,15 +138,17 @@ struct Event {
 
 struct Caller {
   Request request;
-  AnyDone done;  ///< Called once; see Requests::give_up_all() for other nodes' callers.
+  AnyDone done;  ///< Called once.
   Instant deadline = never;
   NodeId from{};  ///< The node that forwarded the request; 0: asked here.
   Event event{};  ///< Changed by Callers only.
   Instant asked{};
-  NodeId asked_node{};          ///< The node it was last forwarded to.
-  bool may_be_applied = false;  ///< An earlier attempt was sent and never answered.
-  std::size_t bytes = 0;        ///< Counted by Callers.
-  std::uint64_t chain = 0;      ///< In which a proposal of this node is under way; set by Callers.
+  NodeId asked_node{};           ///< The node it was last forwarded to,
+  Term asked_in{};               ///< and the term that it led.
+  bool may_be_applied = false;   ///< An earlier attempt was sent and never answered.
+  std::size_t bytes = 0;         ///< Of its command, while no entry has it; counted by Callers.
+  std::size_t logged_bytes = 0;  ///< The same while one has.
+  std::uint64_t chain = 0;       ///< In which a proposal of this node is under way; set by Callers.
 };
 
 /// The term to whose leader the request is bound; 0: none.
@@ -157,7 +160,8 @@ inline Term bound_term(const Caller& caller) {
 /// Keeps this node's proposals in order by chains. Those of one chain go to one leader, which logs
 /// them in order and refuses all that follow a refused one. So a proposal that has to be sent again
 /// has not been overtaken within its chain. It ends the chain, and no proposal leaves in the next
-/// one while one of the last is still under way.
+/// one while one of the last is still under way. One that a former leader is slow to answer leaves
+/// its chain, and is never sent again.
 class Callers {
  public:
   /// Chains are numbered from `first_chain` on, which differs from life to life.
@@ -184,7 +188,12 @@ class Callers {
   std::optional<Ticket> due(Instant now) const;
 
   std::uint64_t chain() const { return chain_; }
+  /// The number under which the leader knows the present chain.
+  std::uint64_t chain_label() const { return chain_ + cuts_; }
   void end_chain();
+  /// The leader has logged the chain up to this question, and refuses the rest. Only that rest
+  /// becomes a former chain, so that new proposals need not wait for the leader's machine.
+  void cut_chain(std::uint64_t question);
   /// Nothing can overtake the proposal any more.
   void leave_chain(Caller& caller);
   bool has_former_chain() const { return in_former_chains_ > 0; }
@@ -193,6 +202,8 @@ class Callers {
   bool only_wait() const { return callers_.size() == waits_; }
   std::size_t reads() const { return reads_; }
   std::size_t writes() const { return writes_; }
+  /// Of the entries that proposals keep in memory until they are applied.
+  std::size_t logged_bytes() const { return logged_bytes_; }
   /// Whether a command of this size may wait for a leader. The largest may if it is alone.
   bool has_room(std::size_t bytes) const {
     return unlogged_bytes_ == 0 || unlogged_bytes_ + bytes <= unlogged_bytes_max;
@@ -222,8 +233,10 @@ class Callers {
   std::size_t writes_ = 0;
   std::size_t waits_ = 0;
   std::size_t unlogged_bytes_ = 0;
+  std::size_t logged_bytes_ = 0;
   Ticket last_ticket_ = 0;
   std::uint64_t chain_;
+  std::uint64_t cuts_ = 0;
   std::size_t in_chain_ = 0;
   std::size_t in_former_chains_ = 0;
 };

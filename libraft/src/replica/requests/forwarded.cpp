@@ -1,5 +1,6 @@
 #include "replica/requests/forwarded.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "protocol/features.hpp"
@@ -13,6 +14,11 @@ std::uint8_t error_in(const Result<Applied>& result) {
   return result ? std::uint8_t{0} : static_cast<std::uint8_t>(result.code());
 }
 
+/// Releases before 0.2.0 name none.
+Instant deadline_in(const Expiry& expiry, Instant now) {
+  return expiry.term == Term{} ? now + default_deadline : Instant(expiry.at);
+}
+
 }  // namespace
 
 /// Refuses a request whose caller may have been told that its deadline has passed. False: the
@@ -24,7 +30,10 @@ bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, cons
                        expiry.term == core_.term() ? late : requests_.not_leading());
     return false;
   }
-  const Ticket ticket = requests_.ask(std::move(request), std::move(done), from);
+  // The caller's deadline is later than its translation, so the leader does not give up at that.
+  const Instant now = sleep_.last_look();
+  const Instant deadline = std::max(now + default_deadline, deadline_in(expiry, now));
+  const Ticket ticket = requests_.start({std::move(request), std::move(done), deadline, from});
   return requests_.callers().is_pending(ticket);
 }
 
@@ -42,6 +51,15 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
+  // Also behind a refused one, which would be sent again in vain.
+  const Instant now = sleep_.now();
+  if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
+    if (std::optional<Error> busy =
+            requests_.overload(request.command, deadline_in(request.expiry, now))) {
+      if (request.chain != 0) broken_chains_[from] = request.chain;
+      return requests_.complete(std::move(done), *std::move(busy));
+    }
+  }
   Proposal proposal{
       std::move(request.command), nullptr, request.machine_version, {}, request.frees_space};
   const auto broken = broken_chains_.find(from);

@@ -1,4 +1,5 @@
 // Requests that this node forwards to the leader, and the answers to them.
+#include <algorithm>
 #include <utility>
 
 #include "protocol/features.hpp"
@@ -21,6 +22,19 @@ bool says_ask_again(Errc code) {
   return code == Errc::not_leader || code == Errc::transferring || code == Errc::dropped;
 }
 
+bool is_heard(const std::optional<LastHeartbeat>& heartbeat) {
+  return heartbeat && !heartbeat->is_silent;
+}
+
+/// Whether the request was meant for the leader of another term.
+bool is_outdated(const Caller& caller, const core::Core& core) {
+  if (const auto* transfer = std::get_if<Transfer>(&caller.request)) {
+    return transfer->term != Term{} && transfer->term != core.term();
+  }
+  const Term term = bound_term(caller);
+  return term != Term{} && (!core.is_leader() || term != core.term());
+}
+
 /// Whether the transfer has reached its aim: `leader` is the one that it asked for.
 bool is_handed_over(const Caller& caller, NodeId leader) {
   const auto* transfer = std::get_if<Transfer>(&caller.request);
@@ -41,10 +55,9 @@ void Requests::ask_leader() {
   bool sends_proposals = may_send_proposals();
   for (const Ticket ticket : callers_.all(Awaited::leader)) {
     const Caller& caller = callers_.at(ticket);
-    const Term term = bound_term(caller);
     if (is_handed_over(caller, leader)) {
       answer(ticket, Applied{});
-    } else if (term != Term{} && (!core_.is_leader() || term != core_.term())) {
+    } else if (is_outdated(caller, core_)) {
       answer(ticket, Errc::not_leader);
     } else if (!sends_proposals && std::holds_alternative<Proposal>(caller.request)) {
       continue;
@@ -80,7 +93,7 @@ void Requests::pass_on(Ticket ticket, NodeId leader) {
                 proposal->machine_version,
                 expiry,
                 proposal->frees_space,
-                callers_.chain()};
+                callers_.chain_label()};
     context_.ports.transport.send(context_.options.group, message);
     proposal->command = std::move(question.command);  // Another leader may have to be asked.
   } else if (const auto* change = std::get_if<Change>(&request)) {
@@ -95,7 +108,9 @@ void Requests::pass_on(Ticket ticket, NodeId leader) {
 
 /// Waits for the reply to the request that was sent last.
 void Requests::wait_for_answer(Ticket ticket, NodeId leader) {
-  callers_.at(ticket).asked_node = leader;
+  Caller& caller = callers_.at(ticket);
+  caller.asked_node = leader;
+  caller.asked_in = core_.term();
   callers_.wait_for(ticket, {Awaited::answer, last_question_});
 }
 
@@ -115,16 +130,22 @@ std::optional<Ticket> Requests::answered_by(NodeId from, RequestId id) {
 void Requests::received(NodeId from, ProposeReply reply) {
   const auto ticket = answered_by<Proposal>(from, reply.id);
   if (!ticket) return;
-  if (reply.error != 0 && callers_.at(*ticket).chain == callers_.chain()) callers_.end_chain();
-  // A caller that has time left was judged by an old reading of the leader's clock: it asks again.
-  if (static_cast<Errc>(reply.error) == Errc::timed_out &&
-      callers_.at(*ticket).deadline > sleep_.now() + context_.options.timing.heartbeat) {
+  const Caller& caller = callers_.at(*ticket);
+  const auto error = static_cast<Errc>(reply.error);
+  // The leader refuses the rest of the chain.
+  if (reply.error != 0 && caller.chain == callers_.chain()) {
+    error == Errc::busy ? callers_.cut_chain(reply.id.number) : callers_.end_chain();
+  }
+  // A caller that has time left asks again if it was judged by an old reading of the leader's
+  // clock, or if it has yet to learn what became of an earlier attempt.
+  if ((error == Errc::timed_out || (error == Errc::busy && caller.may_be_applied)) &&
+      caller.deadline > sleep_.now() + context_.options.timing.heartbeat) {
     return refused(*ticket, {Errc::not_leader, {}});
   }
-  if (reply.error != 0) return refused(*ticket, {static_cast<Errc>(reply.error), {}});
+  if (reply.error != 0) return refused(*ticket, {error, {}});
   if (reply.entry.index == Index{}) {
     ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
-    return lost(*ticket, "the connection to the leader had no room for the reply");
+    return lost(*ticket, "the leader has lost the reply, or had no room to send it");
   }
   answer(*ticket, Applied{std::move(reply.reply), reply.entry});
 }
@@ -155,6 +176,9 @@ void Requests::refused(Ticket ticket, Error error) {
   if (caller.from || !says_ask_again(error.code)) return answer(ticket, std::move(error));
   if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
   if (caller.event.what == Awaited::answer) {
+    if (caller.chain == 0 && std::holds_alternative<Proposal>(caller.request)) {
+      return answer(ticket, Error{Errc::dropped, "later commands may have passed it"});
+    }
     ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
   }
   wait_for_leader(ticket);
@@ -186,18 +210,37 @@ void Requests::link_ended(NodeId node) {
   }
 }
 
-/// Ends the waiting for a former leader's answers. Requests that may be repeated go to the next
-/// leader. For the others, a deposed leader that still runs answers within two heartbeats.
-void Requests::leave_former_leader() {
+bool Requests::awaits_answer_of(NodeId node) const {
+  return std::ranges::any_of(callers_.all(Awaited::answer),
+                             [&](Ticket ticket) { return callers_.at(ticket).asked_node == node; });
+}
+
+void Requests::leader_changed() {
   ask_again_at_ = {};
-  const Instant latest = sleep_.now() + 2 * context_.options.timing.heartbeat;
-  for (const Ticket ticket : callers_.all(Awaited::answer)) {
+  leave_former_leaders();
+}
+
+/// Requests that may be repeated go to the next leader. The others wait for the former one while
+/// its node is heard, since only it knows their results, but soon hold up no later proposal.
+void Requests::leave_former_leaders() {
+  const NodeId leader = core_.leader_at_hand();
+  const auto is_former = [&](Ticket ticket) {
     const Caller& caller = callers_.at(ticket);
-    if (caller.asked_node == context_.told_leader) continue;
+    return caller.asked_node != leader || caller.asked_in != core_.term();
+  };
+  const auto oldest = callers_.waiting_up_to({Awaited::answer, last_question_});
+  if (!oldest || !is_former(*oldest)) return;
+  follow_term();
+  const bool is_due = leader && sleep_.last_look() >= refusals_due_;
+  for (const Ticket ticket : callers_.all(Awaited::answer)) {
+    if (!is_former(ticket)) break;
+    Caller& caller = callers_.at(ticket);
     if (is_repeatable(caller)) {
       lost(ticket, "the leader changed");
-    } else if (context_.told_leader) {
-      callers_.hurry(ticket, latest);
+    } else if (is_due && !is_heard(context_.ports.driver.last_heartbeat(caller.asked_node))) {
+      give_up(ticket, {Errc::timed_out, "the leader changed, and the former one is silent"});
+    } else if (is_due && callers_.waiting_for({Awaited::leader})) {
+      callers_.leave_chain(caller);
     }
   }
 }

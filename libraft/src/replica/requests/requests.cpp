@@ -1,5 +1,6 @@
 #include "replica/requests/requests.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/membership_change.hpp"
@@ -75,9 +76,15 @@ bool Requests::may_begin_at_once(const Caller& caller) {
   return !callers_.waiting_for({Awaited::leader}) && may_send_proposals();
 }
 
+void Requests::follow_term() {
+  if (std::exchange(chain_term_, core_.term()) == core_.term()) return;
+  callers_.end_chain();
+  refusals_due_ = sleep_.last_look() + 2 * context_.options.timing.heartbeat;
+}
+
 /// See Callers. An entry that is committed keeps its place, however long the machine takes.
 bool Requests::may_send_proposals() {
-  if (std::exchange(chain_term_, core_.term()) != core_.term()) callers_.end_chain();
+  follow_term();
   if (!callers_.has_former_chain()) return true;
   for (const Ticket ticket : callers_.all(Awaited::entry)) {
     Caller& caller = callers_.at(ticket);
@@ -151,6 +158,28 @@ Error Requests::not_leading() const {
 
 // --- on the leader ---
 
+std::optional<Error> Requests::overload(const Command& command, Instant deadline) {
+  if (!core_.is_leader() || core_.leader_state()->transfer) return std::nullopt;
+  const Limits& limits = context_.options.limits;
+  const std::size_t held = callers_.logged_bytes();
+  if (held - std::min(held, limits.uncommitted_bytes_max) >= limits.apply_bytes_max) {
+    return Error{Errc::busy, "too many bytes of commands wait for the state machine"};
+  }
+  // A machine that waits for space needs the commands that free some.
+  if (context_.machine.state().shortage() != nullptr) return std::nullopt;
+  const Instant now = sleep_.last_look();
+  // It may be repeated from the last term, and its caller would not learn what became of it.
+  const bool is_new =
+      now - core_.leader_state()->clock_at_start < context_.options.timing.election_timeout;
+  if (is_new && !command.client.empty()) return std::nullopt;
+  // The core does not count the time of a read or a capture.
+  const Instant held_since =
+      std::min(core_.applying_since().value_or(now), context_.machine.job_begun().value_or(now));
+  const std::uint64_t backlog = distance(context_.applied, core_.log().last_index());
+  if (!overload_.is_too_late(backlog, now - held_since, deadline - now, now)) return std::nullopt;
+  return Error{Errc::busy, "the state machine is too far behind to apply this in time"};
+}
+
 void Requests::begin(Ticket ticket) {
   Request& request = callers_.at(ticket).request;
   if (auto* proposal = std::get_if<Proposal>(&request)) return begin(ticket, *proposal);
@@ -166,6 +195,10 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
     return answer(ticket, Errc::version_too_old);
   }
   if (proposal.is_behind_refused) return refused(ticket, {Errc::dropped, {}});
+  if (const Caller& caller = callers_.at(ticket); !caller.may_be_applied) {
+    std::optional<Error> busy = overload(proposal.command, caller.deadline);
+    if (busy) return answer(ticket, *std::move(busy));
+  }
   const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), sleep_.now());
   if (!entry) return answer(ticket, entry.error());
   proposal.entry = core_.log().entry(entry->index);
@@ -255,15 +288,27 @@ void Requests::membership_applied() {
     answer(*ticket, Applied{});
 }
 
-/// Terms never fall along a log. So behind an applied entry no entry of an earlier term will be
-/// applied, and callers that wait for one may ask the next leader at once.
-void Requests::drop_overtaken(EntryId applied) {
-  if (applied.term == std::exchange(applied_term_, applied.term)) return;
+void Requests::job_took(const std::vector<EntryPtr>& entries, Duration took) {
+  const auto commands = std::ranges::count_if(
+      entries, [](const EntryPtr& entry) { return entry->command() != nullptr; });
+  overload_.applied(static_cast<std::size_t>(commands), took, sleep_.last_look());
+}
+
+/// Terms never fall along a log. So behind a committed entry no entry of an earlier term will be
+/// committed, and callers that wait for one may ask the next leader, however slow the machine is.
+void Requests::drop_overtaken() {
+  const Index commit = core_.commit();
+  const Term committed = core_.log().term_at(commit).value_or(Term{});
+  if (committed == std::exchange(committed_term_, committed)) return;
   for (const Ticket ticket : callers_.all(Awaited::entry)) {
-    const Request& request = callers_.at(ticket).request;
-    const auto* proposal = std::get_if<Proposal>(&request);
-    const Term term = proposal != nullptr ? proposal->entry->term : std::get<Change>(request).term;
-    if (term < applied.term) refused(ticket, {Errc::dropped, {}});
+    const Caller& caller = callers_.at(ticket);
+    const auto* proposal = std::get_if<Proposal>(&caller.request);
+    const Term term =
+        proposal != nullptr ? proposal->entry->term : std::get<Change>(caller.request).term;
+    const Index index{caller.event.number};
+    const bool is_replaced =
+        index > commit ? term < committed : core_.log().term_at(index).value_or(term) != term;
+    if (is_replaced) refused(ticket, {Errc::dropped, {}});
   }
 }
 
@@ -319,16 +364,9 @@ void Requests::snapshot_replaces(Index upto) {
   }
 }
 
-// The node that has forwarded a write gets no answer: it asks the next leader.
 void Requests::state_lost() {
   for (const Awaited what : {Awaited::entry, Awaited::simple_again}) {
-    for (const Ticket ticket : callers_.all(what)) {
-      if (callers_.at(ticket).from) {
-        callers_.remove(ticket);
-      } else {
-        lost(ticket, "this replica's state is damaged");
-      }
-    }
+    for (const Ticket ticket : callers_.all(what)) lost(ticket, "this replica's state is damaged");
   }
   answer_all({Awaited::machine, Awaited::function, Awaited::snapshot, Awaited::durability,
               Awaited::comparison, Awaited::ruling},
@@ -366,18 +404,9 @@ void Requests::answer_all(std::initializer_list<Awaited> events, const Error& er
   }
 }
 
-/// Completes all requests. A write that another node has forwarded gets no answer: it may still be
-/// applied, and that node will ask the next leader.
 void Requests::give_up_all(const Error& error) {
   while (const auto ticket = callers_.due(never)) {
-    const Caller& caller = callers_.at(*ticket);
-    if (!caller.from) {
-      give_up(*ticket, refusal_after(error, core_));
-    } else if (is_write(caller.request)) {
-      callers_.remove(*ticket);
-    } else {
-      answer(*ticket, not_leading());
-    }
+    give_up(*ticket, callers_.at(*ticket).from ? not_leading() : refusal_after(error, core_));
   }
 }
 
@@ -400,6 +429,8 @@ void Requests::answer(Ticket ticket, Result<Applied>&& result) {
     Counters& counters = context_.counters;
     ++counters.proposals[result ? 0 : static_cast<std::size_t>(result.code())];
     if (result) counters.propose_to_applied_us.record(microseconds(sleep_.now() - caller.asked));
+    // Without an error and an entry, the node that has forwarded it may ask the next leader.
+    if (!result && caller.from && caller.may_be_applied) result = Applied{};
   }
   // If memory runs out, the caller must still have its function.
   results_.reserve_one();

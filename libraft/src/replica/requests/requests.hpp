@@ -11,6 +11,7 @@
 
 #include "replica/context.hpp"
 #include "replica/requests/callers.hpp"
+#include "replica/requests/overload.hpp"
 #include "replica/requests/results.hpp"
 #include "replica/sleep/sleep.hpp"
 
@@ -37,12 +38,13 @@ class Requests {
   void complete(AnyDone done, Result<Applied>&& result);
   /// The answer to a forwarded request that is refused.
   Error not_leading() const;
+  /// On a leader: the refusal of a command that the machine would not apply before this deadline.
+  std::optional<Error> overload(const Command& command, Instant deadline);
 
   // --- the machine ---
   void applied(const Entry& entry, Outcome& outcome);
+  void job_took(const std::vector<EntryPtr>& entries, Duration took);
   void membership_applied();
-  /// The machine has applied this entry, or a snapshot that ends with it.
-  void drop_overtaken(EntryId applied);
   /// Serves the requests that wait for Context::applied.
   void machine_advanced();
   void snapshot_replaces(Index upto);
@@ -58,7 +60,12 @@ class Requests {
   void received(NodeId from, const ReadReply& reply);
   void received(NodeId from, ServiceReply reply);
   void link_ended(NodeId node);
-  void leave_former_leader();
+  bool awaits_answer_of(NodeId node) const;
+  void leader_changed();
+  /// With each tick.
+  void leave_former_leaders();
+  /// Whenever the commit index may have risen.
+  void drop_overtaken();
   void end_transfers();
 
   // --- time, and the end ---
@@ -75,6 +82,7 @@ class Requests {
  private:
   // requests.cpp
   bool may_begin_at_once(const Caller& caller);
+  void follow_term();
   bool may_send_proposals();
   std::optional<Error> reason_to_refuse(const Caller& caller, bool begins) const;
   std::optional<Error> reason_to_refuse(const Command& command, bool begins) const;
@@ -113,8 +121,10 @@ class Requests {
   std::uint64_t last_question_;
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
+  Overload overload_{context_.options.timing.election_timeout};
   Term chain_term_;         ///< Of the present chain of proposals.
-  Term applied_term_;       ///< Of the last applied entry.
+  Instant refusals_due_{};  ///< By then a former leader has refused what it has not logged.
+  Term committed_term_;     ///< Of the last committed entry.
   Instant ask_again_at_{};  ///< After a forwarded request was refused.
 };
 

@@ -99,6 +99,7 @@ void Sleep::wake_up(NodeId by) {
   const Instant now = busy_at_ = looked_at_clock_ = context_.ports.driver.now();
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
+    core_.await_first_answers(now);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
   } else {
     const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(core_.leader());

@@ -118,7 +118,12 @@ void check_stepping_down(Ghost& ghost, const WatchedNode& node, const Sight& now
 // their time to answer, and time in which the process was suspended does not count.
 void check_is_heard(Ghost& ghost, WatchedNode& node, const Sight& now) {
   const Duration timeout = node.core->options().timing.election_timeout;
-  if (!node.core->options().check_quorum || is_answered(node, now)) {
+  const auto is_awaited = [&](const auto& item) {
+    return now.clock < item.second.first_answer_due &&
+           now.clock - item.second.bytes_arrived < timeout;
+  };
+  if (!node.core->options().check_quorum || is_answered(node, now) ||
+      std::ranges::any_of(node.core->leader_state()->peers, is_awaited)) {
     node.unheard_since.reset();
     return;
   }

@@ -1,0 +1,37 @@
+#include "core/pace.hpp"
+
+#include <algorithm>
+
+namespace raft::core {
+namespace {
+
+/// The share of `value` that `time` has of the span of the mean.
+Duration weighed(Duration value, Duration time, Duration election_timeout) {
+  const Duration span = 2 * election_timeout;
+  if (time >= span) return value;
+  const double share = static_cast<double>(time.count()) / static_cast<double>(span.count());
+  return Duration(static_cast<Duration::rep>(static_cast<double>(value.count()) * share));
+}
+
+}  // namespace
+
+void Pace::ended(Instant begun, Instant now, Duration election_timeout) {
+  const Duration busy = now - std::max(begun, ended_);
+  mean_ += weighed(busy, busy, election_timeout) - weighed(mean_, now - ended_, election_timeout);
+  ended_ = now;
+  // Pieces that have waited behind the last one would count the same pause again.
+  if (begun < last_ended_) return;
+  last_ = {std::max(now - begun, Duration{1}), last_[0], last_[1]};
+  last_ended_ = now;
+}
+
+Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {
+  const auto [shorter, longer] = std::minmax(last_[0], last_[1]);
+  const Duration median = std::clamp(last_[2], shorter, longer);
+  // The time of a pending piece is not idle, and takes nothing from the mean.
+  const Duration idle = std::max(pending.value_or(now), ended_) - ended_;
+  return std::max({std::min(median, election_timeout),
+                   mean_ - weighed(mean_, idle, election_timeout), now - pending.value_or(now)});
+}
+
+}  // namespace raft::core

@@ -1,0 +1,38 @@
+// Whether a leader's state machine can still apply one more command before its deadline.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include <libraft/types.hpp>
+
+namespace raft::replica {
+
+/// Learns what a command costs from the machine's jobs. It errs on the side of admitting: only a
+/// machine that has just been behind for long is judged, and what a job costs regardless of its
+/// size, such as a sync, is not charged to its commands.
+class Overload {
+ public:
+  explicit Overload(Duration election_timeout) : election_timeout_(election_timeout) {}
+
+  void applied(std::size_t commands, Duration took, Instant now);
+  /// `backlog`: the entries that are not applied. `waited`: how long the machine has had the
+  /// oldest.
+  bool is_too_late(std::uint64_t backlog, Duration waited, Duration time_left, Instant now) const;
+
+ private:
+  struct LongJob {
+    Duration each{0};  ///< For one more command.
+    Duration took{0};
+  };
+
+  Duration long_time() const { return election_timeout_ / 5; }
+
+  const Duration election_timeout_;
+  Duration single_{0};             ///< What the last job of one command took.
+  std::array<LongJob, 2> last_{};  ///< The cheaper one counts, so that a pause is no overload.
+  Instant applied_at_{};
+};
+
+}  // namespace raft::replica
