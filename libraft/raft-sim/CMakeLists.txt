@@ -1,5 +1,6 @@
 # The simulator as a command, and the scenarios that only it plays.
 add_library(raft_scenarios STATIC EXCLUDE_FROM_ALL
+  degraded/conditions.cpp degraded/degraded.cpp degraded/load.cpp
   scenarios/absences.cpp scenarios/at_rest.cpp scenarios/damage.cpp scenarios/lasting.cpp
   scenarios/leaders.cpp scenarios/members.cpp scenarios/mistakes.cpp scenarios/outsider.cpp
   scenarios/requests.cpp scenarios/scenarios.cpp scenarios/stage.cpp scenarios/strangers.cpp)

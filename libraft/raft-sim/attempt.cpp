@@ -8,6 +8,7 @@
 #include <sstream>
 #include <stdexcept>
 
+#include "degraded/degraded.hpp"
 #include "scenarios/scenarios.hpp"
 #include "sim/run/last_lines.hpp"
 #include "sim/run/simulation.hpp"
@@ -26,17 +27,6 @@ constexpr std::size_t last_events_max = 40;
 const std::string verdict_mark = "verdict\n";
 const std::string refusal_mark = "not a script: ";
 
-void simulate(const std::string& script, const raft::sim::Options& options, std::ostream& out) {
-  const auto summary =
-      raft::sim::replay(script, options, subject(), raft::sim::scenarios::play_some);
-  if (!summary) {
-    out << refusal_mark << summary.error().detail << '\n';
-    return;
-  }
-  out << verdict_mark;
-  write(out, *summary);
-}
-
 std::uint64_t seed_of(const std::string& script) {
   std::istringstream lines(script);
   std::uint64_t seed = 0;
@@ -44,6 +34,23 @@ std::uint64_t seed_of(const std::string& script) {
     if (line.starts_with("seed ")) std::istringstream(line.substr(5)) >> seed;
   }
   return seed;
+}
+
+raft::Result<Summary> play(const std::string& script, const raft::sim::Options& options) {
+  if (script.starts_with(degraded_mark)) {
+    return raft::sim::degraded::run(seed_of(script), options, subject());
+  }
+  return raft::sim::replay(script, options, subject(), raft::sim::scenarios::play_some);
+}
+
+void simulate(const std::string& script, const raft::sim::Options& options, std::ostream& out) {
+  const auto summary = play(script, options);
+  if (!summary) {
+    out << refusal_mark << summary.error().detail << '\n';
+    return;
+  }
+  out << verdict_mark;
+  write(out, *summary);
 }
 
 std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
@@ -123,8 +130,7 @@ std::string last_events(const std::string& script) {
   Apart process([&](std::ostream& out) {
     raft::sim::Options options;
     options.trace = &out;
-    const auto summary =
-        raft::sim::replay(script, options, subject(), raft::sim::scenarios::play_some);
+    const auto summary = play(script, options);
     if (!summary) out << summary.error().detail << '\n';
   });
   raft::sim::LastLines lines(last_events_max);

@@ -4,11 +4,15 @@
 #include <cstdint>
 #include <iosfwd>
 #include <string>
+#include <string_view>
 
 #include <libraft/sim.hpp>
 #include "apart.hpp"
 
 namespace raft_sim {
+
+/// The first line of the script of a degraded run, which has only its seed beside that.
+inline constexpr std::string_view degraded_mark = "degraded\n";
 
 /// An end that the simulated code brings about is a violation like any other: an "assertion" that
 /// names no invariant, a "crash", or "endless" if it hangs.

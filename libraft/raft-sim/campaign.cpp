@@ -27,7 +27,7 @@ class Campaign {
   explicit Campaign(const Plan& plan) : plan_(plan) {
     outcome_.record.next = plan.first;
     if (!plan.resume_file.empty()) go_on_with(load(plan.resume_file));
-    outcome_.record.configuration = describe(plan.options);
+    outcome_.record.configuration = describe(plan);
     next_to_start_ = outcome_.record.next;
   }
 
@@ -48,8 +48,7 @@ class Campaign {
   void go_on_with(Record kept) {
     if (kept.parts.empty()) return;
     // Files of earlier versions do not say.
-    const bool is_same =
-        kept.configuration.empty() || kept.configuration == describe(plan_.options);
+    const bool is_same = kept.configuration.empty() || kept.configuration == describe(plan_);
     if (!is_same) {
       throw std::runtime_error(plan_.resume_file + " is of a campaign with " + kept.configuration);
     }
@@ -60,7 +59,7 @@ class Campaign {
     while (running_.size() < plan_.jobs && next_to_start_ <= plan_.last &&
            outcome_.found.size() < violations_max) {
       const std::uint64_t seed = next_to_start_++;
-      running_.emplace_back(raft::sim::script_of(seed, plan_.options));
+      running_.emplace_back(script_for(seed, plan_));
     }
   }
 

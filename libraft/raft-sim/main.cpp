@@ -30,6 +30,7 @@ options::options_description description() {
   add("steps", options::value<std::uint64_t>()->default_value(500), "number of client operations");
   add("only", options::value<std::string>(), "only these faults: crash,drop,...; see --faults");
   add("faults", "lists the faults");
+  add("degraded", "slowness and load in place of faults, with and without handovers");
   add("trace", "prints every event of one seed: time in us, node, role, term, commit/applied");
   add("timeline", options::value<std::string>(), "draws one seed, or script, into this SVG file");
   add("reaching", options::value<std::string>(),
@@ -77,6 +78,7 @@ raft_sim::Plan plan_from(const options::variables_map& given) {
   if (given.contains("seeds")) read_seeds(given["seeds"].as<std::string>(), plan);
   if (given.contains("seed")) plan.first = plan.last = given["seed"].as<std::uint64_t>();
   if (given.contains("reaching")) plan.reaching = given["reaching"].as<std::string>();
+  plan.is_degraded = given.contains("degraded");
   plan.prints_hashes = given.contains("hashes");
   return plan;
 }
@@ -97,9 +99,9 @@ raft_sim::OneRun run_from(const options::variables_map& given, const raft_sim::P
     run.script = text_of(run.name);
     run.command = "raft-sim --replay " + run.name + " --trace";
   } else {
-    run.name = "seed " + std::to_string(plan.first) + ", " + raft_sim::describe(plan.options);
-    run.script = raft::sim::script_of(plan.first, plan.options);
-    run.command = raft_sim::command_for(plan.first, plan.options);
+    run.name = "seed " + std::to_string(plan.first) + ", " + raft_sim::describe(plan);
+    run.script = raft_sim::script_for(plan.first, plan);
+    run.command = raft_sim::command_for(plan.first, plan);
   }
   return run;
 }

@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "attempt.hpp"
+#include "degraded/degraded.hpp"
 #include "reach.hpp"
 
 namespace raft_sim {
@@ -64,34 +65,40 @@ bool were_faults_effective(const Plan& plan, const Summary& summary) {
   return were_all;
 }
 
+bool has_reached_all(const Plan& plan, const Summary& summary) {
+  if (summary.seeds > 1) print_reached(std::cout, summary);
+  const bool were_effective = were_faults_effective(plan, summary);
+  const std::vector<std::string> missed = never_reached(plan.options, summary);
+  for (const std::string& situation : missed) std::cout << "never reached: " << situation << '\n';
+  return were_effective && missed.empty();
+}
+
 }  // namespace
 
 int report(const Plan& plan, const Outcome& outcome) {
   Record record = outcome.record;
   const Summary& summary = record.of(plan.label);
   if (record.parts.size() > 1) {
-    print_heading("all labels", describe(plan.options));
+    print_heading("all labels", describe(plan));
     std::cout << record.total();
     print_parts(record);
   }
-  print_heading(plan.label, describe(plan.options));
+  print_heading(plan.label, describe(plan));
   std::cout << summary;
-  if (summary.seeds > 1) print_reached(std::cout, summary);
   if (summary.seeds == 1)
     std::cout << "  trace " << std::hex << summary.trace_hash << std::dec << '\n';
-  const bool were_effective = were_faults_effective(plan, summary);
-  const std::vector<std::string> missed = never_reached(plan.options, summary);
-  for (const std::string& situation : missed) std::cout << "never reached: " << situation << '\n';
+  const bool is_enough = plan.is_degraded ? raft::sim::degraded::compare_yields(summary, std::cout)
+                                          : has_reached_all(plan, summary);
   std::size_t known = summary.violations.size() - outcome.found.size();
   for (const Summary::Violation& violation : summary.violations) {
     if (known > 0) {
       --known;  // An earlier campaign has shown its events.
     } else {
-      print_last_events(violation.seed, raft::sim::script_of(violation.seed, plan.options));
+      print_last_events(violation.seed, script_for(violation.seed, plan));
     }
-    print_failure(violation, command_for(violation.seed, plan.options));
+    print_failure(violation, command_for(violation.seed, plan));
   }
-  return were_effective && missed.empty() && summary.violations.empty() ? 0 : exit_violation;
+  return is_enough && summary.violations.empty() ? 0 : exit_violation;
 }
 
 int report(const Plan& plan, const OneRun& run) {

@@ -72,6 +72,7 @@ if(NOT LIBRAFT_SANITIZE)
   set(script -P ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.cmake)
   raft_register(sim_first_seeds QUICK COMMAND ${traces} ${script})
   raft_register(sim_campaign COMMAND raft-sim --seeds 101..600 --jobs 2)
+  raft_register(sim_degraded COMMAND raft-sim --degraded --seeds 1..300 --jobs 2)
   foreach(tree ${LIBRAFT_TEST_SAME_TRACES})
     cmake_path(GET tree FILENAME name)
     raft_register(sim_same_traces_in_${name} OTHER_TREES

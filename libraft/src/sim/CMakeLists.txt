@@ -12,7 +12,7 @@ raft_layer(sim TOGETHER SOURCES
   disk/disk.cpp disk/disk_faults.cpp disk/simulated_engine.cpp disk/simulated_files.cpp
   disk/simulated_storage.cpp
   faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp
-  faults/releases.cpp faults/schedule.cpp
+  faults/releases.cpp faults/schedule.cpp faults/slowness.cpp
   machine/comparison.cpp machine/faulty_machine.cpp machine/flushed_machine.cpp
   machine/observed_machine.cpp machine/register_machine.cpp machine/stored_machine.cpp
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp

@@ -8,7 +8,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = ROOT / "libraft/src"
 SCRIPTS = ROOT / "tests/sim/seeds"
-RUN_SETTINGS = ("nodes", "operations", "faults")
+RUN_SETTINGS = ("nodes", "operations", "faults", "run")
 
 
 class Error(Exception):
@@ -87,7 +87,7 @@ def read_mutant(file_name: str, text: str) -> Mutant:
                     expects=head.get("expects", "").replace(",", " ").split(),
                     settings={key: head[key] for key in RUN_SETTINGS if key in head})
     if bool(mutant.settings) + ("script" in head) + ("test" in head) > 1:
-        raise Error("script: and test: exclude each other, and nodes:, operations: and faults:")
+        raise Error("script: and test: exclude each other, and the settings of a run")
     if "script" in head:
         mutant.script = SCRIPTS / head["script"]
         if not mutant.script.is_file():

@@ -32,6 +32,8 @@ def arguments_for(mutant: Mutant, seed: int, folder: Path) -> list[str]:
         (folder / "script").write_text(with_seed(mutant.script.read_text(), seed))
         return ["--replay", str(folder / "script")]
     arguments = ["--seed", str(seed), "--nodes", mutant.settings.get("nodes", "5")]
+    if "run" in mutant.settings:
+        arguments.append("--" + mutant.settings["run"])
     if "operations" in mutant.settings:
         arguments += ["--steps", mutant.settings["operations"]]
     if "faults" in mutant.settings:

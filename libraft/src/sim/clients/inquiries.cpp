@@ -13,10 +13,6 @@ namespace raft::sim {
 namespace {
 
 using std::chrono::microseconds;
-using std::chrono::seconds;
-
-/// Then a call is cancelled: those that only wait have no deadline.
-constexpr Duration inquiry_patience = seconds(3);
 
 bool was_cancelled(const Result<Applied>& result) {
   return !result && result.code() == Errc::timed_out;
@@ -77,22 +73,23 @@ void Inquiries::ask_something(NodeId node) {
   (this->*kinds.at(random_.between(0, kinds.size())))(node);
 }
 
-void Inquiries::ask(NodeId node, const char* what, const Call& call, const Answer& answer) {
+void Inquiries::ask(NodeId node, const char* what, const Call& call, const Answer& answer,
+                    Duration patience) {
   if (!world_.is_up(node)) return;
   const std::uint64_t number = calls_.begin(node, what);
-  world_.on_node(node, Duration{0}, [this, node, call, answer, number] {
+  world_.on_node(node, Duration{0}, [this, node, call, answer, number, patience] {
     if (world_.replica(node, group_) == nullptr) return static_cast<void>(calls_.answered(number));
     GroupLife& life = *world_.node(node).process->group(group_);
     const replica::Ticket ticket =
         call(life, [this, answer, number](const Result<Applied>& result) {
           if (calls_.answered(number, result) && answer) answer(result);
         });
-    life.cancel_later(inquiry_patience, ticket);
+    life.cancel_later(patience, ticket);
   });
 }
 
-Instant Inquiries::deadline(NodeId node) const {
-  return world_.node(node).clock.at(world_.now()) + inquiry_patience;
+Instant Inquiries::deadline(NodeId node, Duration patience) const {
+  return world_.node(node).clock.at(world_.now()) + patience;
 }
 
 void Inquiries::require(bool is_so, const char* invariant, NodeId node, const std::string& what) {
@@ -326,21 +323,26 @@ Command Inquiries::fresh_command(std::size_t bytes) {
   return {{}, 0, own_command(++last_number_, bytes)};
 }
 
-void Inquiries::propose(NodeId node, const replica::Proposal& proposal, const Answer& answer) {
+void Inquiries::propose(NodeId node, const replica::Proposal& proposal, const Answer& answer,
+                        Duration patience) {
   const std::uint64_t request = ++last_number_;
   checkers_.proposed(request, proposal.command);
-  const auto call = [this, node, proposal](GroupLife& life, const Answer& done) {
-    return life.replica()->submit(replica::Proposal(proposal), deadline(node), done);
+  const auto call = [this, node, proposal, patience](GroupLife& life, const Answer& done) {
+    return life.replica()->submit(replica::Proposal(proposal), deadline(node, patience), done);
   };
   const char* const what = proposal.term == Term{} ? "write" : "bound write";
-  ask(node, what, call, [this, request, answer](const Result<Applied>& result) {
-    if (result) {
-      checkers_.acknowledged(request, result->id, digest_of(result->reply));
-    } else if (result.code() != Errc::unknown_outcome && result.code() != Errc::session_expired) {
-      checkers_.refused_for_good(request);
-    }
-    if (answer) answer(result);
-  });
+  ask(
+      node, what, call,
+      [this, request, answer](const Result<Applied>& result) {
+        if (result) {
+          checkers_.acknowledged(request, result->id, digest_of(result->reply));
+        } else if (result.code() != Errc::unknown_outcome &&
+                   result.code() != Errc::session_expired) {
+          checkers_.refused_for_good(request);
+        }
+        if (answer) answer(result);
+      },
+      patience);
 }
 
 void Inquiries::propose_sized(NodeId node, std::size_t bytes, const Answer& answer) {

@@ -1,6 +1,7 @@
 // The calls of one group beside its clients' writes and reads, each with a check of its effect.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -12,6 +13,9 @@
 #include "sim/world/world.hpp"
 
 namespace raft::sim {
+
+/// Then a call is cancelled: those that only wait have no deadline.
+inline constexpr Duration inquiry_patience = std::chrono::seconds(3);
 
 class Inquiries {
  public:
@@ -36,13 +40,15 @@ class Inquiries {
   void propose_sized(NodeId node, std::size_t bytes, const Answer& answer = {});
   /// A command that no other one equals.
   Command fresh_command(std::size_t bytes = 0);
-  void propose(NodeId node, const replica::Proposal& proposal, const Answer& answer);
+  void propose(NodeId node, const replica::Proposal& proposal, const Answer& answer,
+               Duration patience = inquiry_patience);
 
  private:
   struct Pipeline;
   using Call = std::function<replica::Ticket(GroupLife&, const Answer&)>;
 
-  void ask(NodeId node, const char* what, const Call& call, const Answer& answer);
+  void ask(NodeId node, const char* what, const Call& call, const Answer& answer,
+           Duration patience = inquiry_patience);
   void go_on();
   void ask_something(NodeId node);
   void lead(NodeId node, EntryId leadership);
@@ -51,7 +57,7 @@ class Inquiries {
   void check_backup(NodeId node, SnapshotReader& backup, Index granted);
   void check_page(NodeId node, Index from, const LogPage& page);
   Index somewhere();
-  Instant deadline(NodeId node) const;
+  Instant deadline(NodeId node, Duration patience = inquiry_patience) const;
   void require(bool is_so, const char* invariant, NodeId node, const std::string& what);
 
   World& world_;

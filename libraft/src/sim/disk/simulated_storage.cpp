@@ -46,6 +46,7 @@ Duration DiskWeather::latency(Duration now, core::Random& random, Effects& effec
   }
   if (is_slow) effects.hit(Fault::slow_disk);
   if (is_shared && (is_slow || stall > Duration{0})) effects.hit(Fault::shared_disk);
+  if (is_slow && slow_latency > Duration{0}) return latency_min + stall + slow_latency;
   return latency_min + stall +
          (is_slow ? micros(random, 20'000, 1'000'000) : micros(random, 50, 1'500));
 }

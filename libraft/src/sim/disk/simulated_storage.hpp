@@ -25,6 +25,7 @@ struct DiskWeather {
   bool is_full = false;  ///< Nearly: proposals are refused.
   bool is_shared = false;
   Duration latency_min{0};
+  Duration slow_latency{0};  ///< Unless 0, what each slow one takes.
 
   /// Of the next write or sync.
   Duration latency(Duration now, core::Random& random, Effects& effects) const;

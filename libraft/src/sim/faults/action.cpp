@@ -21,7 +21,8 @@ constexpr std::array<const char*, kinds> action_names = {
     "upgrade",       "downgrade",    "damage",       "compare",
     "stop-group",    "erase-group",  "fill-machine", "fail-machine",
     "hang-machine",  "squeeze-disk", "rot-running",  "fail-allocation",
-    "large-command", "isolate",      "fail-file",    "fail-start"};
+    "large-command", "isolate",      "fail-file",    "fail-start",
+    "slow-down"};
 
 constexpr std::uint64_t micros_per_second = 1'000'000;
 

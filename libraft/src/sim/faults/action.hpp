@@ -68,7 +68,9 @@ enum class ActionKind : std::uint8_t {
   isolate,        ///< No packet passes between `node` and the others for `amount` ms.
   fail_file,      ///< `node`, the operation on its files after `amount` others.
   fail_start,     ///< `node` restarts, and the operation of its disk after `amount` others fails.
-  count_          ///< Not an action.
+  /// `node`, for `amount` ms. `other` is a Slowness::Kind; beyond their count, all nodes are slow.
+  slow_down,
+  count_  ///< Not an action.
 };
 
 struct Action {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/faults/damage.hpp"
+#include "sim/faults/slowness.hpp"
 
 namespace raft::sim {
 namespace {
@@ -144,6 +145,8 @@ void Nemesis::perform(const Action& action, GroupId group) {
       return;
     case ActionKind::isolate:
       return isolate(node, millis);
+    case ActionKind::slow_down:
+      return slow_down(action, node);
     default:
       break;
   }
@@ -215,9 +218,22 @@ void Nemesis::strike_machine(const Action& action, NodeId id) {
     faults.full_until = world_.now() + duration;
   } else if (is_odd) {
     faults.slow_until = world_.now() + duration;
-    faults.lag = duration / 10;
+    faults.costs = {.job = duration / 10};
   } else {
     faults.hung_until = world_.now() + duration;
+  }
+}
+
+/// The digits of its instant say how slow.
+void Nemesis::slow_down(const Action& action, NodeId id) {
+  constexpr auto slownesses = static_cast<std::uint64_t>(Slowness::Kind::count_);
+  core::Random random(static_cast<std::uint64_t>(action.at.count()));
+  const Slowness slowness =
+      draw_slowness(static_cast<Slowness::Kind>(action.other.value % slownesses),
+                    world_.profile().group.timing.election_timeout, random);
+  for (const NodeId each : world_.ids()) {
+    if (each != id && action.other.value < slownesses) continue;
+    sim::slow_down(world_, each, slowness, milliseconds(action.amount));
   }
 }
 

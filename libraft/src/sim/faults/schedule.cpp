@@ -6,6 +6,7 @@
 #include "core/random.hpp"
 #include "sim/clients/operator.hpp"
 #include "sim/faults/releases.hpp"
+#include "sim/faults/slowness.hpp"
 #include "sim/machine/machine_faults.hpp"
 
 namespace raft::sim {
@@ -195,6 +196,21 @@ void add_aimed(const Profile& profile, Schedule& schedule) {
   }
 }
 
+/// Slowness lasts beside the other faults, in half of the runs.
+void add_slowness(const Profile& profile, Schedule& schedule) {
+  constexpr auto slownesses = static_cast<std::uint64_t>(Slowness::Kind::count_);
+  core::Random random(profile.seed * 16 + 14);
+  if (random.between(0, 2) == 0) return;
+  const auto pause = [&] { return microseconds(random.between(0, 4'000'000)); };
+  for (Duration at = pause(); at < profile.length(); at += pause()) {
+    const NodeId node{random.between(0, 2) == 0 ? 0 : random.between(1, profile.nodes + 1)};
+    const NodeId kind{random.between(0, 2 * slownesses)};
+    const std::uint64_t millis = random.between(500, 6000);
+    if (!profile.has(fault_of(static_cast<Slowness::Kind>(kind.value % slownesses)))) continue;
+    schedule.push_back({at, ActionKind::slow_down, node, kind, millis});
+  }
+}
+
 /// Peers notice an old copy only if its node has started twice since.
 void add_rollback(Action action, Schedule& schedule) {
   for (const ActionKind kind : {ActionKind::restart, ActionKind::restart, ActionKind::roll_back}) {
@@ -230,6 +246,7 @@ Schedule draw_schedule(const Profile& profile) {
     at += microseconds(random.between(0, gap));
   }
   add_aimed(profile, schedule);
+  add_slowness(profile, schedule);
   std::stable_sort(schedule.begin(), schedule.end(),
                    [](const Action& a, const Action& b) { return a.at < b.at; });
   return schedule;

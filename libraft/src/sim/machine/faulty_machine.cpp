@@ -54,6 +54,8 @@ class FaultyMachine::Port : public Base {
                    "applies an entry that the state covers");
     owner_.require(std::exchange(owner_.time_, entry.time) <= entry.time, "lets the time fall");
     owner_.throw_if_due(MachineCall::apply);
+    const MachineCosts& costs = owner_.node_.machine_faults.costs;
+    if (entry.index.value % costs.of_every == 0) owner_.spent_ += costs.command;
     return inner_.apply(entry);
   }
   std::unique_ptr<SnapshotReader> capture() override {
@@ -183,6 +185,7 @@ FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, Grou
 // A read that was queued before the machine failed may still run; its caller gets the failure.
 void FaultyMachine::is_read() {
   begin("a read function", {State::whole, State::staged, State::failed});
+  spent_ += node_.machine_faults.costs.read;
 }
 
 void FaultyMachine::begin(const char* call, std::initializer_list<State> allowed) {
@@ -239,6 +242,7 @@ Result<void> FaultyMachine::refusal(MachineCall call) {
 }
 
 std::unique_ptr<SnapshotReader> FaultyMachine::captured(std::unique_ptr<SnapshotReader> reader) {
+  spent_ += node_.machine_faults.costs.capture;
   if (!is_due(MachineCall::capture_read)) return reader;
   return std::make_unique<BreakingReader>(std::move(reader), node_.machine_faults.throws);
 }

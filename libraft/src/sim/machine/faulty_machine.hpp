@@ -26,6 +26,8 @@ class FaultyMachine {
   void is_read();
   /// Calls so far that may block. A job that raises it waits for a machine that hangs.
   std::uint64_t calls() const { return calls_; }
+  /// What these calls take while the machine is slow.
+  Duration spent() const { return spent_; }
   /// Its last commit, restore or quarantine found no space.
   bool is_blocked() const { return is_blocked_; }
   bool has_failed() const { return state_ == State::failed; }
@@ -60,6 +62,7 @@ class FaultyMachine {
   State state_ = State::whole;
   bool is_blocked_ = false;
   std::uint64_t calls_ = 0;
+  Duration spent_{0};
   Index reached_;              ///< By the last apply, commit or restore.
   LogTime time_;               ///< Of the last apply.
   std::set<Bytes> unwritten_;  ///< The keys of the records of a commit that found no space.

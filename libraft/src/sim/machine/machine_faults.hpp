@@ -24,11 +24,20 @@ enum class MachineCall : std::uint8_t {
 /// The detail of the error that a full store gives.
 inline constexpr const char* full_store_text = "the simulated store is full";
 
+/// How long a machine's work takes on a worker.
+struct MachineCosts {
+  Duration job{0};
+  Duration command{0};
+  std::uint64_t of_every = 1;  ///< Only commands whose index is a multiple of this take time.
+  Duration capture{0};
+  Duration read{0};
+};
+
 struct MachineFaults {
   Duration full_until{0};  ///< Its store answers storage_full.
   Duration hung_until{0};  ///< No call on a worker returns before.
-  Duration slow_until{0};  ///< Each call on a worker takes `lag` longer.
-  Duration lag{0};
+  Duration slow_until{0};  ///< Its work has `costs`.
+  MachineCosts costs{};
   std::optional<MachineCall> failing;  ///< The next call of this kind fails,
   bool throws = false;                 ///< by an exception even if it could return an error.
   bool has_failed = false;             ///< In the present process: a reason for a replica to stop.

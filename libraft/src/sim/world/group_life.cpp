@@ -70,37 +70,38 @@ Result<SnapshotMeta> GroupLife::take_backup(const std::vector<Member>& founders)
                       [&](std::size_t max) { return state->read(max); });
 }
 
-// A job runs in one event. If it has called a machine that hangs or lags, its end is delayed.
+// A job runs in one event. If it has called a machine that hangs or is slow, its end is delayed.
 void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {
   node_.process->allocate();
   struct Job {
     util::UniqueFunction<void()> function;
-    bool has_called_machine = false;
+    std::optional<Duration> takes{};  ///< Absent: it has not called the machine.
   };
   const auto shared = std::make_shared<Job>(Job{std::move(job)});
   auto counted = [shared, done = std::move(done)]() mutable { done(); };
   worker_.run(
       [this, shared] {
         const std::uint64_t calls = faulty_.calls();
+        const Duration spent = faulty_.spent();
         shared->function();
-        shared->has_called_machine = faulty_.calls() != calls;
+        if (faulty_.calls() == calls) return;
+        shared->takes = node_.machine_faults.costs.job + faulty_.spent() - spent;
       },
       [this, shared, finish = util::UniqueFunction<void()>(std::move(counted))]() mutable {
-        const MachineFaults& faults = node_.machine_faults;
-        if (!shared->has_called_machine) return finish();
-        if (world_.now() >= faults.slow_until) return finish_job(std::move(finish));
-        world_.effects().hit(Fault::machine_hang);
-        world_.on_node(node_.id, faults.lag, std::move(finish));
+        shared->takes ? finish_job(world_.now() + *shared->takes, std::move(finish)) : finish();
       });
 }
 
-void GroupLife::finish_job(util::UniqueFunction<void()> done) {
-  const Duration left = node_.machine_faults.hung_until - world_.now();
+void GroupLife::finish_job(Duration end, util::UniqueFunction<void()> done) {
+  const MachineFaults& faults = node_.machine_faults;
+  const Duration left =
+      std::max(faults.hung_until, std::min(end, faults.slow_until)) - world_.now();
   if (left <= Duration{0}) return done();
   world_.effects().hit(Fault::machine_hang);
   world_.meets_phases(node_.id, "hang");
-  world_.on_node(node_.id, std::min(left, hang_poll),
-                 [this, done = std::move(done)]() mutable { finish_job(std::move(done)); });
+  world_.on_node(
+      node_.id, std::min(left, hang_poll),
+      [this, end, done = std::move(done)]() mutable { finish_job(end, std::move(done)); });
 }
 
 void GroupLife::later(Duration delay, Events::Function function) {
@@ -325,7 +326,7 @@ void GroupLife::follow_failure() {
   constexpr Duration noticed_within = std::chrono::seconds(2);
   const MachineFaults& faults = node_.machine_faults;
   if (!faulty_.has_failed() || replica()->failure() || is_stopping_) return;
-  if (world_.now() < std::max(faults.hung_until, faults.slow_until + faults.lag)) return;
+  if (world_.now() < std::max(faults.hung_until, faults.slow_until)) return;
   failure_age_ += hosted_.options().timing.tick;
   if (failure_age_ < noticed_within) return;
   world_.violated(id_, "A10", node_name(node_.id) + " runs on although its machine has failed");

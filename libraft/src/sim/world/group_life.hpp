@@ -96,7 +96,7 @@ class GroupLife final : private replica::Worker {
   std::unique_ptr<StateMachine> open_machine();
   std::unique_ptr<StoredMachine> stored_machine();
   StateMachine& machine();
-  void finish_job(util::UniqueFunction<void()> done);
+  void finish_job(Duration end, util::UniqueFunction<void()> done);
   Result<SnapshotMeta> take_backup(const std::vector<Member>& founders);
   void follow_phases();
   void follow_verdict();

@@ -1,0 +1,57 @@
+// Callers that each propose again once they have an answer, and what they saw.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "sim/run/cluster.hpp"
+
+namespace raft::sim::degraded {
+
+class Load {
+ public:
+  struct Caller {
+    NodeId node;
+    Duration deadline{0};
+    Duration pause_max{0};  ///< After a success.
+    std::size_t bytes = 0;
+    bool has_session = false;
+    bool repeats = true;
+  };
+  struct Counts {
+    std::uint64_t done = 0;
+    std::uint64_t busy = 0;
+    std::uint64_t unknown = 0;
+  };
+
+  /// Must stay until the world has run for the last time.
+  Load(Cluster& cluster, GroupId group);
+
+  void add(const Caller& caller) { propose(caller); }
+  const Counts& counts() const { return counts_; }
+  /// The reason of the first outcome that was unknown before its deadline; empty: there is none.
+  const std::string& lost_answer() const { return lost_answer_; }
+  /// The longest time for which the node's callers with a session have waited for a success.
+  Duration outage_of(NodeId node) const;
+
+ private:
+  struct Service {
+    std::optional<Duration> awaited_since;
+    Duration outage{0};
+  };
+
+  void propose(const Caller& caller);
+  void answered(const Caller& caller, Duration took, const Result<Applied>& result);
+
+  World& world_;
+  Inquiries& inquiries_;
+  core::Random random_;
+  Counts counts_;
+  std::string lost_answer_;
+  std::map<NodeId, Service> services_;
+  std::uint64_t sessions_ = 0;
+};
+
+}  // namespace raft::sim::degraded
