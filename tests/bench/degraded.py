@@ -8,7 +8,8 @@ A row has the rate before the fault, the share of it that is left in the last th
 second from which the rate stays at 70 % or more. Both systems have their default options, and all
 their links pass the same relays. Each client waits for its answer, so a request that a system
 lets run into its timeout stalls that client. etcd is left out if it is not installed. It has no
-rows for the slow disk, since it calls no library that could delay its syncs.
+rows for a slow disk or store, since it calls no library that could delay them. A leader with such a
+fault is measured again with --keep-slow-leader.
 """
 import argparse
 import base64
@@ -32,7 +33,10 @@ CLIENTS = 8
 VALUE = b"v" * 100
 ENOUGH = 0.7
 DISK, HANG, NARROW, FAR = "syncs of 200 ms", "stopped process", "8 Mbit/s", "140 ms"
-CASES = [(DISK, "leader"), (DISK, "follower"), (HANG, "leader"), (HANG, "follower"),
+LIMP, STORE = "four syncs in five of 200 ms", "applies of 200 ms"
+SWITCHES = {DISK: "crawl", LIMP: "limp", STORE: "drag"}  # Of the shim.
+CASES = [(DISK, "leader"), (DISK, "follower"), (LIMP, "leader"), (STORE, "leader"),
+         (HANG, "leader"), (HANG, "follower"),
          *((shape, where) for where in ("follower", "all") for shape in (NARROW, FAR))]
 
 
@@ -98,8 +102,8 @@ class Load:
 def degrade(running: peers.Running, network: Network, fault: str, victim: int) -> None:
     """`victim` is the index of a node."""
     links = [link for link in LINKS if victim + 1 in link]
-    if fault == DISK:
-        (running.nodes[victim].switches / "crawl").touch()
+    if fault in SWITCHES:
+        (running.nodes[victim].switches / SWITCHES[fault]).touch()
     elif fault == HANG:
         running.nodes[victim].process.send_signal(signal.SIGSTOP)
     elif fault == NARROW:
@@ -141,10 +145,15 @@ def main() -> None:
     for fault, where in CASES:
         if not re.search(options.only, f"{fault} {where}"):
             continue
-        network = Network()
-        with peers.kvserver(options.kvserver, shims=[options.shim], network=network) as running:
-            print(measure(KVSERVER, running, network, fault, where, options.seconds), flush=True)
-        if fault != DISK and shutil.which("etcd"):
+        store = ["--store=rocksdb"] if fault == STORE else []
+        is_handed_over = fault in SWITCHES and where == "leader"
+        for flags in [[], ["--keep-slow-leader"]] if is_handed_over else [[]]:
+            system = KVSERVER._replace(name=" ".join([KVSERVER.name, *flags]))
+            network = Network()
+            with peers.kvserver(options.kvserver, store + flags, shims=[options.shim],
+                                network=network) as running:
+                print(measure(system, running, network, fault, where, options.seconds), flush=True)
+        if fault not in SWITCHES and shutil.which("etcd"):
             with contextlib.closing(Network()) as network, peers.etcd((), network) as running:
                 print(measure(ETCD, running, network, fault, where, options.seconds), flush=True)
 

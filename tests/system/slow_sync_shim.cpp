@@ -53,7 +53,9 @@ int sync_through(const char* function, int file) {
     const timespec pause{0, 30'000'000};
     nanosleep(&pause, nullptr);
   }
-  if (is_switched_on("crawl")) {
+  thread_local unsigned syncs = 0;
+  // With `limp`, four syncs in five crawl.
+  if (is_switched_on("crawl") || (is_switched_on("limp") && ++syncs % 5 != 0)) {
     const timespec pause{0, 200'000'000};
     nanosleep(&pause, nullptr);
   }
@@ -125,6 +127,15 @@ extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo
   if (!is_numeric && is_switched_on("mute")) sleep(60);
   using Look = int (*)(const char*, const char*, const addrinfo*, addrinfo**);
   return reinterpret_cast<Look>(dlsym(RTLD_NEXT, "getaddrinfo"))(name, service, hints, found);
+}
+
+// With `drag`, each commit of a store on disk takes 200 ms longer: it ends with this call of
+// WriteBatchWithIndex::Clear(), which the log does not use.
+#define CLEAR_BATCH "_ZN7rocksdb19WriteBatchWithIndex5ClearEv"
+extern "C" void clear_batch(void* batch) __asm__(CLEAR_BATCH);
+void clear_batch(void* batch) {
+  if (is_switched_on("drag")) usleep(200'000);
+  reinterpret_cast<void (*)(void*)>(dlsym(RTLD_NEXT, CLEAR_BATCH))(batch);
 }
 
 extern "C" int fsync(int file) { return sync_through("fsync", file); }
