@@ -70,6 +70,7 @@ struct Line {
   std::size_t number = 0;
 };
 
+constexpr std::size_t secret_bytes_min = 16;
 constexpr std::string_view option = "prefix=";
 constexpr std::string_view no_break_space = "\xc2\xa0";
 
@@ -80,15 +81,25 @@ bool looks_random(std::string_view text) {
   return has('0', '9') || (has('a', 'z') && has('A', 'Z'));
 }
 
+// Whether it is what a program prints for a missing value, or what an example has for a token.
+bool is_placeholder(std::string_view written) {
+  constexpr std::array<std::string_view, 9> stand_ins{
+      "", "null", "none", "nil", "undefined", "token", "changeme", "change-me", "change_me"};
+  const std::string_view bare = input::unquote(written);
+  const std::string token = input::word(bare);
+  return std::ranges::count(stand_ins, token) != 0 ||
+         ((token.starts_with("${") || token.starts_with("{{")) && token.ends_with('}')) ||
+         (token.starts_with('<') && token.ends_with('>') && !looks_random(bare));
+}
+
 // Whether the second word is what a template leaves when it has no value for the token: the next
-// field, empty quotes, the placeholder, or a comment after a gap. A client could guess each.
+// field, a placeholder, or a comment after a gap. A client could guess each.
 bool lacks_token(const Words& words) {
   const std::string token = input::word(input::unquote(words[1]));
   const bool is_comment =
       begins_comment(words[1]) &&
       (token.size() == 1 || (words.has_gap && !looks_random(words[1].substr(2))));
-  return token.empty() || token.starts_with(option) || is_comment ||
-         ((token.starts_with("${") || token.starts_with("{{")) && token.ends_with('}'));
+  return is_placeholder(words[1]) || token.starts_with(option) || is_comment;
 }
 
 std::optional<Line> parse_line(const Words& words) {
@@ -122,7 +133,8 @@ raft::Result<std::vector<Line>> parse(const std::string& file, const std::vector
     line->number = at + 1;
     if (lacks_token(lines[at])) {
       return unusable(file, "line " + std::to_string(line->number) +
-                                " lacks its token; was a variable unset when the file was made?");
+                                " lacks its token or has a placeholder for it; was a variable "
+                                "unset when the file was made?");
     }
     tokens.push_back(*std::move(line));
   }
@@ -149,6 +161,9 @@ raft::Result<std::string> read_token(const std::string& file, Right needed) {
   if (!lines) return lines.error();
   std::vector<std::string> all;
   for (const Words& words : *lines) all.insert(all.end(), words.begin(), words.end());
+  if (all.size() == 1 && is_placeholder(all.front())) {
+    return unusable(file, "it has a placeholder for its token; was a variable unset?");
+  }
   if (all.size() == 1) return std::string(input::unquote(all.front()));
   const auto tokens = parse(file, *lines);
   if (!tokens) return tokens.error();
@@ -182,13 +197,17 @@ raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file
   const auto tokens = std::make_shared<Tokens>();
   for (const auto& [right, token, prefix, number] : *lines) {
     // Clients may send a quoted token with or without its quotes.
-    tokens->grants_.push_back({digest_of(token), right, prefix});
+    tokens->grants_.push_back({digest_of(token), right, prefix, number});
     const std::string_view bare = input::unquote(token);
-    if (bare != token) tokens->grants_.push_back({digest_of(bare), right, prefix});
+    if (bare != token) tokens->grants_.push_back({digest_of(bare), right, prefix, number});
     const std::string place = " in line " + std::to_string(number) + " of " + file;
     if (begins_comment(token) || bare.starts_with('$')) {
       tokens->warnings_.push_back(
           "the token" + place + " begins as a comment or a variable does, but it is a valid token");
+    } else if (!bare.empty() && bare.size() < secret_bytes_min) {
+      tokens->warnings_.push_back(
+          "the token" + place + " has fewer than " + std::to_string(secret_bytes_min) +
+          " bytes, so it can be guessed; make one with: openssl rand -hex 32");
     }
     if (token.find(no_break_space) != token.npos) {
       tokens->warnings_.push_back("the token" + place +
@@ -201,6 +220,12 @@ raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file
     }
   }
   return std::shared_ptr<const Tokens>(tokens);
+}
+
+std::size_t Tokens::line_of(std::string_view authorization) const {
+  const std::string token = token_in(authorization);
+  const auto grant = std::ranges::find(grants_, digest_of(token), &Grant::digest);
+  return token.empty() || grant == grants_.end() ? 0 : grant->line;
 }
 
 // Takes as long for every token that is wrong.

@@ -38,6 +38,9 @@ class Tokens {
   /// Throws a Problem unless the token in a request's Authorization field has the right.
   Permit demand(Right needed, std::string_view authorization) const;
 
+  /// The first line of the file that has the token in an Authorization field. 0: none has it.
+  std::size_t line_of(std::string_view authorization) const;
+
   /// Names the lines whose token or prefix may be a mistake.
   const std::vector<std::string>& warnings() const { return warnings_; }
 
@@ -46,6 +49,7 @@ class Tokens {
     std::array<unsigned char, 32> digest;
     Right right;
     std::string prefix;
+    std::size_t line;
   };
 
   std::vector<Grant> grants_;

@@ -99,7 +99,9 @@ TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
                "write prefix=a/ prefix=b/", "admin \"\"", "admin ''", "write \"\" prefix=ci/",
                "admin  #operations", "admin\t\t;operations", "admin #", "admin  #OPS",
                "admin  #Ops@example.com", "admin ${ADMIN_TOKEN}", "admin \"${ADMIN_TOKEN}\"",
-               "admin {{token}}", "write  prefix=ci/ # builds");
+               "admin {{token}}", "admin null", "admin None", "admin undefined", "admin <nil>",
+               "admin \"null\"", "read TOKEN", "admin <your-token>", "write changeme prefix=ci/",
+               "write  prefix=ci/ # builds");
   INFO(line);
   const TokenFile file("admin secret\n" + line + "\n");
   const auto read = kv::Tokens::read(file.path);
@@ -111,16 +113,25 @@ TEST_CASE("a line that lacks its token is refused", "[http][tokens]") {
 TEST_CASE("a token that begins as a comment or a variable is valid, with a warning",
           "[http][tokens]") {
   const std::string token = GENERATE(" #odd", "   #x7Kq", "   #kQzPwXv", " ;odd", " $TOKEN");
-  const TokenFile file("admin secret\nread" + token + "\n");
+  const TokenFile file("admin a-long-enough-secret\nread" + token + "\n");
   const auto tokens = kv::Tokens::read(file.path).value();
   CHECK_NOTHROW(tokens->demand(kv::Right::read, "Bearer" + token.substr(token.rfind(' '))));
   REQUIRE(tokens->warnings().size() == 1);
   CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 2"));
 }
 
+TEST_CASE("a token of fewer than 16 bytes is valid, with a warning", "[http][tokens]") {
+  const TokenFile file(
+      "admin 0123456789abcdef\nanonymous read\nwrite '0123456789abcde'\nread <x7Kq-0123456789>\n");
+  const auto tokens = kv::Tokens::read(file.path).value();
+  CHECK_NOTHROW(tokens->demand(kv::Right::write, "Bearer 0123456789abcde"));
+  REQUIRE(tokens->warnings().size() == 1);
+  CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 3") && !Catch::Contains("012345"));
+}
+
 TEST_CASE("a prefix or a token that is probably mistyped gets a warning", "[http][tokens]") {
   const std::string rest = GENERATE(" prefix=ci/*", " prefix=ci/,web/", "\xc2\xa0prefix=ci/");
-  const TokenFile file("admin secret\nwrite t" + rest + "\n");
+  const TokenFile file("admin a-long-enough-secret\nwrite another-long-secret" + rest + "\n");
   const auto tokens = kv::Tokens::read(file.path).value();
   REQUIRE(tokens->warnings().size() == 1);
   CHECK_THAT(tokens->warnings().front(), Catch::Contains("line 2"));
@@ -309,6 +320,7 @@ TEST_CASE("a node shows a token that has the right", "[http][tokens]") {
   CHECK(token("admin \"secret\"\n").value() == "\"secret\"");
   CHECK(token("write secret\n").error().detail.find("the right admin") != std::string::npos);
   CHECK_FALSE(token(" \n# nothing\n"));
+  CHECK_FALSE(token("null\n"));
 }
 
 }  // namespace http_test::tokens_cases
