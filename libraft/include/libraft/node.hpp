@@ -450,6 +450,10 @@ class Node {
   /// Exchanges addresses with the node at "host:port". For members that were all moved while
   /// stopped: both nodes then dial each other's new address and tell it to the other members.
   void introduce_to(std::string address);
+  /// Does the same, and calls `on_answer` on the executor with the identity of that node, which may
+  /// be of any cluster; its `joining` is not known. It is not called once this node has stopped.
+  /// Errors: timed_out (no answer, within 5 s at most), id_taken (it has this node's id), conflict.
+  void identify(std::string address, std::function<void(const Result<NodeIdentity>&)> on_answer);
 
   /// The strand of this node. A handler that runs on it calls a group without a hop.
   Executor executor() const;

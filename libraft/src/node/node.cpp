@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/dispatch.hpp>
+#include <boost/asio/post.hpp>
 #include <cstdio>
 #include <utility>
 
@@ -106,6 +107,21 @@ void Node::introduce_to(std::string address) {
                         [impl = impl_.get(), alive = impl_->alive(), address = std::move(address)] {
                           if (!alive.expired()) impl->introduce_to(address);
                         });
+}
+
+void Node::identify(std::string address,
+                    std::function<void(const Result<NodeIdentity>&)> on_answer) {
+  auto answer = [alive = impl_->alive(),
+                 on_answer = std::move(on_answer)](const Result<Introduction>& introduction) {
+    if (alive.expired()) return;
+    if (!introduction) return on_answer(introduction.error());
+    const Hello& peer = introduction->peer;
+    on_answer(NodeIdentity{peer.node, peer.instance, peer.cluster, peer.boot, false, peer.address});
+  };
+  boost::asio::post(impl_->strand(), [impl = impl_.get(), alive = impl_->alive(),
+                                      address = std::move(address), answer = std::move(answer)] {
+    if (!alive.expired()) impl->transport().introduce(address, GroupId{}, std::nullopt, answer);
+  });
 }
 
 Node::Executor Node::executor() const { return impl_->strand(); }
