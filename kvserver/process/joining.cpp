@@ -123,6 +123,42 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   return founding;
 }
 
+// The list need not follow the membership, so a lone member may be what is left of a cluster. But
+// if each listed node was first tried alone, each is a cluster. The listed nodes are asked only
+// now: of two such nodes the later one exits, and a node that serves is not ended by a mistake.
+void Joining::attach(const raft::Group& group) {
+  group_ = &group;
+  if (is_founding_ || options_.members.empty()) return;
+  if (!group.status().is_member || !is_only_member()) return;
+  log_.warning(ignored("--members", node_.identity()) + ", and is its only member");
+  for (const raft::InitialMember& listed : options_.members) {
+    if (listed.id == options_.node) continue;
+    node_.identify(listed.address, [this](const raft::Result<raft::NodeIdentity>& other) {
+      if (!other || !other->cluster || other->cluster == node_.identity().cluster) return;
+      if (shutdown_.has_begun() || !is_only_member()) return;
+      refuse_other_cluster("--members", other->cluster);
+    });
+  }
+}
+
+void Joining::refuse_other_cluster(const std::string& flag, raft::ClusterId other) {
+  const bool heeds_members = !options_.members.empty() && group_ != nullptr && is_only_member();
+  const std::string flags = !heeds_members          ? "--join"
+                            : options_.join.empty() ? "--members"
+                                                    : "--join and --members";
+  shutdown_.fail(exit_code::identity,
+                 leads_to(flag, other) +
+                     "to make one cluster, keep one of them running, and start the nodes of the "
+                     "other with --join and an empty directory for --data; to keep both, start "
+                     "this node without " +
+                     flags);
+}
+
+std::string Joining::leads_to(const std::string& flag, raft::ClusterId other) const {
+  return data_ + " belongs to a node of cluster " + raft::to_string(node_.identity().cluster) +
+         ", but " + flag + " leads to cluster " + raft::to_string(other) + "; ";
+}
+
 // --join may name another cluster than the one whose data this is. The node serves meanwhile:
 // when all nodes start at once, the ones to ask are not up yet, and they wait for this one. When
 // all have moved, only these addresses lead the members to each other.
@@ -137,18 +173,15 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      const std::string where =
-          data_ + " belongs to a node of cluster " + raft::to_string(identity.cluster) +
-          ", but --join leads to cluster " + raft::to_string(target->cluster) + "; ";
       // The other cluster may be the error: one that a member has founded whose disk is lost.
       // That one ends as soon as this node calls it, and then the members here have a leader.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
-        co_return shutdown_.fail(exit_code::identity,
-                                 where +
-                                     "start this node without --join, or give it an "
-                                     "empty directory with --data");
+        co_return refuse_other_cluster("--join", target->cluster);
       }
-      if (!was_told) log_.warning(where + "this node stays with the members that it knows");
+      if (!was_told) {
+        log_.warning(leads_to("--join", target->cluster) +
+                     "this node stays with the members that it knows");
+      }
     } else if (!was_told) {
       log_.info(ignored("--join", identity) + (target ? "" : " (" + target.error().detail + ")"));
     }

@@ -37,8 +37,9 @@ class Joining {
 
   /// What the group is to be started with. Absent: the node is shutting down, and has logged why.
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
-  /// The group has started. It outlives this.
-  void attach(const raft::Group& group) { group_ = &group; }
+  /// The group has started. It outlives this. A lone member begins the shutdown if a node of
+  /// --members belongs to another cluster.
+  void attach(const raft::Group& group);
   /// Has a member add this node as a learner, or begins the shutdown. The group has started.
   boost::asio::awaitable<void> ask_to_be_added(std::string http_address);
   /// With --join, waits until the cluster has accepted this node or the node is shutting down.
@@ -55,6 +56,8 @@ class Joining {
   raft::Founding resume(const raft::NodeIdentity& identity);
   boost::asio::awaitable<void> look_for_members(raft::NodeIdentity identity);
   boost::asio::awaitable<std::optional<raft::Founding>> join();
+  void refuse_other_cluster(const std::string& flag, raft::ClusterId other);
+  std::string leads_to(const std::string& flag, raft::ClusterId other) const;
   bool is_only_member() const;
   std::string ignored(const std::string& flag, const raft::NodeIdentity& identity) const;
 
