@@ -9,7 +9,8 @@ target_link_libraries(kvserver_store PUBLIC raft_util_headers PRIVATE libraft_fl
 add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   app.cpp
   api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp
-  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/openapi.cpp api/refusals.cpp api/routes.cpp api/service.cpp api/target.cpp
+  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/openapi.cpp
+  api/process_usage.cpp api/refusals.cpp api/request_log.cpp api/routes.cpp api/service.cpp api/target.cpp
   api/tokens.cpp api/watch.cpp
   cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp http/problem.cpp
@@ -18,6 +19,8 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/joining.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
+  process/authority.cpp process/certificates.cpp process/file_watch.cpp process/host_names.cpp process/secrets.cpp
+  process/settings.cpp process/usage.cpp
   ui/dashboard.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http

@@ -6,11 +6,13 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,9 +30,12 @@
 #include "kvserver/process/cores.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
+#include "kvserver/process/file_watch.hpp"
 #include "kvserver/process/find_cluster.hpp"
+#include "kvserver/process/host_names.hpp"
 #include "kvserver/process/joining.hpp"
 #include "kvserver/process/replacing.hpp"
+#include "kvserver/process/secrets.hpp"
 #include "kvserver/process/shutdown.hpp"
 #include "kvserver/process/system.hpp"
 
@@ -63,6 +68,7 @@ class App {
         hangups_(context_, SIGHUP) {
     if (!configuration.only_checks) log_.info(version_line() + " starts: " + security());
     for (const std::string& line : configuration.warnings) log_.warning(line);
+    for (const std::string& line : loopback_warnings(options_)) log_.warning(line);
   }
 
   int check() {
@@ -74,6 +80,7 @@ class App {
 
   int run() {
     watch_hangups();
+    watch_secrets();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code);
       return end(failure);
@@ -119,11 +126,9 @@ class App {
   Failure read_secrets() {
     if (const auto read = read_own_secrets(); !read) return {exit_code::usage, read.error().detail};
     contacts_.addresses = options_.join;
-    if (options_.tls) {
-      auto tls = read_client_tls(options_.tls->authority);
-      if (!tls) return {exit_code::usage, tls.error().detail};
-      contacts_.tls = *std::move(tls);
-    }
+    auto tls = read_join_tls(options_);
+    if (!tls) return {exit_code::usage, tls.error().detail};
+    contacts_.tls = *std::move(tls);
     if (options_.join_token_file.empty()) return {};
     const auto token = read_token(options_.join_token_file, Right::admin);
     if (!token) return {exit_code::usage, token.error().detail};
@@ -131,29 +136,24 @@ class App {
     return {};
   }
 
-  // The files that SIGHUP reads again. All of them are good, or none is used.
+  // All of the files are good, or none is used.
   raft::Result<void> read_own_secrets() {
-    HttpTls tls;
-    std::shared_ptr<const Tokens> tokens;
-    if (options_.tls) {
-      auto read =
-          read_server_tls(options_.tls->certificate, options_.tls->key, options_.tls->authority);
-      if (!read) return read.error();
-      tls = *std::move(read);
-    }
-    if (!options_.token_file.empty()) {
-      auto read = Tokens::read(options_.token_file);
-      if (!read) return read.error();
-      tokens = *std::move(read);
-      for (const std::string& warning : tokens->warnings()) log_.warning(warning);
-    }
+    auto read = kv::read_secrets(options_);
+    if (!read) return read.error();
     if (options_.tls && !options_.tls->authority.empty()) {
       const auto accepted = node_ ? node_->reload_tls() : raft::check(*options_.tls);
       if (!accepted) return accepted.error();
     }
-    tls_ = std::move(tls);
-    tokens_ = std::move(tokens);
+    secrets_ = *std::move(read);
+    for (const std::string& warning : secrets_.warnings) log_.warning(warning);
     return {};
+  }
+
+  void serve_with_secrets() {
+    server_->set_tls(secrets_.tls);
+    counters_.certificate = secrets_.expiry;
+    service_->set_tokens(secrets_.tokens);
+    service_->set_certified_names(certified_names(secrets_.tls));
   }
 
   Failure open_folder() {
@@ -312,17 +312,15 @@ class App {
     if (has_default_limit) cache_limits.former_bytes_max = usable_memory() / 2;
     cache_limits.default_ttl = options_.default_ttl;
     cache_ = std::make_unique<Cache>(*backend_, cache_limits);
-    service_ = std::make_unique<Service>(*cache_, limits, counters_);
+    service_ = std::make_unique<Service>(*cache_, limits, counters_, &requests_);
     server_ = std::make_unique<HttpServer>(
         listener_->take(node_->executor()), *service_, counters_, http_limits,
         [this](raft::LogLevel level, const std::string& line) { log_.write(level, "http", line); },
         io_threads_);
     if (io_threads_ != 0) log_.info("I/O threads for clients: " + std::to_string(io_threads_));
-    server_->set_tls(tls_);
-    service_->set_tokens(tokens_);
-    service_->set_certified_names(certified_names(tls_));
+    serve_with_secrets();
     server_->start();
-    caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, log_);
+    caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, requests_, log_);
     housekeeper_ = std::make_unique<Housekeeper>(
         *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"));
     joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
@@ -352,25 +350,37 @@ class App {
   void watch_hangups() {
     hangups_.async_wait([this](error_code error, int) {
       if (error) return;
-      reload();
+      reload_error_.clear();  // A signal always gets an answer in the log.
+      reload("SIGHUP");
       watch_hangups();
     });
   }
 
+  // Called before the files are first read, so that no change is missed.
+  void watch_secrets() {
+    const std::vector<std::string> files = secret_files(options_);
+    // To read a pipe again would block the node.
+    const auto is_pipe = [](const std::string& file) {
+      std::error_code ignored;
+      return !std::filesystem::is_regular_file(file, ignored);
+    };
+    if (files.empty() || std::ranges::any_of(files, is_pipe)) return;
+    file_watch_.emplace(files,
+                        [this] { asio::post(context_, [this] { reload("changed on disk"); }); });
+  }
+
   // Files are small, so this may be done where everything runs.
-  void reload() {
-    if (!options_.tls && options_.token_file.empty()) {
-      return log_.info("SIGHUP: there is nothing to reload");
-    }
+  void reload(const std::string& cause) {
+    if (secret_files(options_).empty()) return log_.info(cause + ": there is nothing to reload");
     if (const auto read = read_own_secrets(); !read) {
-      return log_.error("SIGHUP: the former files stay in use: " + read.error().detail);
+      // The error may pass by itself, as when a certificate is not valid yet.
+      if (file_watch_) file_watch_->repeat();
+      if (std::exchange(reload_error_, read.error().detail) == read.error().detail) return;
+      return log_.error(cause + ": the former files stay in use: " + reload_error_);
     }
-    if (server_) {
-      server_->set_tls(tls_);
-      service_->set_tokens(tokens_);
-      service_->set_certified_names(certified_names(tls_));
-    }
-    log_.info("SIGHUP: files of TLS and tokens reloaded");
+    reload_error_.clear();
+    if (server_) serve_with_secrets();
+    log_.info(cause + ": files of TLS and tokens reloaded");
   }
 
   // What libraft says when the group cannot go on.
@@ -417,20 +427,22 @@ class App {
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const std::size_t io_threads_ = options_.io_threads.value_or(default_io_threads(usable_cores()));
   const raft::LogWriter log_;
+  RequestLog requests_{log_, options_.log_levels.of("http") == raft::LogLevel::debug};
   // Connections count here until the context has dropped the last of them.
   HttpCounters counters_;
   asio::io_context context_{1};
   Shutdown shutdown_;
   asio::signal_set hangups_;
+  std::optional<FileWatch> file_watch_;
+  std::string reload_error_;  // Of the last reload; empty if that has worked.
 
   // In the order in which they are made; each needs those above.
   std::unique_ptr<TemporaryFolder> temporary_;
   std::string data_;
   std::unique_ptr<HttpListener> listener_;
-  std::string listening_;                 // The listener's real address.
-  HttpTls tls_;                           // With which the server begins.
-  Contacts contacts_;                     // Of the cluster to join.
-  std::shared_ptr<const Tokens> tokens_;  // As tls_.
+  std::string listening_;  // The listener's real address.
+  Secrets secrets_;
+  Contacts contacts_;  // Of the cluster to join.
   std::unique_ptr<Store> store_;
   std::uint64_t data_bytes_max_ = 0;
   std::unique_ptr<raft::Node> node_;

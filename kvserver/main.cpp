@@ -4,18 +4,39 @@
 #include <variant>
 #include <vector>
 
+#include "kvserver/api/target.hpp"
 #include "kvserver/app.hpp"
 #include "kvserver/process/commands.hpp"
+#include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/options.hpp"
 
 int main(int count, char** words) {
   std::vector<std::string> arguments(words + (count > 0 ? 1 : 0), words + count);
-  if (!arguments.empty() && arguments.front() == "bench") {
-    return kv::run_bench({arguments.begin() + 1, arguments.end()});
+  // `help COMMAND` is `COMMAND --help`, and `version` is `--version`.
+  if (!arguments.empty() && (arguments.front() == "help" || arguments.front() == "version")) {
+    const std::string flag = "--" + arguments.front();
+    arguments.erase(arguments.begin());
+    std::erase_if(arguments, [](const auto& word) {
+      return word == "help" || word == "version" || word == "--help";
+    });
+    arguments.push_back(flag);
+  }
+  const bool has_command = !arguments.empty() && !arguments.front().starts_with('-');
+  const std::string command = has_command ? arguments.front() : "";
+  if (command == "bench") return kv::run_bench({arguments.begin() + 1, arguments.end()});
+  if (command == "certificates") {
+    return kv::run_certificates({arguments.begin() + 1, arguments.end()});
   }
   if (const auto code = kv::run_offline(arguments)) return *code;
   kv::Launch launch;
-  launch.replaces = !arguments.empty() && arguments.front() == "replace";
+  launch.replaces = command == "replace";
+  if (has_command && !launch.replaces) {
+    std::fprintf(stderr,
+                 "kvserver: there is no command '%s' (kvserver help lists them, and kvctl has "
+                 "those for a running cluster)\n",
+                 kv::printable(command).c_str());
+    return kv::exit_code::usage;
+  }
   if (launch.replaces) {
     arguments.erase(arguments.begin());
     launch.exits_once_joined = std::erase(arguments, "--then-exit") != 0;

@@ -62,8 +62,9 @@ class Call {
   Request& request;  ///< Its body may be moved away.
   Client& client;
   const RouteLimits& limits;
-  Permit permit;  ///< Which keys its token may use.
-  Access access;  ///< See reading() and writing().
+  const Route* matched = nullptr;  ///< Set once path and parameters are known to be valid.
+  Permit permit;                   ///< Which keys its token may use.
+  Access access;                   ///< See reading() and writing().
 
   /// Null: absent.
   const std::string* text(std::string_view name) const { return query.find(name); }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kvserver/api/process_usage.hpp"
 #include "kvserver/kv/command.hpp"
 
 namespace kv {
@@ -261,6 +262,24 @@ void http_state(Page& page, const HttpCounters& http) {
   page.counter("kv_http_bytes_sent_total", "Bytes sent to clients.", http.bytes_sent);
 }
 
+void process_state(Page& page, const HttpCounters& http) {
+  const ProcessUsage used = process_usage();
+  const auto gauge = [&](std::string_view name, std::string_view help,
+                         std::optional<std::uint64_t> value) {
+    page.family(name, "gauge", help);
+    if (value) page.sample(*value);
+  };
+  page.family("process_cpu_seconds_total", "counter", "User and system time of all threads.");
+  page.sample(used.cpu_seconds);
+  gauge("process_resident_memory_bytes", "Memory in RAM.", used.resident_bytes);
+  gauge("process_virtual_memory_bytes", "Address space in use.", used.virtual_bytes);
+  gauge("process_open_fds", "Open file descriptors.", used.descriptors);
+  gauge("process_max_fds", "The limit on file descriptors.", used.descriptors_max);
+  gauge("process_threads", "Threads.", used.threads);
+  gauge("process_start_time_seconds", "When the process began, in Unix time.",
+        static_cast<std::uint64_t>(http.began));
+}
+
 }  // namespace
 
 std::string metrics_text(const Facts& facts, const HttpCounters& http) {
@@ -299,6 +318,7 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   member_health(page, facts);
   transport(page, facts.transport);
   http_state(page, http);
+  process_state(page, http);
   return page.take();
 }
 

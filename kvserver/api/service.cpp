@@ -51,6 +51,10 @@ class ServiceDialog final : public Dialog {
     return service_.serve(call);
   }
 
+  void answered(std::size_t place, unsigned status) override {
+    service_.record(call_at(place), status);
+  }
+
   void end_run() override { calls_.resize(std::min<std::size_t>(calls_.size(), 1)); }
 
   std::optional<Problem> explain(const std::exception& error) const override {
@@ -82,6 +86,7 @@ class ServiceDialog final : public Dialog {
 
 Answer Service::serve(Call& call) {
   const Route& route = call.find_route();
+  call.matched = &route;
   check_page(call.request, route.right, host_names_);
   call.permit = authorize(route.right, call.request.headers.authorization.value_or(""));
   // Every node may give a stale answer, so there is no better one to redirect to.

@@ -8,6 +8,7 @@
 
 #include "kvserver/api/call.hpp"
 #include "kvserver/api/events.hpp"
+#include "kvserver/api/request_log.hpp"
 #include "kvserver/api/tokens.hpp"
 #include "kvserver/cache/cache.hpp"
 #include "kvserver/http/http_counters.hpp"
@@ -18,16 +19,21 @@ namespace kv {
 /// Runs on the cache's executor only.
 class Service final : public Responder {
  public:
-  /// The cache and the counters, which `/metrics` shows, outlive it.
-  Service(Cache& cache, RouteLimits limits, const HttpCounters& counters)
+  /// The cache, the counters, which `/metrics` shows, and the log, if there is one, outlive it.
+  Service(Cache& cache, RouteLimits limits, const HttpCounters& counters, RequestLog* log = nullptr)
       : cache_(cache),
         limits_(std::move(limits)),
         counters_(counters),
+        log_(log),
         host_names_(limits_.host_names) {}
 
   /// Call and service outlive it. What goes wrong is thrown as a Problem or a Refusal, here or
   /// while it is awaited.
   Answer serve(Call& call);
+  /// Logs the call, which has got a reply with this status.
+  void record(const Call& call, unsigned status) const {
+    if (log_ != nullptr) log_->record(call, status, tokens_.get());
+  }
   const RouteLimits& limits() const { return limits_; }
 
   /// Null: clients need none. Watches that the new ones do not allow end.
@@ -60,6 +66,7 @@ class Service final : public Responder {
   Cache& cache_;
   const RouteLimits limits_;
   const HttpCounters& counters_;
+  RequestLog* const log_;
   std::vector<std::string> host_names_;
   EventWriter events_;
   std::shared_ptr<const Tokens> tokens_;

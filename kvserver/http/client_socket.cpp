@@ -222,6 +222,12 @@ void ClientSocket::shut_down() {
   });
 }
 
+std::string ClientSocket::peer() const {
+  error_code error;
+  const tcp::endpoint remote = socket_.remote_endpoint(error);
+  return error ? "a client that has left" : remote.address().to_string();
+}
+
 void ClientSocket::lose(const error_code& error) {
   setup_.log(raft::LogLevel::debug,
              "a client has gone, perhaps before its last reply: " + error.message());

@@ -34,6 +34,8 @@ class ClientSocket {
 
   /// Begins the handshake of TLS, if the server has that.
   void start(std::weak_ptr<Owner> owner);
+  /// The client's IP address.
+  std::string peer() const;
   bool is_greeting() const { return state_ == State::greeting; }
   bool is_encrypted() const { return tls_ != nullptr; }
   /// The client has spoken plain text in place of a handshake, and can be answered in it.

@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <ctime>
 #include <map>
 #include <string_view>
 
@@ -39,6 +40,7 @@ struct HttpCounters {
   Total bytes_received = 0;
   Total bytes_sent = 0;
   CertificateExpiry certificate;
+  std::time_t began = std::time(nullptr);  ///< The counting began with the process.
 
   void count(RouteClass route, unsigned status) {
     ++replies[static_cast<std::size_t>(route)][status];

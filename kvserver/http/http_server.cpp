@@ -90,7 +90,6 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   void set_tls(const HttpTls& tls) {
-    setup_->counters.certificate = first_expiry(tls);
     for (const auto& loop : loops_) loop->set_tls(tls);
   }
 

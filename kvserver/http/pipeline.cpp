@@ -35,11 +35,12 @@ auto sleep_in(asio::any_completion_handler<void()>& sleeper) {
 }  // namespace
 
 Pipeline::Pipeline(const HttpShared& shared, std::shared_ptr<const Run> run,
-                   std::weak_ptr<Receiver> receiver)
+                   std::weak_ptr<Receiver> receiver, std::string address)
     : setup_(shared.setup),
       mailbox_(shared.from_service),
       run_(std::move(run)),
-      receiver_(std::move(receiver)) {}
+      receiver_(std::move(receiver)),
+      address_(std::move(address)) {}
 
 void Pipeline::start() {
   dialog_ = setup_->service.connect(*this);
@@ -163,6 +164,7 @@ void Pipeline::answer(std::size_t place, Response response) {
     const Problem unread{ProblemCode::overloaded, "too many replies are not read", effect};
     response = to_response(unread, Style::json);
   }
+  dialog_->answered(place, response.status);
   finish(place, std::move(response), receipt);
 }
 

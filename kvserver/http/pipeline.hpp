@@ -33,7 +33,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   };
 
   Pipeline(const HttpShared& shared, std::shared_ptr<const Run> run,
-           std::weak_ptr<Receiver> receiver);
+           std::weak_ptr<Receiver> receiver, std::string address);
 
   void start();
   /// The run has new requests.
@@ -49,6 +49,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
 
   bool on_leaving(std::function<void()> leave) override;
   void let_next_write_begin() override;
+  std::string_view address() const override { return address_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -73,6 +74,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   const std::shared_ptr<Mailbox> mailbox_;
   const std::shared_ptr<const Run> run_;
   const std::weak_ptr<Receiver> receiver_;
+  const std::string address_;
   std::unique_ptr<Dialog> dialog_;
   boost::asio::any_completion_handler<void()> sleeper_;  // work(), while no request may begin.
   bool is_closed_ = false;

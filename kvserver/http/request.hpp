@@ -59,6 +59,8 @@ class Client {
   /// The present write has its place in the order of writes, so the client's next one may begin
   /// once the handler suspends.
   virtual void let_next_write_begin() {}
+  /// Its IP address, for the log.
+  virtual std::string_view address() const { return "an unknown address"; }
 };
 
 }  // namespace kv

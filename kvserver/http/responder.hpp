@@ -37,6 +37,8 @@ class Dialog {
   /// What an exception of serve() other than a Problem means. Absent: it is unexpected.
   virtual std::optional<Problem> explain(const std::exception& error) const = 0;
   virtual Receipt receipt(std::size_t place) const = 0;
+  /// The request has got a reply with this status, whether or not its client is still there.
+  virtual void answered(std::size_t place, unsigned status) = 0;
   /// All requests of the run are answered.
   virtual void end_run() = 0;
 };

@@ -35,7 +35,7 @@ class Session final : public HttpSession,
         since_(shared_->now) {}
 
   void start() {
-    pipeline_ = std::make_shared<Pipeline>(*shared_, run_, weak_from_this());
+    pipeline_ = std::make_shared<Pipeline>(*shared_, run_, weak_from_this(), socket_.peer());
     tell(&Pipeline::start);
     socket_.start(weak_from_this());
     advance();

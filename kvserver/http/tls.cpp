@@ -8,6 +8,9 @@
 #include <filesystem>
 #include <fstream>
 #include <new>
+#include <optional>
+#include <sstream>
+#include <string_view>
 
 namespace kv {
 namespace {
@@ -16,38 +19,83 @@ using boost::asio::ssl::context;
 
 constexpr std::size_t pem_bytes_max = std::size_t{1} << 20;
 
-// OpenSSL names the step that has failed. This names the cause, where the file shows it.
-std::string cause_in(const std::string& file, boost::system::error_code error) {
+// Absent: it cannot be read, or only once, as a pipe.
+std::optional<std::string> text_of(const std::string& file) {
   std::error_code ignored;
-  if (!std::filesystem::is_regular_file(file, ignored)) return error.message();
+  if (!std::filesystem::is_regular_file(file, ignored)) return std::nullopt;
   std::ifstream stream(file, std::ios::binary);
-  if (!stream) return error.message();
-  const std::string text(std::istreambuf_iterator<char>(stream), {});
-  if (text.find("-----BEGIN ") == text.npos) {
+  if (!stream) return std::nullopt;
+  return std::string(std::istreambuf_iterator<char>(stream), {});
+}
+
+// OpenSSL names the step that has failed. This names the cause, where the file shows it.
+std::string cause_in(const std::string& file, bool is_key, boost::system::error_code error) {
+  const std::optional<std::string> text = text_of(file);
+  if (!text) return error.message();
+  const auto has = [&](const char* part) { return text->find(part) != std::string::npos; };
+  if (!has("-----BEGIN ")) {
     return "it is no PEM text; convert DER with openssl, and save UTF-16 as UTF-8";
   }
-  if (text.find("ENCRYPTED") != text.npos) {
+  if (has("ENCRYPTED")) {
     return "the key in it has a password; remove that with: openssl pkey -in FILE -out NEW";
+  }
+  if (has_indented_pem(file)) return "its lines are indented; remove the blanks before them";
+  const bool has_key = has("PRIVATE KEY-----");
+  const bool has_certificate = has("CERTIFICATE-----");
+  if (is_key && !has_key) {
+    return has_certificate ? "it has a certificate, and no private key" : "it has no private key";
+  }
+  if (!is_key && !has_certificate) {
+    return has_key ? "it has a private key, and no certificate" : "it has no certificate";
   }
   return error.message();
 }
 
 // Lets `load` read the file, unless that is too large.
 template <class Load>
-raft::Result<void> load_pem(const char* what, const std::string& file, Load load) {
+raft::Result<void> load_pem(std::string_view what, const std::string& file, Load load) {
   std::error_code no_size;
   const bool is_too_large = std::filesystem::file_size(file, no_size) > pem_bytes_max && !no_size;
   boost::system::error_code error;
   if (!is_too_large && !load(error)) return {};
   std::string text = "cannot use the ";
   text.append(what).append(" '").append(file).append("': ");
-  text.append(is_too_large ? "it is larger than 1MiB" : cause_in(file, error));
+  text.append(is_too_large ? "it is larger than 1MiB" : cause_in(file, what == "key", error));
   return raft::Error{raft::Errc::invalid_argument, std::move(text)};
 }
 
 raft::Result<void> load_authority(context& tls, const std::string& file) {
   return load_pem("authority", file,
                   [&](auto& error) { return tls.load_verify_file(file, error); });
+}
+
+// `tls` has loaded the file `certificate`.
+raft::Result<void> load_key(context& tls, const std::string& certificate, const std::string& key) {
+  X509* const own = ::SSL_CTX_get0_certificate(tls.native_handle());
+  STACK_OF(X509)* later = nullptr;
+  ::SSL_CTX_get0_chain_certs(tls.native_handle(), &later);
+  // A context without a certificate takes any key.
+  context holder(context::tls_server);
+  holder.set_password_callback([](auto, auto) { return std::string(); });
+  const auto loaded = load_pem("key", key, [&](auto& error) {
+    return holder.use_private_key_file(key, context::pem, error);
+  });
+  if (!loaded) return loaded.error();
+  EVP_PKEY* const secret = ::SSL_CTX_get0_privatekey(holder.native_handle());
+  if (::X509_check_private_key(own, secret) == 1 &&
+      ::SSL_CTX_use_PrivateKey(tls.native_handle(), secret) == 1) {
+    return {};
+  }
+  std::string why =
+      ::EVP_PKEY_get_base_id(::X509_get0_pubkey(own)) == ::EVP_PKEY_get_base_id(secret)
+          ? "it does not belong to the certificate '" + certificate + "'"
+          : "the certificate has another type of key";
+  for (int i = 0; i < sk_X509_num(later); ++i) {
+    if (::X509_check_private_key(sk_X509_value(later, i), secret) != 1) continue;
+    why = "its certificate is not the first in '" + certificate + "'; put it before those of CAs";
+  }
+  ::ERR_clear_error();
+  return raft::Error{raft::Errc::invalid_argument, "cannot use the key '" + key + "': " + why};
 }
 
 // With a client in memory that accepts any certificate. A key may load and have no signature
@@ -98,15 +146,8 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
     return tls->use_certificate_chain_file(certificate, error);
   });
   if (!loaded) return loaded.error();
-  loaded = load_pem(
-      "key", key, [&](auto& error) { return tls->use_private_key_file(key, context::pem, error); });
+  loaded = load_key(*tls, certificate, key);
   if (!loaded) return loaded.error();
-  // Loading compares a key only with a certificate of the same type.
-  if (::SSL_CTX_check_private_key(tls->native_handle()) != 1) {
-    ::ERR_clear_error();
-    return raft::Error{raft::Errc::invalid_argument,
-                       "cannot use the key '" + key + "': the certificate has another type of key"};
-  }
   if (!authority.empty()) loaded = load_authority(*tls, authority);
   if (!loaded) return loaded.error();
   // Clients get the certificates of the first file only.
@@ -117,6 +158,16 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
                            "': use a key of a common type, such as P-256 or RSA 2048"};
   }
   return tls;
+}
+
+bool has_indented_pem(const std::string& file) {
+  std::istringstream lines(text_of(file).value_or(""));
+  for (std::string line; std::getline(lines, line);) {
+    const std::size_t begin = line.find("-----BEGIN ");
+    if (begin == 0 || begin == std::string::npos) continue;
+    if (begin == line.find_first_not_of(" \t")) return true;
+  }
+  return false;
 }
 
 // The files may hold certificates of other chains too, such as a CA that has been replaced.

@@ -131,10 +131,13 @@ std::string word(std::string_view text) {
 
 std::vector<std::string_view> list(std::string_view text) {
   std::vector<std::string_view> parts;
-  for (std::size_t comma = 0; comma != std::string_view::npos; text.remove_prefix(comma + 1)) {
-    comma = text.find(',');
-    parts.push_back(trim(text.substr(0, comma)));
-  }
+  text = trim(text);
+  do {
+    const std::size_t end = std::min(text.find_first_of(",\n"), text.size());
+    parts.push_back(trim(text.substr(0, end)));
+    text = trim(text.substr(end));
+    if (text.starts_with(',')) text = trim(text.substr(1));
+  } while (!text.empty());
   return parts;
 }
 

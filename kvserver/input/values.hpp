@@ -27,7 +27,7 @@ std::optional<bool> boolean(std::string_view text);
 /// In lower case, to be compared with the words that are known.
 std::string word(std::string_view text);
 
-/// The parts between commas, trimmed.
+/// The parts between commas or line ends, trimmed; one at least. The last may have a comma too.
 std::vector<std::string_view> list(std::string_view text);
 
 std::string_view trim(std::string_view text);

@@ -22,6 +22,7 @@
 #include "kvserver/http/client.hpp"
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/system.hpp"
+#include "kvserver/process/usage.hpp"
 
 namespace kv {
 namespace {
@@ -279,21 +280,27 @@ class Bench {
 };
 
 po::options_description describe(Load& load) {
-  po::options_description flags("kvserver bench HOST:PORT[,HOST:PORT...]", 100, 60);
-  flags.add_options()("servers", po::value(&load.servers)->required(), "--http addresses of nodes")(
-      "rate", po::value(&load.rate)->default_value(1000, "1000"),
-      "requests per second, open-loop; 0: closed-loop, for the highest throughput")(
-      "seconds", po::value(&load.seconds)->default_value(10), "duration of the run")(
-      "connections", po::value(&load.connections)->default_value(64), "connections in total")(
-      "reads", po::value(&load.reads)->default_value(0),
-      "percentage of reads; the rest are writes")(
-      "value-bytes", po::value(&load.value_bytes)->default_value(128), "size of each value")(
-      "mixed-sizes", po::bool_switch(&load.mixes_sizes), "use random sizes up to --value-bytes")(
-      "keys", po::value(&load.keys)->default_value(100'000), "number of distinct keys")(
-      "token-file", po::value(&load.token_file), "file with a token that may write")(
-      "tls", po::bool_switch(&load.uses_tls), "connect with TLS")(
-      "tls-ca", po::value(&load.authority), "PEM file with the CA of the nodes' certificates")(
-      "help,h", "print this help, and exit");
+  po::options_description flags;
+  auto add = flags.add_options();
+  const auto number = [](auto* to, auto fallback) {
+    return po::value(to)->value_name("N")->default_value(fallback);
+  };
+  add("servers", po::value(&load.servers)->value_name("HOST:PORT,...")->required(),
+      "--http addresses of nodes");
+  add("rate", number(&load.rate, 1000.0),
+      "requests per second, open-loop; 0: closed-loop, for the highest throughput");
+  add("seconds", number(&load.seconds, 10U), "duration of the run");
+  add("connections", number(&load.connections, 64U), "connections in total");
+  add("reads", number(&load.reads, 0U), "percentage of reads; the rest are writes");
+  add("value-bytes", number(&load.value_bytes, 128U), "size of each value");
+  add("mixed-sizes", po::bool_switch(&load.mixes_sizes), "use random sizes up to --value-bytes");
+  add("keys", number(&load.keys, 100'000U), "number of distinct keys");
+  add("token-file", po::value(&load.token_file)->value_name("FILE"),
+      "file with a token that may write");
+  add("tls", po::bool_switch(&load.uses_tls), "connect with TLS");
+  add("tls-ca", po::value(&load.authority)->value_name("FILE"),
+      "PEM file with the CA of the nodes' certificates");
+  add("help,h", "print this help, and exit");
   return flags;
 }
 
@@ -313,7 +320,7 @@ int run_bench(const std::vector<std::string>& arguments) {
     position.add("servers", 1);
     po::store(po::command_line_parser(arguments).options(flags).positional(position).run(), given);
     if (given.count("help") != 0) {
-      std::cout << flags;
+      std::cout << "kvserver bench [FLAGS] HOST:PORT[,HOST:PORT...]\n\n" << flag_lines(flags);
       return exit_code::success;
     }
     po::notify(given);

@@ -13,6 +13,7 @@ namespace {
 constexpr auto look_interval = std::chrono::seconds(1);
 constexpr unsigned leaderless_interval = 5;  // Looks.
 constexpr unsigned recovery_looks = 5;
+constexpr unsigned request_period_looks = 10;
 
 }  // namespace
 
@@ -39,17 +40,23 @@ SpaceWatch::News SpaceWatch::look(bool is_full) {
   return is_full ? News::short_of_space : News::recovered;
 }
 
-Caretaker::Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log)
+Caretaker::Caretaker(const Cache& cache, const HttpCounters& http, RequestLog& requests,
+                     const raft::LogWriter& log)
     : cache_(cache),
       backend_(cache.backend()),
       http_(http),
+      requests_(requests),
       log_(log),
       timer_(backend_.executor()),
       limit_seen_(cache.limits().data_bytes_max),
       limit_told_(limit_seen_) {}
 
 void Caretaker::start() { wait(); }
-void Caretaker::stop() { timer_.cancel(); }
+
+void Caretaker::stop() {
+  timer_.cancel();
+  requests_.end_period();
+}
 
 void Caretaker::wait() {
   timer_.expires_after(look_interval);
@@ -68,6 +75,7 @@ void Caretaker::look() {
   tell_full(state);
   if (status.leader && state.applied != Index{}) tell_limit(state);
   tell_certificate();
+  if (++looks_ % request_period_looks == 0) requests_.end_period();
   wait();
 }
 
@@ -139,8 +147,7 @@ void Caretaker::tell_certificate() {
   certificate_told_ = now;
   const std::string when =
       now < end ? "ends in " + std::to_string((end - now) / day) + " days" : "has expired";
-  log_.warning(http_.certificate.name + " " + when +
-               "; put a new one in its place and send SIGHUP");
+  log_.warning(http_.certificate.name + " " + when + "; put a new one in its place");
 }
 
 }  // namespace kv

@@ -9,6 +9,7 @@
 
 #include <libraft/log_writer.hpp>
 #include <libraft/node.hpp>
+#include "kvserver/api/request_log.hpp"
 #include "kvserver/cache/cache.hpp"
 #include "kvserver/http/http_counters.hpp"
 
@@ -33,7 +34,8 @@ class SpaceWatch {
 class Caretaker {
  public:
   /// All outlive it.
-  Caretaker(const Cache& cache, const HttpCounters& http, const raft::LogWriter& log);
+  Caretaker(const Cache& cache, const HttpCounters& http, RequestLog& requests,
+            const raft::LogWriter& log);
 
   void start();
   void stop();
@@ -52,13 +54,15 @@ class Caretaker {
   const Cache& cache_;
   Backend& backend_;
   const HttpCounters& http_;
+  RequestLog& requests_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
   std::vector<raft::NodeId> silent_;
   SpaceWatch space_;
   SpaceWatch fullness_;
-  std::uint64_t limit_seen_;            // At the last look,
-  std::uint64_t limit_told_;            // and in the last line about it.
+  std::uint64_t limit_seen_;  // At the last look,
+  std::uint64_t limit_told_;  // and in the last line about it.
+  std::uint64_t looks_ = 0;
   unsigned leaderless_ = 0;             // Looks in a row without a leader.
   std::uint64_t certificate_told_ = 0;  // For the last time, in seconds since 1970.
 };

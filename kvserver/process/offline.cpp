@@ -41,9 +41,9 @@ int exit_code_of(raft::Errc code) {
 
 namespace {
 
-constexpr const char* usage = R"(kvserver inspect --data=DIR
+constexpr const char* usage = R"(kvserver inspect DIR, or kvserver inspect --data=DIR
   Prints what the directory of a stopped node holds, verifies it, and changes nothing.
-kvserver inspect --data=FILE
+kvserver inspect FILE
   Verifies a backup from GET /v1/snapshot.
 kvserver recover --data=DIR --keep=ID [--yes]
   Makes the stopped node ID the only member of a new cluster, after the majority was lost.
@@ -143,10 +143,13 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   po::options_description flags;
   flags.add_options()("data", po::value(&data)->required());
   if (recovers) flags.add_options()("keep", po::value(&keep.value)->required())("yes", "");
+  po::positional_options_description position;
+  if (!recovers) position.add("data", 1);
   po::variables_map given;
   try {
     const std::vector<std::string> words(arguments.begin() + 1, arguments.end());
-    po::store(po::command_line_parser(words).options(flags).positional({}).run(), given);
+    po::store(po::command_line_parser(words).options(flags).positional(position).run(), given);
+    if (!recovers && given.count("data") == 0) throw po::error("name a data directory or a backup");
     po::notify(given);
   } catch (const po::error& error) {
     return fail(exit_code::usage, command + ": " + error.what());

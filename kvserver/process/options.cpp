@@ -1,34 +1,25 @@
 #include "kvserver/process/options.hpp"
 
 #include <algorithm>
-#include <boost/algorithm/string/case_conv.hpp>
-#include <boost/algorithm/string/classification.hpp>
-#include <boost/algorithm/string/trim.hpp>
 #include <boost/program_options.hpp>
 #include <filesystem>
-#include <map>
-#include <set>
-#include <sstream>
+#include <span>
 
 #include <libraft/settings.hpp>
 #include "kvserver/api/call.hpp"
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
-#include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/history.hpp"
 #include "kvserver/process/exit_code.hpp"
+#include "kvserver/process/settings.hpp"
+#include "kvserver/process/usage.hpp"
 
 namespace kv {
 namespace {
 
 namespace po = boost::program_options;
-
-// Wrong usage. Thrown and caught in this file only, as Program_options does with its own.
-struct Usage {
-  std::string text;
-};
 
 // A reader puts the text of a flag into the options. It returns what is expected instead if the
 // text is wrong, else nothing.
@@ -184,7 +175,7 @@ std::string read_members(const std::string& text, Options& to) {
 
 std::string read_host_names(const std::string& text, Options& to) {
   for (const std::string_view name : input::list(text)) {
-    if (name.find_first_of(":/* \"'") != name.npos) return "names are meant, without ports: A,B,C";
+    if (name.find_first_of(":/*= \"'") != name.npos) return "names are meant, without ports: A,B,C";
     to.host_names.emplace_back(name);
   }
   return {};
@@ -217,245 +208,141 @@ std::string read_log_format(const std::string& text, Options& to) {
 
 struct Flag {
   const char* name;
-  const char* fallback;  ///< Its value when nothing gives one. "false": the flag alone means true.
+  const char* fallback;  ///< Its value when nothing gives one.
+  const char* value;     ///< The name of its value in the help. Empty: the flag alone means true.
   Reader read;           ///< Not called for an empty text if that is the fallback. Null: no option.
   const char* help;
 };
 
+constexpr Flag identity_flags[] = {
+    {"node", "", "ID", read_node, "this node's id, a number from 1; required"},
+    {"data", "", "DIR", read_path<&Options::data>, "data directory (default: data/node-ID)"},
+    {"http", "127.0.0.1:6000", "HOST:PORT", read_address<&Options::http>, "address for clients"},
+    {"raft", "127.0.0.1:7000", "HOST:PORT", read_address<&Options::raft>,
+     "address for other nodes"},
+    {"advertise-http", "", "HOST:PORT", read_advertised<&Options::advertise_http>,
+     "address that clients are told to use (default: --http)"},
+    {"advertise-raft", "", "HOST:PORT", read_advertised<&Options::advertise_raft>,
+     "address that other nodes dial (default: --raft)"},
+};
+
+constexpr Flag start_flags[] = {
+    {"members", "", "ID=HOST:PORT,...", read_members,
+     "create a cluster of these nodes, by their --raft addresses; give all nodes "
+     "the same"},
+    {"bootstrap", "false", "", read_switch<&Options::bootstrap>,
+     "create a cluster of this node alone; give it to the first node only"},
+    {"restore", "", "FILE", read_path<&Options::restore>,
+     "with --members or --bootstrap: start from this backup, a file from GET /v1/snapshot"},
+    {"join", "", "HOST:PORT,...", read_join,
+     "join a cluster through the --http addresses of its nodes, or 'wait' to be added"},
+    {"join-timeout", "30s", "TIME", read_duration<&Options::join_timeout, 100, 86'400'000>,
+     "how long joining may take"},
+    {"dev", "false", "", read_switch<&Options::dev>, "run a single node with temporary data"},
+};
+
+constexpr Flag security_flags[] = {
+    {"tls-cert", "", "FILE", read_tls_file<&raft::TlsFiles::certificate>,
+     "PEM file with this node's certificate; clients must then use HTTPS"},
+    {"tls-key", "", "FILE", read_tls_file<&raft::TlsFiles::key>, "PEM file with its private key"},
+    {"tls-ca", "", "FILE", read_tls_file<&raft::TlsFiles::authority>,
+     "PEM file with the cluster's CA; turns on mutual TLS between nodes"},
+    {"http-cert", "", "FILE", read_path<&Options::http_certificate>,
+     "PEM file with a separate certificate for clients; --tls-cert is then for nodes only"},
+    {"http-key", "", "FILE", read_path<&Options::http_key>, "PEM file with its private key"},
+    {"join-ca", "", "FILE", read_path<&Options::join_authority>,
+     "PEM file with the CA of the other nodes' --http-cert (default: the system's CAs)"},
+    {"insecure", "false", "", read_switch<&Options::insecure>,
+     "allow a --raft address other than loopback without TLS"},
+    {"token-file", "", "FILE", read_path<&Options::token_file>,
+     "file with the tokens of clients, lines ROLE TOKEN; ROLE is read, write or admin"},
+    {"join-token-file", "", "FILE", read_path<&Options::join_token_file>,
+     "file with an admin token of the cluster to join"},
+    {"allow-host", "", "NAME,...", read_host_names,
+     "further host names that clients may use, such as a load balancer's"},
+};
+
 // An entry travels in one frame of the Raft port, which has at most 8 MiB. A run of entries that
 // are applied at once must find room in the history.
-constexpr Flag flags[] = {
-    {"http", "127.0.0.1:6000", read_address<&Options::http>, "address for clients, HOST:PORT"},
-    {"raft", "127.0.0.1:7000", read_address<&Options::raft>, "address for other nodes, HOST:PORT"},
-    {"node", "", read_node, "this node's id, a number from 1; required"},
-    {"data", "", read_path<&Options::data>, "data directory; default: data/node-ID"},
-    {"members", "", read_members,
-     "create a cluster of these nodes, ID=HOST:PORT,... with their Raft addresses; give all nodes "
-     "the same"},
-    {"bootstrap", "false", read_switch<&Options::bootstrap>,
-     "create a cluster of this node alone; give it to the first node only"},
-    {"restore", "", read_path<&Options::restore>,
-     "with --members or --bootstrap: start from this backup, a file from GET /v1/snapshot"},
-    {"join", "", read_join,
-     "join a cluster through the HTTP addresses A,B,C of its nodes, or 'wait' to be added"},
-    {"join-timeout", "30s", read_duration<&Options::join_timeout, 100, 86'400'000>,
-     "how long joining may take"},
-    {"join-token-file", "", read_path<&Options::join_token_file>,
-     "file with an admin token of the cluster to join"},
-    {"store", "", read_store,
-     "memory or rocksdb: where the keys are kept; default: the data directory's store, or "
-     "memory for a new one"},
-    {"dev", "false", read_switch<&Options::dev>, "run a single node with temporary data"},
-    {"token-file", "", read_path<&Options::token_file>,
-     "file with the tokens of clients, lines ROLE TOKEN; ROLE is read, write or admin"},
-    {"tls-cert", "", read_tls_file<&raft::TlsFiles::certificate>,
-     "PEM file with this node's certificate; clients must then use HTTPS"},
-    {"tls-key", "", read_tls_file<&raft::TlsFiles::key>, "PEM file with its private key"},
-    {"tls-ca", "", read_tls_file<&raft::TlsFiles::authority>,
-     "PEM file with the cluster's CA; turns on mutual TLS between nodes"},
-    {"insecure", "false", read_switch<&Options::insecure>,
-     "allow a --raft address other than loopback without TLS"},
-    {"advertise-http", "", read_advertised<&Options::advertise_http>,
-     "address that clients are told to use; default: --http"},
-    {"allow-host", "", read_host_names,
-     "further host names A,B,C that clients may use, such as a load balancer's"},
-    {"advertise-raft", "", read_advertised<&Options::advertise_raft>,
-     "address that other nodes dial; default: --raft"},
-    {"idle-timeout", "75s", read_duration<&Options::idle_timeout, 100, 86'400'000>,
-     "how long an idle client connection stays open"},
-    {"io-threads", "", read_io_threads,
-     "threads for the clients' sockets, TLS and HTTP; default: two fewer than the usable cores, "
-     "at most 4"},
-    {"max-value", "1MiB", read_size<&Options::value_bytes_max, 1, std::size_t{4} << 20>,
-     "largest value"},
-    {"max-data", "", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,
-     "limit on the data, above which keys with a ttl are evicted; 0: no limit; default: a third "
-     "of the memory beyond 128MiB, or no limit with --store=rocksdb"},
-    {"default-ttl", "0", read_default_ttl,
+constexpr Flag limit_flags[] = {
+    {"store", "", "KIND", read_store,
+     "memory or rocksdb: where the keys are kept (default: the data directory's store, or "
+     "memory for a new one)"},
+    {"max-data", "", "SIZE", read_size<&Options::data_bytes_max, 0, std::size_t{1} << 50>,
+     "limit on the data, above which keys with a ttl are evicted; 0: no limit (default: a third "
+     "of the memory beyond 128MiB, or no limit with --store=rocksdb)"},
+    {"default-ttl", "0", "TIME", read_default_ttl,
      "time to live for writes that name none, which makes them evictable; 0: no expiry"},
-    {"snapshot-log-bytes", "64MiB",
+    {"max-value", "1MiB", "SIZE", read_size<&Options::value_bytes_max, 1, std::size_t{4} << 20>,
+     "largest value"},
+    {"idle-timeout", "75s", "TIME", read_duration<&Options::idle_timeout, 100, 86'400'000>,
+     "how long an idle client connection stays open"},
+    {"io-threads", "", "N", read_io_threads,
+     "threads for the clients' sockets, TLS and HTTP (default: two fewer than the usable cores, "
+     "at most 4)"},
+    {"snapshot-log-bytes", "64MiB", "SIZE",
      read_size<&Options::snapshot_log_bytes, std::size_t{4} << 10, std::size_t{1} << 40>,
      "amount of log that triggers a snapshot"},
-    {"log-cache-bytes", "32MiB",
+    {"log-cache-bytes", "32MiB", "SIZE",
      read_size<&Options::log_cache_bytes, std::size_t{64} << 10, std::size_t{1} << 36>,
      "newest part of the log kept in memory for followers that lag"},
-    {"watch-history", "16MiB",
+    {"watch-history", "16MiB", "SIZE",
      read_size<&Options::watch_history_bytes, ChangeHistory::bytes_max_usual, std::size_t{1} << 36>,
      "newest changes kept in memory for watchers"},
-    {"election-timeout", "500ms", read_duration<&Options::election_timeout, 50, 60'000>,
+};
+
+constexpr Flag replication_flags[] = {
+    {"election-timeout", "500ms", "TIME", read_duration<&Options::election_timeout, 50, 60'000>,
      "a follower campaigns after one to two times this without a leader"},
-    {"heartbeat", "50ms", read_duration<&Options::heartbeat, 10, 60'000>,
+    {"heartbeat", "50ms", "TIME", read_duration<&Options::heartbeat, 10, 60'000>,
      "interval of the leader's heartbeats"},
-    {"send-to-all", "false", read_switch<&Options::send_to_all>,
-     "turn off thrifty replication: send entries to all followers at once"},
-    {"priority", "1", read_priority,
-     "leadership moves to the healthy voter with the highest; 0: lead only if no other node can"},
-    {"compare-every", "1h", read_compare_every,
-     "how often all nodes verify and compare their data; 0: only on POST /v1/cluster/compare"},
-    {"hold-version", "", read_hold_version,
+    {"hold-version", "", "N", read_hold_version,
      "keep the cluster at this version or below during an upgrade, to allow a downgrade"},
-    {"log-level", "info", read_log_levels,
+    {"priority", "1", "N", read_priority,
+     "leadership moves to the healthy voter with the highest; 0: lead only if no other node can"},
+    {"compare-every", "1h", "TIME", read_compare_every,
+     "how often all nodes verify and compare their data; 0: only on POST /v1/cluster/compare"},
+    {"send-to-all", "false", "", read_switch<&Options::send_to_all>,
+     "turn off thrifty replication: send entries to all followers at once"},
+};
+
+constexpr Flag information_flags[] = {
+    {"log-level", "info", "LEVEL", read_log_levels,
      "debug, info, warning or error; by component: raft=debug,http=warning,info"},
-    {"log-format", "text", read_log_format, "text or json"},
-    {"config", "", nullptr, "file with lines NAME = VALUE; flags and KVSERVER_NAME override it"},
-    {"print-config", "false", check_switch, "print every setting with its source, and exit"},
-    {"check-config", "false", check_switch,
+    {"log-format", "text", "FORMAT", read_log_format, "text or json"},
+    {"config", "", "FILE", nullptr,
+     "file with lines NAME = VALUE; flags and KVSERVER_NAME override it"},
+    {"print-config", "false", "", check_switch, "print every setting with its source, and exit"},
+    {"check-config", "false", "", check_switch,
      "check the settings and the files that they name, and exit"},
-    {"version", "false", nullptr, "print the version, and exit"},
-    {"help,h", "false", nullptr, "print this help, and exit"},
+    {"version", "false", "", nullptr, "print the version, and exit"},
+    {"help,h", "false", "", nullptr, "print this help, and exit"},
 };
 
-po::options_description describe() {
-  po::options_description all("Flags (--name=VALUE or --name VALUE)", 100, 60);
-  for (const Flag& flag : flags) {
-    auto* const value = po::value<std::string>()->default_value(flag.fallback);
-    const bool is_switch = std::string_view(flag.fallback) == "false";
-    all.add_options()(flag.name, is_switch ? value->implicit_value("true") : value, flag.help);
+struct Topic {
+  const char* title;
+  std::span<const Flag> flags;
+};
+
+constexpr Topic topics[] = {
+    {"Identity and addresses", identity_flags},
+    {"First start", start_flags},
+    {"Security", security_flags},
+    {"Storage and limits", limit_flags},
+    {"Replication", replication_flags},
+    {"Logging and information", information_flags},
+};
+
+po::options_description describe(const Topic& topic) {
+  po::options_description described;
+  for (const Flag& flag : topic.flags) {
+    auto* const value = po::value<std::string>()->value_name(flag.value);
+    value->default_value(flag.fallback);
+    if (*flag.value == '\0') value->implicit_value("true");
+    described.add_options()(flag.name, value, flag.help);
   }
-  return all;
+  return described;
 }
-
-// All settings, each from the first source that has it.
-class Settings {
- public:
-  void add_command_line(const std::vector<std::string>& arguments) {
-    using namespace po::command_line_style;
-    const int style = allow_long | long_allow_adjacent | long_allow_next | allow_long_disguise |
-                      allow_short | allow_dash_for_short | short_allow_next;
-    add(po::command_line_parser(normalize(arguments)).options(flags_).style(style).run(),
-        command_line);
-  }
-
-  // Orchestrators set variables named after services, so one that names no setting is no error.
-  void add_environment(std::vector<std::string>& warnings) {
-    const auto setting_of = [&](const std::string& variable) {
-      constexpr std::string_view prefix = "KVSERVER_";
-      if (!variable.starts_with(prefix)) return std::string();
-      std::string name = boost::to_lower_copy(variable.substr(prefix.size()));
-      std::replace(name.begin(), name.end(), '_', '-');
-      if (flags_.find_nothrow(name, false) != nullptr) return name;
-      warnings.push_back("the variable " + printable(variable) + " names no setting; ignored");
-      return std::string();
-    };
-    po::parsed_options parsed = po::parse_environment(flags_, setting_of);
-    for (po::option& option : parsed.options) {
-      for (std::string& value : option.value) value = clean(option.string_key, value, value);
-    }
-    add(parsed, "environment");
-  }
-
-  void add_file(const std::string& path) {
-    const auto lines = input::read_lines(path);
-    if (!lines)
-      throw Usage{"cannot read the configuration file " + path + ": " + lines.error().detail};
-    po::parsed_options parsed(&flags_);
-    std::set<std::string> seen;
-    for (std::size_t at = 0; at < lines->size(); ++at) {
-      const std::string_view line = input::trim((*lines)[at]);
-      if (line.empty() || line.front() == '#' || line.front() == ';') continue;
-      const std::string place = path + ":" + std::to_string(at + 1) + ": ";
-      const std::size_t equals = line.find('=');
-      if (equals == line.npos) throw Usage{place + "a line is NAME = VALUE"};
-      std::string name = input::word(line.substr(0, equals));
-      std::replace(name.begin(), name.end(), '_', '-');
-      if (flags_.find_nothrow(name, false) == nullptr || name.starts_with('-')) {
-        throw Usage{place + "there is no setting '" + printable(name) + "'"};
-      }
-      if (!seen.insert(name).second) throw Usage{place + name + " is set twice"};
-      if (!is_given(name)) places_[name] = place;
-      const std::string_view rest = input::trim(line.substr(equals + 1));
-      const std::string_view literal = input::trim(rest.substr(0, rest.find('#')));
-      parsed.options.emplace_back(name, std::vector{clean(name, before_comment(rest), literal)});
-    }
-    add(parsed, path);
-  }
-
-  const std::string& text(const std::string& name) const { return values_[name].as<std::string>(); }
-  bool is_on(const std::string& name) const { return input::boolean(text(name)).value_or(false); }
-  bool is_given(const std::string& name) const { return origins_.contains(name); }
-  bool is_typed(const std::string& name) const {
-    const auto origin = origins_.find(name);
-    return origin != origins_.end() && origin->second == command_line;
-  }
-
-  [[noreturn]] void reject(const std::string& name, const std::string& expected) const {
-    const auto place = places_.find(name);
-    throw Usage{(place != places_.end() ? place->second : "") + "--" + name + "=" +
-                printable(text(name)) + ": " + expected};
-  }
-
-  std::string print() const {
-    std::string lines;
-    for (const auto& flag : flags_.options()) {
-      const std::string& name = flag->long_name();
-      const auto origin = origins_.find(name);
-      // The lines serve as a configuration file, which must not end its node by printing.
-      std::string value = name == "print-config" ? "false" : text(name);
-      if (value.find_first_of("#;") != value.npos) value = '"' + value + '"';
-      lines += name + " = " + value + "  # " +
-               (origin == origins_.end() ? "default" : origin->second) + "\n";
-    }
-    return lines;
-  }
-
-  const po::options_description& flags() const { return flags_; }
-
- private:
-  // Program_options takes neither "--bootstrap true" nor "--data=": they become "--bootstrap=true"
-  // and "--data" with an empty word behind it.
-  std::vector<std::string> normalize(std::vector<std::string> words) const {
-    for (std::size_t at = 0; at < words.size(); ++at) {
-      std::string& word = words[at];
-      const std::string name = boost::trim_left_copy_if(word, boost::is_any_of("-"));
-      const bool is_flag = !name.empty() && name.size() < word.size();
-      const auto* flag = is_flag ? flags_.find_nothrow(name, false) : nullptr;
-      const std::string next = at + 1 < words.size() ? words[at + 1] : "";
-      const bool is_switch = flag != nullptr && flag->semantic()->min_tokens() == 0;
-      if (is_switch && input::boolean(next).has_value()) {
-        word += "=" + next;
-        words.erase(words.begin() + static_cast<std::ptrdiff_t>(at) + 1);
-      } else if (is_flag && word.find('=') == word.size() - 1) {
-        word.pop_back();
-        words.emplace(words.begin() + static_cast<std::ptrdiff_t>(++at));
-      }
-    }
-    return words;
-  }
-
-  // A data directory that has come to be with quotes or a comment in its name stays in use.
-  static std::string clean(const std::string& name, std::string_view value,
-                           std::string_view literal) {
-    return std::string(name == "data" && exists(literal) ? literal : input::unquote(value));
-  }
-
-  // A comment begins with "#", or with ";" after a blank, outside of quotes.
-  static std::string_view before_comment(std::string_view value) {
-    const bool is_quoted = value.starts_with('"') || value.starts_with('\'');
-    const std::size_t closed = is_quoted ? value.find(value.front(), 1) : 0;
-    const std::size_t from = closed == value.npos ? 0 : closed;
-    if (value.starts_with(';')) return {};
-    return value.substr(
-        0, std::min({value.find('#', from), value.find(" ;", from), value.find("\t;", from)}));
-  }
-
-  void add(const po::parsed_options& parsed, const std::string& origin) {
-    for (const auto& option : parsed.options) {
-      if (option.string_key.empty() || option.position_key != -1) {
-        const std::string word = option.value.empty() ? "" : option.value.front();
-        throw Usage{"stray word '" + printable(word) + "'; flags begin with --"};
-      }
-      origins_.emplace(option.string_key, origin);
-    }
-    po::store(parsed, values_);
-  }
-
-  static constexpr const char* command_line = "command line";
-
-  const po::options_description flags_ = describe();
-  po::variables_map values_;
-  std::map<std::string, std::string> origins_;
-  std::map<std::string, std::string> places_;  // "FILE:LINE: " of those that a file has given.
-};
 
 // Without TLS a client that can reach the Raft port can take over the cluster.
 void check_raft_address(const Settings& settings, const Options& options) {
@@ -495,6 +382,23 @@ void take_place_in_list(const Settings& settings, Options& options) {
   });
 }
 
+void check_tls(const Options& options) {
+  if (options.tls && (options.tls->certificate.empty() || options.tls->key.empty())) {
+    throw Usage{"TLS needs both --tls-cert and --tls-key"};
+  }
+  if (options.http_certificate.empty() != options.http_key.empty()) {
+    throw Usage{"a certificate for clients needs both --http-cert and --http-key"};
+  }
+  if (!options.http_certificate.empty() && (!options.tls || options.tls->authority.empty())) {
+    throw Usage{
+        "--http-cert is for nodes that use TLS with each other (--tls-ca); without that, give the "
+        "certificate for clients to --tls-cert"};
+  }
+  if (!options.join_authority.empty() && !options.tls) {
+    throw Usage{"--join-ca needs --tls-cert and --tls-key, since --join uses HTTPS only with them"};
+  }
+}
+
 // What flags say together.
 void check(const Settings& settings, const Options& options) {
   if (!options.node) {
@@ -515,9 +419,7 @@ void check(const Settings& settings, const Options& options) {
     throw Usage{"--http and --raft are both " + to_string(options.http) +
                 "; clients and other nodes need a port each"};
   }
-  if (options.tls && (options.tls->certificate.empty() || options.tls->key.empty())) {
-    throw Usage{"TLS needs both --tls-cert and --tls-key"};
-  }
+  check_tls(options);
   if (options.heartbeat * 3 > options.election_timeout) {
     settings.reject("heartbeat",
                     "at most a third of --election-timeout is meant, or a lost "
@@ -528,12 +430,14 @@ void check(const Settings& settings, const Options& options) {
 
 Options read_options(const Settings& settings) {
   Options options;
-  for (const Flag& flag : flags) {
-    if (flag.read == nullptr) continue;
-    const std::string& text = settings.text(flag.name);
-    const bool is_absent = text.empty() && *flag.fallback == '\0';
-    const std::string expected = is_absent ? "" : flag.read(text, options);
-    if (!expected.empty()) settings.reject(flag.name, expected);
+  for (const Topic& topic : topics) {
+    for (const Flag& flag : topic.flags) {
+      if (flag.read == nullptr) continue;
+      const std::string& text = settings.text(flag.name);
+      const bool is_absent = text.empty() && *flag.fallback == '\0';
+      const std::string expected = is_absent ? "" : flag.read(text, options);
+      if (!expected.empty()) settings.reject(flag.name, expected);
+    }
   }
   if (options.dev) {
     options.bootstrap = true;
@@ -549,8 +453,8 @@ Options read_options(const Settings& settings) {
   options.host_names.push_back(options.http.host);
   options.host_names.push_back(options.raft.host);
   for (const std::string& advertised : {options.advertise_http, options.advertise_raft}) {
-    if (const auto address = raft::parse_address(advertised))
-      options.host_names.push_back(address->host);
+    const auto address = raft::parse_address(advertised);
+    if (address) options.host_names.push_back(address->host);
   }
   check(settings, options);
   return options;
@@ -559,7 +463,7 @@ Options read_options(const Settings& settings) {
 // An unset variable in a template must not turn security off without a word.
 void warn_of_secrets(const Settings& settings, std::vector<std::string>& warnings) {
   for (const std::string name :
-       {"token-file", "join-token-file", "tls-cert", "tls-key", "tls-ca"}) {
+       {"token-file", "join-token-file", "tls-cert", "tls-key", "tls-ca", "http-cert"}) {
     const std::string& file = settings.text(name);
     if (settings.is_given(name) && file.empty()) {
       warnings.push_back("--" + name + " is given but empty, which turns it off");
@@ -589,6 +493,12 @@ void warn_of_slips(const Settings& settings, const Options& options,
         "--data=" + printable(options.data) +
         " is taken literally, since no variable is expanded here; write the whole path");
   }
+  for (const std::string name : {"data", "raft"}) {
+    if (!options.dev || !settings.is_given(name) || settings.is_typed(name)) continue;
+    if (settings.text(name).empty()) continue;
+    warnings.push_back(name + " = '" + printable(settings.text(name)) +
+                       "' is ignored, since --dev runs a temporary node");
+  }
   if (!options.restore.empty() && !options.is_founder()) {
     warnings.push_back("--restore is ignored on this node; give it to node " +
                        raft::to_string(options.members.front().id) + ", which founds the cluster");
@@ -600,20 +510,12 @@ void warn_of_slips(const Settings& settings, const Options& options,
   }
 }
 
-EarlyExit help(const po::options_description& description) {
-  std::ostringstream text;
-  text << version_line() << ": a replicated key-value store\n\n"
-       << "  kvserver --node=1 --bootstrap            start the first node of a cluster\n"
-       << "  kvserver --node=2 --http=127.0.0.1:6001 --raft=127.0.0.1:7001 \\\n"
-       << "           --join=127.0.0.1:6000           add another node\n"
-       << "  kvserver --node=N --members=1=A,2=B,3=C  start node N of three, with their --raft\n"
-       << "  kvserver --dev                           run a single node with temporary data\n"
-       << "  kvserver inspect --data=DIR              verify a stopped node's data, or a backup\n"
-       << "  kvserver replace [--then-exit] FLAGS     rejoin after data was corrupted or lost\n"
-       << "  kvserver recover --data=DIR --keep=ID    recover from the loss of a majority\n"
-       << "  kvserver bench HOST:PORT                 measure throughput and latency\n\n"
-       << description;
-  return {exit_code::success, text.str()};
+EarlyExit help() {
+  std::string page = overview();
+  for (const Topic& topic : topics) {
+    page.append("\n").append(topic.title).append(":\n").append(flag_lines(describe(topic)));
+  }
+  return {exit_code::success, page};
 }
 
 EarlyExit wrong_usage(const std::string& text) {
@@ -630,11 +532,13 @@ const raft::InitialMember* Options::listed() const {
 std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::string>& arguments) {
   try {
     Configuration configuration;
-    Settings settings;
+    po::options_description described;
+    for (const Topic& topic : topics) described.add(describe(topic));
+    Settings settings(described, configuration.warnings);
     settings.add_command_line(arguments);
-    settings.add_environment(configuration.warnings);
+    settings.add_environment();
     if (const std::string file = settings.text("config"); !file.empty()) settings.add_file(file);
-    if (settings.is_on("help")) return help(settings.flags());
+    if (settings.is_on("help")) return help();
     if (settings.is_on("version")) return EarlyExit{exit_code::success, version_line() + "\n"};
     // What is wrong is still worth printing together with where it comes from.
     if (settings.is_on("print-config")) return EarlyExit{exit_code::success, settings.print()};

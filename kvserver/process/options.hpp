@@ -22,6 +22,9 @@ struct Options {
   std::string advertise_raft;
   std::vector<std::string> host_names;  ///< Of the HTTP port, beyond those that it has anyway.
   std::optional<raft::TlsFiles> tls;    ///< Without an authority it is for the HTTP port alone.
+  std::string http_certificate;         ///< Empty: the HTTP port has that of `tls`.
+  std::string http_key;
+  std::string join_authority;  ///< Empty: see read_join_tls().
   bool insecure = false;
   std::string token_file;  ///< Empty: clients need no token.
   raft::NodeId node;
@@ -61,7 +64,7 @@ struct Options {
 
 struct Configuration {
   Options options;
-  std::vector<std::string> warnings;  ///< Variables that look like ours but are none.
+  std::vector<std::string> warnings;  ///< Of settings that are ignored, or probably mistaken.
   bool only_checks = false;           ///< Looks at the files that are named here, and ends.
 };
 

@@ -9,7 +9,7 @@ raft-sim() { "$SIMULATOR" "$@"; }
 kvserver() {
   local settings url data
   case " $*" in
-    *" --check-config"* | *" --print-config"* | *" --version"* | " inspect"* | " recover"* | " bench"*)
+    *" --check-config"* | *" --print-config"* | *" --version"* | " inspect"* | " recover"* | " bench"* | " certificates"*)
       "$SERVER" "$@"
       return
       ;;

@@ -58,8 +58,8 @@ TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
 }
 
 TEST_CASE("the manual lists every metric", "[tidy][tables]") {
-  expect_rows("docs/monitoring.md", R"(\n\| `((?:kv|raft)_\w+)` \|)",
-              matches_in(sources_below("kvserver/api"), R"re("((?:kv|raft)_\w+)",\s+")re"));
+  expect_rows("docs/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
+              matches_in(sources_below("kvserver/api"), R"re("((?:kv|raft|process)_\w+)",\s+")re"));
 }
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {

@@ -1,0 +1,155 @@
+#include "kvserver/process/authority.hpp"
+
+#include <arpa/inet.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <cctype>
+#include <stdexcept>
+#include <string_view>
+#include <utility>
+
+#include <libraft/settings.hpp>
+
+namespace kv {
+namespace {
+
+constexpr int authority_days = 3650;
+
+using Extensions = std::vector<std::pair<int, std::string>>;
+
+void require_openssl(bool has_worked) {
+  if (has_worked) return;
+  const char* const reason = ::ERR_reason_error_string(::ERR_get_error());
+  throw std::runtime_error(std::string("OpenSSL failed: ") + (reason != nullptr ? reason : "?"));
+}
+
+template <class Object, class Free>
+std::shared_ptr<Object> owned(Object* object, Free release) {
+  require_openssl(object != nullptr);
+  return {object, release};
+}
+
+std::shared_ptr<BIO> bio_of(const std::string& text) {
+  return owned(::BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), ::BIO_free);
+}
+
+template <class Write>
+std::string pem_text(Write write_to) {
+  const auto memory = owned(::BIO_new(::BIO_s_mem()), ::BIO_free);
+  require_openssl(write_to(memory.get()) == 1);
+  std::string text(::BIO_ctrl_pending(memory.get()), '\0');
+  require_openssl(::BIO_read(memory.get(), text.data(), static_cast<int>(text.size())) > 0);
+  return text;
+}
+
+bool is_ip_address(const std::string& host) {
+  in6_addr bytes{};
+  return ::inet_pton(AF_INET, host.c_str(), &bytes) == 1 ||
+         ::inet_pton(AF_INET6, host.c_str(), &bytes) == 1;
+}
+
+// Makes a key and its certificate. Without an issuer the certificate signs itself.
+KeyPair certify(const std::string& name, int days, const Extensions& extensions, X509* issuer,
+                EVP_PKEY* issuer_key) {
+  const auto key = owned(::EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), ::EVP_PKEY_free);
+  const auto certificate = owned(::X509_new(), ::X509_free);
+  X509* const made = certificate.get();
+  if (issuer == nullptr) {
+    issuer = made;
+    issuer_key = key.get();
+  }
+  const auto serial = owned(::BN_new(), ::BN_free);
+  require_openssl(::X509_set_version(made, X509_VERSION_3) == 1 &&
+                  ::BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
+                  ::BN_to_ASN1_INTEGER(serial.get(), ::X509_get_serialNumber(made)) != nullptr &&
+                  // It is valid since yesterday, for hosts whose clocks are behind.
+                  ::X509_time_adj_ex(::X509_getm_notBefore(made), -1, 0, nullptr) != nullptr &&
+                  ::X509_time_adj_ex(::X509_getm_notAfter(made), days, 0, nullptr) != nullptr &&
+                  ::X509_NAME_add_entry_by_NID(
+                      ::X509_get_subject_name(made), NID_commonName, MBSTRING_ASC,
+                      reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0) == 1 &&
+                  ::X509_set_issuer_name(made, ::X509_get_subject_name(issuer)) == 1 &&
+                  ::X509_set_pubkey(made, key.get()) == 1);
+  X509V3_CTX signing{};
+  ::X509V3_set_ctx(&signing, issuer, made, nullptr, nullptr, 0);
+  for (const auto& [id, value] : extensions) {
+    const auto extension =
+        owned(::X509V3_EXT_conf_nid(nullptr, &signing, id, value.c_str()), ::X509_EXTENSION_free);
+    require_openssl(::X509_add_ext(made, extension.get(), -1) == 1);
+  }
+  // Without a digest OpenSSL takes the usual one for the type of the key.
+  require_openssl(::X509_sign(made, issuer_key, nullptr) > 0);
+  return {pem_text([&](BIO* to) { return ::PEM_write_bio_X509(to, made); }), pem_text([&](BIO* to) {
+            return ::PEM_write_bio_PrivateKey(to, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+          })};
+}
+
+}  // namespace
+
+bool is_certifiable(const std::string& host) {
+  if (is_ip_address(host)) return !raft::is_wildcard({host, 0});
+  const std::string name = "." + host.substr(host.starts_with("*.") ? 2 : 0);
+  const auto is_legal = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+  };
+  // A name that ends in a number is a mistyped address.
+  const bool ends_in_word =
+      name.find_first_not_of("0123456789.", name.rfind('.')) != std::string::npos;
+  return name.size() <= 254 && std::ranges::all_of(name, is_legal) && ends_in_word &&
+         name.find("..") == std::string::npos && name.find(".-") == std::string::npos;
+}
+
+KeyPair Authority::create() {
+  // Each authority has its own name, so that a file can hold the old one beside the new one.
+  return certify("kvserver CA " + random_hex(4), authority_days,
+                 {{NID_basic_constraints, "critical,CA:TRUE"},
+                  {NID_key_usage, "critical,keyCertSign,cRLSign"},
+                  {NID_subject_key_identifier, "hash"}},
+                 nullptr, nullptr);
+}
+
+Authority::Authority(const KeyPair& own) {
+  const auto refuse_password = [](char*, int, int, void*) { return -1; };
+  key_.reset(::PEM_read_bio_PrivateKey(bio_of(own.key).get(), nullptr, refuse_password, nullptr),
+             ::EVP_PKEY_free);
+  if (!key_) throw std::runtime_error("the CA's key is no PEM text, or has a password");
+  // While a cluster moves to another authority, the file has both.
+  const auto all = bio_of(own.certificate);
+  while (X509* const next = ::PEM_read_bio_X509(all.get(), nullptr, refuse_password, nullptr)) {
+    certificate_ = owned(next, ::X509_free);
+    if (::X509_check_private_key(next, key_.get()) == 1) return;
+  }
+  throw std::runtime_error("the CA's key does not belong to its certificate");
+}
+
+KeyPair Authority::issue(const std::string& name, const std::vector<std::string>& hosts,
+                         int days) const {
+  std::string names;
+  for (const std::string& host : hosts) {
+    names.append(names.empty() ? "" : ",").append(is_ip_address(host) ? "IP:" : "DNS:");
+    names.append(host);
+  }
+  return certify(name, days,
+                 {{NID_basic_constraints, "critical,CA:FALSE"},
+                  {NID_key_usage, "critical,digitalSignature"},
+                  {NID_ext_key_usage, "serverAuth,clientAuth"},
+                  {NID_subject_key_identifier, "hash"},
+                  {NID_authority_key_identifier, "keyid,issuer"},
+                  {NID_subject_alt_name, names}},
+                 certificate_.get(), key_.get());
+}
+
+std::string random_hex(int bytes) {
+  std::vector<unsigned char> drawn(static_cast<std::size_t>(bytes));
+  require_openssl(::RAND_bytes(drawn.data(), bytes) == 1);
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text;
+  for (const unsigned byte : drawn) text.append({digits[byte / 16], digits[byte % 16]});
+  return text;
+}
+
+}  // namespace kv

@@ -1,0 +1,42 @@
+// A certificate authority for one cluster. It reads and writes no files.
+#pragma once
+
+#include <openssl/types.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace kv {
+
+/// A certificate and its private key, as PEM text.
+struct KeyPair {
+  std::string certificate;
+  std::string key;
+};
+
+/// Whether a certificate can name it: an IP address of one host, or a DNS name, perhaps with "*."
+/// in front.
+bool is_certifiable(const std::string& host);
+
+/// All functions throw std::runtime_error if OpenSSL fails.
+class Authority {
+ public:
+  /// The files of a new authority, which is valid for ten years.
+  static KeyPair create();
+
+  /// Also throws if the text is no certificate with its key.
+  explicit Authority(const KeyPair& own);
+
+  /// For a node, as a server and as a client. All `hosts` are certifiable.
+  KeyPair issue(const std::string& name, const std::vector<std::string>& hosts, int days) const;
+
+ private:
+  std::shared_ptr<X509> certificate_;
+  std::shared_ptr<EVP_PKEY> key_;
+};
+
+/// Twice as many hexadecimal digits as `bytes`, fit for a secret. Throws as above.
+std::string random_hex(int bytes);
+
+}  // namespace kv

@@ -1,0 +1,65 @@
+#include "kvserver/process/secrets.hpp"
+
+#include <utility>
+
+namespace kv {
+namespace {
+
+raft::Result<void> read_certificates(const Options& options, Secrets& secrets) {
+  const auto& [certificate, key, authority] = *options.tls;
+  auto tls = read_server_tls(certificate, key, authority);
+  if (!tls) return tls.error();
+  secrets.expiry = first_expiry(*tls);
+  if (!options.http_certificate.empty()) {
+    tls = read_server_tls(options.http_certificate, options.http_key, options.join_authority);
+    if (!tls) return tls.error();
+    const CertificateExpiry expiry = first_expiry(*tls);
+    if (expiry.time < secrets.expiry.time) {
+      secrets.expiry = {expiry.time, expiry.name + " for clients"};
+    }
+  }
+  secrets.tls = *std::move(tls);
+  for (const std::string& file :
+       {certificate, authority, options.http_certificate, options.join_authority}) {
+    if (!has_indented_pem(file)) continue;
+    secrets.warnings.push_back("a certificate in " + file +
+                               " is ignored, since its lines are indented");
+  }
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::string> secret_files(const Options& options) {
+  const raft::TlsFiles tls = options.tls.value_or(raft::TlsFiles{});
+  std::vector<std::string> files{tls.certificate,          tls.key,          tls.authority,
+                                 options.http_certificate, options.http_key, options.token_file};
+  std::erase(files, "");
+  return files;
+}
+
+raft::Result<Secrets> read_secrets(const Options& options) {
+  Secrets secrets;
+  if (!options.token_file.empty()) {
+    auto tokens = Tokens::read(options.token_file);
+    if (!tokens) return tokens.error();
+    secrets.tokens = *std::move(tokens);
+    secrets.warnings = secrets.tokens->warnings();
+  }
+  if (options.tls) {
+    if (const auto read = read_certificates(options, secrets); !read) return read.error();
+  }
+  return secrets;
+}
+
+raft::Result<ClientTls> read_join_tls(const Options& options) {
+  if (!options.tls) return ClientTls{};
+  if (options.http_certificate.empty() && options.join_authority.empty()) {
+    return read_client_tls(options.tls->authority);
+  }
+  auto tls = read_client_tls(options.join_authority);
+  if (tls) tls->checks_names = true;  // That CA signs for other hosts too.
+  return tls;
+}
+
+}  // namespace kv

@@ -1,0 +1,56 @@
+// The text of each setting, from the command line, the environment and the configuration file.
+#pragma once
+
+#include <boost/program_options/options_description.hpp>
+#include <boost/program_options/parsers.hpp>
+#include <boost/program_options/variables_map.hpp>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace kv {
+
+/// Wrong usage. parse_options() catches it, as it does the errors of Program_options.
+struct Usage {
+  std::string text;
+};
+
+/// Each setting has the value of the first source that names it. All functions may throw Usage or
+/// an error of Program_options.
+class Settings {
+ public:
+  /// Every flag has a string with a default as its value. The name of a list's value ends with
+  /// ",...". `warnings` outlives this, and gets a line for whatever is written but has no effect.
+  Settings(const boost::program_options::options_description& described,
+           std::vector<std::string>& warnings)
+      : flags_(described), warnings_(warnings) {}
+
+  void add_command_line(const std::vector<std::string>& arguments);
+  void add_environment();
+  void add_file(const std::string& path);
+
+  const std::string& text(const std::string& name) const;
+  bool is_on(const std::string& name) const;
+  bool is_given(const std::string& name) const { return origins_.contains(name); }
+  /// Whether the command line gives it.
+  bool is_typed(const std::string& name) const;
+
+  [[noreturn]] void reject(const std::string& name, const std::string& expected) const;
+  /// All settings with their sources, as a configuration file.
+  std::string print() const;
+
+ private:
+  std::vector<std::string> normalize(std::vector<std::string> words) const;
+  bool is_list(const std::string& name) const;
+  void add(const boost::program_options::parsed_options& parsed, const std::string& origin);
+  void warn_if_overridden(const std::string& name, const std::string& value,
+                          const std::string& origin);
+
+  const boost::program_options::options_description flags_;
+  std::vector<std::string>& warnings_;
+  boost::program_options::variables_map values_;
+  std::map<std::string, std::string> origins_;
+  std::map<std::string, std::string> places_;  // "FILE:LINE: " of those that a file has given.
+};
+
+}  // namespace kv

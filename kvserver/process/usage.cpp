@@ -1,0 +1,75 @@
+#include "kvserver/process/usage.hpp"
+
+#include <boost/program_options/options_description.hpp>
+#include <cstddef>
+#include <sstream>
+
+#include "kvserver/api/help.hpp"
+
+namespace kv {
+namespace {
+
+// `term`, and beside it `meaning` in a column of its own.
+std::string help_entry(const std::string& term, const std::string& meaning) {
+  constexpr std::size_t column = 28;
+  constexpr std::size_t width = 80;
+  std::string lines;
+  std::string line = "  " + term + " ";
+  std::istringstream stream(meaning);
+  bool is_full = line.size() > column;
+  for (std::string word; stream >> word; is_full = false) {
+    if (std::string value; word == "(default:" && stream >> value) word += " " + value;
+    if (is_full || line.size() + 1 + word.size() > width) {
+      lines += line.substr(0, line.find_last_not_of(' ') + 1) + "\n";
+      line.clear();
+    }
+    if (line.size() < column) line.resize(column, ' ');
+    line += " " + word;
+  }
+  return lines + line + "\n";
+}
+
+}  // namespace
+
+std::string overview() {
+  return version_line() + R"(: a replicated key-value store
+
+Usage:
+  kvserver FLAGS                         run a node
+  kvserver certificates HOST...          make a CA, certificates and a token
+  kvserver inspect DIR|FILE              verify a data directory or a backup
+  kvserver replace [--then-exit] FLAGS   rejoin after data was corrupted or lost
+  kvserver recover --data=DIR --keep=ID  recover from the loss of a majority
+  kvserver bench HOST:PORT               measure throughput and latency
+  kvserver help [COMMAND]                print this page, or that of a command
+  kvserver version                       print the version
+
+To try it, run a single node with temporary data:
+  kvserver --dev
+
+To start a cluster on a trusted network, run this on each host with its id as N:
+  kvserver --node=N --http=:6001 --raft=:7000 --insecure \
+           --members=1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000
+
+A flag is written --name=VALUE or --name VALUE. It overrides the variable
+KVSERVER_NAME, which overrides the line "name = VALUE" in the file of --config.
+)";
+}
+
+std::string flag_lines(const boost::program_options::options_description& described) {
+  std::string lines;
+  for (const auto& flag : described.options()) {
+    std::string term = "--" + flag->long_name();
+    std::string meaning = flag->description();
+    if (flag->semantic()->min_tokens() != 0) {
+      const std::string value = flag->format_parameter();  // "NAME" or "NAME (=DEFAULT)".
+      const std::size_t name_end = value.find(" (=");
+      term += "=" + value.substr(0, name_end);
+      if (name_end != std::string::npos) meaning += " (default: " + value.substr(name_end + 3);
+    }
+    lines += help_entry(term, meaning);
+  }
+  return lines;
+}
+
+}  // namespace kv

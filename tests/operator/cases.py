@@ -1,0 +1,48 @@
+"""Runs the test functions of a script, and has the helpers that they share."""
+import sys
+
+from rig.checks import PATIENCE, expect, wait_for
+from rig.node import Node
+from rig.ports import take_ports
+from rig.process import last_lines, scratch
+
+ADMIN = "5f1c9a7e3b0d4b8c2a61"
+
+
+def run(names):
+    """Calls each function test_* of `names` with node 1, which has not been started."""
+    tests = [test for name, test in names.items() if name.startswith("test_")]
+    expect(tests, "there are no tests")
+    for test in tests:
+        print(test.__name__, flush=True)
+        with scratch() as folder:
+            node = Node(sys.argv[1], folder, 1, take_ports(2)[0])
+            try:
+                test(node)
+            except Exception:
+                sys.stdout.writelines(last_lines([node], 30))
+                raise
+
+
+def write(node, name, text):
+    """Replaces a private file in the node's folder in one step."""
+    draft = node.folder / "draft"
+    draft.touch(0o600)
+    draft.write_text(text)
+    draft.replace(node.folder / name)
+
+
+def output_of(node, *words, code=0, **variables):
+    done = node.command(*words, seconds=PATIENCE, **variables)
+    output = done.stdout + done.stderr
+    expect(done.returncode == code, f"{words} exits with {done.returncode}: {output}")
+    return output
+
+
+def expect_in(text, *parts):
+    for part in parts:
+        expect(part in text, f"{part!r} is not in: {text}")
+
+
+def wait_logged(node, text, times=1):
+    wait_for([node], lambda: node.logged().count(text) >= times, f"the log has {text!r}", PATIENCE)

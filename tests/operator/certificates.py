@@ -1,0 +1,155 @@
+"""Catches certificates that a node or a strict client rejects, a CA that is overwritten, and
+changed files that take no effect."""
+import shutil
+import ssl
+import subprocess
+import textwrap
+
+from cases import ADMIN, expect_in, output_of, run, wait_logged, write
+from rig.checks import PATIENCE, expect, wait_for
+from rig.cluster import Cluster
+from rig.node import Node, bearer, wait_ready, wait_voters
+from rig.ports import HOST, take_ports
+
+
+def make(node, *words, code=0):
+    return output_of(node, "certificates", *words, code=code)
+
+
+def files_in(folder):
+    return {file.name: file.read_bytes() for file in folder.iterdir()}
+
+
+def token_in(folder):
+    return (folder / "tokens").read_text().split()[1]
+
+
+def tls_flags(folder, number):
+    return [f"--tls-cert={folder}/node-{number}.pem", f"--tls-key={folder}/node-{number}.key",
+            f"--tls-ca={folder}/ca.pem", f"--token-file={folder}/tokens"]
+
+
+def test_one_command_equips_a_cluster(node):
+    make(node, "--dir=secret", "10.0.0.1", "kv2.example,*.kv.example,fd00::2")
+    secret = node.folder / "secret"
+    for name in ("ca.key", "node-1.key", "tokens"):
+        expect((secret / name).stat().st_mode & 0o077 == 0, f"others can read {name}")
+    for number, *name in ((1, "-verify_ip", "10.0.0.1"), (2, "-verify_ip", "fd00::2"),
+                          (2, "-verify_hostname", "a.kv.example"),
+                          (2, "-verify_hostname", "localhost")):
+        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", "ca.pem", *name,
+                        f"node-{number}.pem"], cwd=secret, check=True)
+    make(node, "--dir=secret", "3=10.0.0.3")
+    with Cluster(node.binary, node.folder, [f"--join-token-file={secret}/tokens"]) as cluster:
+        for each in cluster.nodes:
+            each.flags += tls_flags(secret, each.number)
+            each.token = token_in(secret)
+        cluster.found()
+
+
+def test_no_file_is_replaced_unless_it_is_renewed(node):
+    make(node, "a", "b")
+    before = files_in(node.folder)
+    expect_in(make(node, "3=c", "1=a", code=2), "node 1 has its files", "--renew")
+    for words in ([], ["5=a:6001"], ["5=a,,b"], ["0=a"], ["5=a", "5=b"], ["5=10.0.0.256"],
+                  ["5=0.0.0.0"], ["5=a,6=b"], ["5=a..b"], ["5="], ["--days=0", "5=a"],
+                  ["--dir=~/a", "a"]):
+        make(node, *words, code=2)
+    expect(files_in(node.folder) == before, "a refused command has changed files")
+    make(node, "--renew", "2=b")
+    changed = {name for name, text in files_in(node.folder).items() if before.get(name) != text}
+    expect(changed == {"node-2.pem", "node-2.key"}, f"a renewal changes {changed}")
+    expect_in(make(node, "--renew", "--dir=elsewhere", "a", code=1), "needs the cluster's ca.pem")
+    shutil.copy(node.folder / "node-1.key", node.folder / "ca.key")
+    expect_in(make(node, "5=e", code=1), "does not belong")
+    (node.folder / "ca.key").unlink()
+    expect_in(make(node, "5=e", code=1), "cannot read", "ca.key")
+    expect((node.folder / "ca.pem").read_bytes() == before["ca.pem"], "the CA was replaced")
+
+
+def test_a_ca_that_openssl_has_made_can_sign(node):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=kv cluster", "-keyout",
+                    "ca.key", "-out", "ca.pem"], cwd=node.folder, check=True, capture_output=True)
+    make(node, "a")
+    output_of(node, "--check-config", "--node=1", *tls_flags(node.folder, 1)[:3])
+
+
+def test_changed_files_take_effect_without_a_signal(node):
+    old, new, secret = (node.folder / name for name in ("old", "new", "secret"))
+    make(node, "--dir=old", HOST)
+    shutil.copytree(old, new)
+    make(node, "--dir=new", "--renew", HOST)
+    write(node, "new/tokens", f"admin {ADMIN}\n")
+    secret.symlink_to(old)
+    node.flags = tls_flags(secret, 1)
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+
+    def status_with(token):
+        return node.ask("GET", "/v1/status", headers=bearer(token)).status
+
+    def is_served(folder):
+        served = ssl.get_server_certificate((HOST, node.port))
+        return served.split() == (folder / "node-1.pem").read_text().split()
+
+    expect(is_served(old) and status_with(token_in(old)) == 200, "the first files are not in use")
+    # Kubernetes updates a Secret in this way.
+    (node.folder / "next").symlink_to(new)
+    (node.folder / "next").replace(secret)
+    wait_logged(node, "reloaded")
+    wait_for([node], lambda: is_served(new), "the new certificate is served", PATIENCE)
+    expect((status_with(token_in(old)), status_with(ADMIN)) == (401, 200), "old tokens are in use")
+
+    write(node, "new/tokens", "admin null\n")
+    wait_logged(node, "the former files stay in use")
+    expect((status_with("null"), status_with(ADMIN)) == (401, 200), "an invalid file is in use")
+    (new / "tokens").write_text(f"admin {ADMIN[::-1]}\n")
+    wait_logged(node, "reloaded", times=2)
+    expect(status_with(ADMIN[::-1]) == 200, "the mended file is not in use")
+    expect(node.stop() == 0, node.last_words())
+
+
+def test_clients_may_get_a_certificate_of_another_ca(one):
+    make(one, "--dir=nodes", "a", "b")
+    make(one, "--dir=public", "--days=10", "a")
+    two = Node(one.binary, one.folder, 2, take_ports(2)[0])
+    own = {node: tls_flags("nodes", node.number)[:3] for node in (one, two)}
+    public = "--http-cert=public/node-1.pem", "--http-key=public/node-1.key"
+    for flags, error in (((*own[one], public[0]), "both --http-cert and --http-key"),
+                         ((*own[one][:2], *public), "(--tls-ca)"),
+                         (("--join-ca=public/ca.pem",), "--join-ca needs")):
+        expect_in(output_of(one, "--check-config", "--node=1", *flags, code=2), error)
+    wait_logged(one.start("--bootstrap", *own[one], *public), "certificate for clients ends in")
+    join = *own[two], *public, f"--join={one.http}"
+    expect(two.exit_code_of_start(*join, "--join-timeout=1s") == 69, "an unknown CA is trusted")
+    # This name of the same host is not in the certificate.
+    expect(two.exit_code_of_start(*join[:-1], f"--join=0x7f000001:{one.port}", "--join-timeout=1s",
+                                  "--join-ca=public/ca.pem") == 69, "a wrong name is accepted")
+    expect("421" not in one.logged(), "a request was sent to a host with the wrong name")
+    two.start(*join, "--join-ca=public/ca.pem", f"--join-timeout={PATIENCE}s")
+    for node in (one, two):
+        node.flags = [f"--tls-ca={one.folder}/public/ca.pem"]  # The rig trusts only this CA.
+    wait_voters([one, two], PATIENCE)
+
+
+def test_an_unusable_pem_file_is_explained(node):
+    make(node, "a", "b")
+    pem = {name: text.decode() for name, text in files_in(node.folder).items()}
+
+    def check(code=2, **texts):
+        files = {"cert": pem["node-1.pem"], "key": pem["node-1.key"], "ca": pem["ca.pem"], **texts}
+        for name, text in files.items():
+            write(node, name, text)
+        flags = (f"--tls-{name}={name}" for name in files)
+        return output_of(node, "--check-config", "--node=1", *flags, code=code)
+
+    for name, file in (("cert", "node-1.pem"), ("key", "node-1.key"), ("ca", "ca.pem")):
+        expect_in(check(**{name: textwrap.indent(pem[file], "  ")}), f"'{name}'", "indented")
+    expect_in(check(cert=pem["ca.pem"] + pem["node-1.pem"]), "is not the first in 'cert'")
+    expect_in(check(cert=pem["node-1.key"]), "it has a private key, and no certificate")
+    expect_in(check(key=pem["node-1.pem"]), "it has a certificate, and no private key")
+    expect_in(check(key=pem["node-2.key"]), "does not belong to the certificate 'cert'")
+    expect_in(check(0, ca=pem["ca.pem"] + textwrap.indent(pem["ca.pem"], "  ")), "ca is ignored")
+
+
+run(globals())

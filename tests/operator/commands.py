@@ -1,0 +1,40 @@
+"""Catches help that shows the parser's notation, and common words that are no commands."""
+import re
+
+from cases import expect_in, output_of, run
+from rig.checks import PATIENCE, expect
+from rig.node import wait_ready
+
+
+def test_help_is_for_people(node):
+    for command in ([], ["bench"], ["certificates"], ["inspect"], ["recover"], ["replace"]):
+        page = output_of(node, "help", *command)
+        expect(page == output_of(node, *command, "--help"), f"help {command} is another page")
+        expect_in(page, " ".join(["kvserver", *command]))
+        expect(not re.search(r"\barg\b|\(=|\[=", page), page)
+    page = output_of(node, "help")
+    expect(max(map(len, page.splitlines())) <= 80, "a line is wider than a terminal")
+    names = re.findall(r"^(\S+) =", output_of(node, "--print-config"), re.M)
+    expect(re.findall(r"^  --([a-z-]+)", page, re.M) == names, "the flags are not all listed")
+    expect_in(" ".join(page.split()), "--max-value=SIZE largest value (default: 1MiB)")
+
+
+def test_version_is_a_command_and_other_words_are_not(node):
+    expect(output_of(node, "version") == output_of(node, "--version"), "the versions differ")
+    for words in (["status"], ["help", "status"]):
+        expect_in(output_of(node, *words, code=2), "no command 'status'", "kvserver help")
+
+
+def test_inspect_takes_a_path(node):
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+    (node.folder / "backup").write_bytes(node.ask("GET", "/v1/snapshot").body)
+    node.stop()
+    for path in ("backup", node.name):
+        output = output_of(node, "inspect", path)
+        expect_in(output, "nothing is wrong")
+        expect(output == output_of(node, "inspect", f"--data={path}"), "--data does another thing")
+    expect_in(output_of(node, "inspect", code=2), "name a data directory or a backup")
+    output_of(node, "inspect", "backup", node.name, code=2)
+
+
+run(globals())

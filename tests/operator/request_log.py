@@ -1,0 +1,96 @@
+"""Catches a log that names no client, gives secrets away or floods, and wrong process metrics."""
+import contextlib
+import re
+import time
+
+from cases import ADMIN, expect_in, run, wait_logged, write
+from rig.checks import PATIENCE, expect
+from rig.node import bearer, wait_ready
+from rig.ports import HOST
+
+READER, REVOKED = "reader-0d4b8c2a61aa", "revoked-0d4b8c2a61"
+BACKUP = f"/v1/snapshot?timeout={PATIENCE}s"
+
+
+def start(node, *flags):
+    write(node, "tokens", f"# people\nadmin {ADMIN}\nread {READER} prefix=own/\n")
+    wait_ready([node.start("--bootstrap", "--token-file=tokens", *flags)], PATIENCE)
+
+
+def ask(node, token, method, target, **headers):
+    return node.ask(method, target, None, {**bearer(token), **headers}, PATIENCE).status
+
+
+def test_the_log_names_who_was_refused_and_who_administered(node):
+    start(node, "--log-level=http=debug,info", "--io-threads=1")
+    ask(node, REVOKED, "GET", "/v1/kv/hidden")
+    ask(node, None, "GET", "/set?key=hidden&value=hidden")
+    ask(node, READER, "GET", "/v1/kv/hidden")
+    ask(node, READER, "GET", "/v1/snapshot")
+    ask(node, None, "GET", "/v1/status", Host="hidden.example")
+    ask(node, ADMIN, "GET", "/v1/snapshot?token=hidden")
+    ask(node, ADMIN, "GET", BACKUP)
+    ask(node, ADMIN, "DELETE", "/v1/cluster/members/9")
+    ask(node, ADMIN, "DELETE", "/v1/kv?confirm=all")
+    ask(node, ADMIN, "DELETE", "/v1/kv?prefix=hidden&confirm=all")
+    node.stop()
+    refused, admin = "warning http: refused request:", "info http: administrative request:"
+    expect_in(node.logged(),
+              f"{refused} GET /v1/kv/{{key}} from {HOST} with an unknown token: 401",
+              f"{refused} GET /set from {HOST} without a token: 401",
+              f"{refused} GET /v1/kv/{{key}} from {HOST} with the token of line 3: 403",
+              f"{refused} GET /v1/snapshot from {HOST} with the token of line 3: 403",
+              f"{refused} GET /v1/status from {HOST} without a token: 421",
+              f"{admin} GET /v1/snapshot from {HOST} with the token of line 2: 200",
+              f"{admin} DELETE /v1/cluster/members/9 from {HOST} with the token of line 2: ",
+              f"{admin} DELETE /v1/kv (all keys) from {HOST} with the token of line 2: ",
+              f"debug http: DELETE /v1/kv from {HOST} with the token of line 2: ")
+    for secret in (ADMIN, READER, REVOKED, "hidden"):
+        expect(secret not in node.logged(), f"the log has {secret}")
+
+
+def test_a_flood_of_refusals_is_counted_and_hides_no_administrator(node):
+    start(node)
+    began, sent = time.monotonic(), 0
+    for token in (None, REVOKED):
+        for method in ("GET", "HEAD"):
+            for path in ("/v1/kv/a", "/get", "/v1/kv", "/v1/status", "/v1/cluster", "/metrics"):
+                for _ in range(10):
+                    expect(ask(node, token, method, path) == 401, f"{path} is not refused")
+                    sent += 1
+    ask(node, ADMIN, "GET", BACKUP)
+    ask(node, ADMIN, "GET", "/v1/status")
+    wait_logged(node, " more)")
+    node.stop()
+    lines = [line for line in node.logged().splitlines() if "refused request" in line]
+    counts = (re.search(r"(\d+) (more|further)", line) for line in lines)
+    expect(sum(int(count[1]) if count else 1 for count in counts) == sent, "refusals are lost")
+    periods = 2 + int((time.monotonic() - began) / 10)
+    expect(len(lines) <= 41 * periods, f"{len(lines)} lines in {periods} periods")
+    expect_in(node.logged(), "administrative request: GET /v1/snapshot")
+    expect(node.logged().count("token of line 2") == 1, "an ordinary request is logged")
+
+
+def test_the_metrics_describe_the_process(node):
+    before = int(time.time()) - 1
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+
+    def metrics():
+        page = node.ask("GET", "/metrics").body.decode()
+        return {name: float(value) for name, value in re.findall(r"\nprocess_(\S+) (\S+)", page)}
+
+    first = metrics()
+    with contextlib.ExitStack() as stack:
+        for _ in range(50):
+            connection = stack.enter_context(contextlib.closing(node.connect()))
+            connection.request("GET", "/livez")
+            connection.getresponse().read()
+        then = metrics()
+    expect(first["open_fds"] + 25 < then["open_fds"] < then["max_fds"], then)
+    expect(before <= first["start_time_seconds"] == then["start_time_seconds"] <= time.time(), then)
+    expect(0 < first["cpu_seconds_total"] <= then["cpu_seconds_total"], then)
+    expect(1 << 20 < then["resident_memory_bytes"] < then["virtual_memory_bytes"], then)
+    expect(then["threads"] > 1, then)
+
+
+run(globals())
