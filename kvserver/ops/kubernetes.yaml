@@ -8,7 +8,9 @@ metadata:
 spec:
   selector: {app: kvserver}
   ports:
-    - {name: https, port: 6000}
+    - {name: https, port: 6001, targetPort: https}
+    # Browsers and Node's fetch refuse this port, which belongs to X11.
+    - {name: https-6000, port: 6000, targetPort: https}
 ---
 apiVersion: v1
 kind: Service
@@ -78,6 +80,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # The same as --data. Otherwise a node warns that the image's value is ignored.
+            - {name: KVSERVER_DATA, value: /data/node}
           args:
             - --node=$(NODE)
             - --members=1=kvserver-1.kvserver-peers.$(NAMESPACE).svc:7000,2=kvserver-2.kvserver-peers.$(NAMESPACE).svc:7000,3=kvserver-3.kvserver-peers.$(NAMESPACE).svc:7000

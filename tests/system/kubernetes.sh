@@ -10,15 +10,14 @@ for rule in "runAsUser: $user" "fsGroup: $user" startupProbe: 'podManagementPoli
   grep -qx " *$rule" "$manifest"
 done
 
+# Browsers and Node's fetch refuse the port of X11, so the clients' Service offers another first.
+ports=$(sed -n '1,/^---/s/.* port: \([0-9]*\), targetPort: https}.*/\1/p' "$manifest" | xargs)
+[ "$ports" = "6001 6000" ]
+
 # The Secret, with the mode that the manifest gives it.
-mkdir secret
-key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
-openssl req -x509 "${key[@]}" -subj /CN=ca -keyout ca.key -out secret/ca.pem
-openssl req "${key[@]}" -subj /CN=node -keyout secret/node.key -out node.csr
-echo subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3,IP:10.0.0.4 >names
-openssl x509 -req -in node.csr -CA secret/ca.pem -CAkey ca.key -extfile names -out secret/node.pem
-token=$(openssl rand -hex 32)
-echo "admin $token" >secret/tokens
+kvserver certificates --dir=secret 10.0.0.1,10.0.0.2,10.0.0.3,10.0.0.4
+for type in pem key; do mv secret/node-1.$type secret/node.$type; done
+token=$(cut -d' ' -f2 secret/tokens)
 chmod "$(sed -n 's/.*defaultMode: \([0-7]*\).*/\1/p' "$manifest")" secret/*
 
 # start_pod N: pod N is the host 10.0.0.N, and the Service leads to pod 2.
