@@ -67,6 +67,29 @@ TEST_CASE("a node that starts again has everything, from the log and from a snap
   CHECK(nodes[1].node->identity().boot.value == before.boot.value + 1);
 }
 
+// Catches an answer with the asker's own identity, and a question that is never answered.
+TEST_CASE("a node identifies a node of another cluster, and reports one that is gone", "[node]") {
+  Nodes nodes;
+  nodes.start(1, test::bootstrap());
+  nodes.start(2, test::bootstrap());
+  nodes.run_until(
+      [&] { return nodes[1].group->status().leader && nodes[2].group->status().leader; });
+  const raft::NodeIdentity other = nodes[2].node->identity();
+  const auto identify = [&] {
+    std::optional<raft::Result<raft::NodeIdentity>> answer;
+    nodes[1].node->identify(other.address, [&](const auto& found) { answer.emplace(found); });
+    nodes.run_until([&] { return answer.has_value(); });
+    return *answer;
+  };
+  const raft::NodeIdentity found = identify().value();
+  CHECK(found.id == other.id);
+  CHECK(found.instance == other.instance);
+  CHECK(found.cluster == other.cluster);
+  CHECK(found.cluster != nodes[1].node->identity().cluster);
+  nodes.stop(2);
+  CHECK(identify().code() == Errc::timed_out);
+}
+
 // Catches exactly-once that is only at-least-once.
 TEST_CASE("a repeated request of a session is executed once and answered alike", "[bug-47][node]") {
   Nodes nodes;
