@@ -37,6 +37,9 @@ std::shared_ptr<BIO> bio_of(const std::string& text) {
   return owned(::BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), ::BIO_free);
 }
 
+// Without this OpenSSL asks for a password on the terminal.
+int refuse_password(char*, int, int, void*) { return -1; }
+
 template <class Write>
 std::string pem_text(Write write_to) {
   const auto memory = owned(::BIO_new(::BIO_s_mem()), ::BIO_free);
@@ -103,6 +106,15 @@ bool is_certifiable(const std::string& host) {
          name.find("..") == std::string::npos && name.find(".-") == std::string::npos;
 }
 
+bool is_certified(const std::string& certificate, const std::string& host) {
+  const std::shared_ptr<X509> parsed(
+      ::PEM_read_bio_X509(bio_of(certificate).get(), nullptr, refuse_password, nullptr),
+      ::X509_free);
+  if (!parsed) return false;
+  if (is_ip_address(host)) return ::X509_check_ip_asc(parsed.get(), host.c_str(), 0) == 1;
+  return ::X509_check_host(parsed.get(), host.data(), host.size(), 0, nullptr) == 1;
+}
+
 KeyPair Authority::create() {
   // Each authority has its own name, so that a file can hold the old one beside the new one.
   return certify("kvserver CA " + random_hex(4), authority_days,
@@ -113,7 +125,6 @@ KeyPair Authority::create() {
 }
 
 Authority::Authority(const KeyPair& own) {
-  const auto refuse_password = [](char*, int, int, void*) { return -1; };
   key_.reset(::PEM_read_bio_PrivateKey(bio_of(own.key).get(), nullptr, refuse_password, nullptr),
              ::EVP_PKEY_free);
   if (!key_) throw std::runtime_error("the CA's key is no PEM text, or has a password");

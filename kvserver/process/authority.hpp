@@ -19,6 +19,9 @@ struct KeyPair {
 /// in front.
 bool is_certifiable(const std::string& host);
 
+/// Whether the first certificate in a PEM text is valid for this address or name.
+bool is_certified(const std::string& certificate, const std::string& host);
+
 /// All functions throw std::runtime_error if OpenSSL fails.
 class Authority {
  public:

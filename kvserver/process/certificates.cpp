@@ -14,7 +14,7 @@
 #include <stdexcept>
 #include <system_error>
 
-#include <libraft/options.hpp>
+#include <libraft/node.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
 #include "kvserver/input/lines.hpp"
@@ -51,6 +51,16 @@ struct Order {
   }
 };
 
+std::string load_text(const fs::path& file) {
+  const auto lines = input::read_lines(file);
+  if (!lines) {
+    throw std::runtime_error("cannot read " + file.string() + ": " + lines.error().detail);
+  }
+  std::string text;
+  for (const std::string& line : *lines) text.append(line).append("\n");
+  return text;
+}
+
 void add_node(const std::string& argument, Order& order) {
   const std::size_t equals = argument.find('=');
   const bool has_id = equals != std::string::npos;
@@ -66,6 +76,12 @@ void add_node(const std::string& argument, Order& order) {
                     "' is no IP address or name of a host; write no ports, and blanks between "
                     "nodes");
   }
+  // Ids count from 1, so `--renew 10.0.0.2` would give node 1 the certificate of node 2.
+  if (order.renews && !has_id && fs::exists(order.file(id, ".pem")) &&
+      !is_certified(load_text(order.file(id, ".pem")), hosts.front())) {
+    throw po::error(order.file(id, ".pem").lexically_normal().string() + " is not for " +
+                    hosts.front() + "; say which node is meant with ID=" + argument);
+  }
   for (const char* const own : {"127.0.0.1", "localhost"}) {
     if (std::ranges::count(hosts, own) == 0) hosts.emplace_back(own);
   }
@@ -73,16 +89,6 @@ void add_node(const std::string& argument, Order& order) {
     throw po::error("node " + std::to_string(id) + " has its files in " + order.folder +
                     " already; add --renew to replace them, or name another node with ID=HOST");
   }
-}
-
-std::string load_text(const fs::path& file) {
-  const auto lines = input::read_lines(file);
-  if (!lines) {
-    throw std::runtime_error("cannot read " + file.string() + ": " + lines.error().detail);
-  }
-  std::string text;
-  for (const std::string& line : *lines) text.append(line).append("\n");
-  return text;
 }
 
 // A file that is written under another name, so that a node never reads half of it.
@@ -120,7 +126,6 @@ class Draft {
 void make_files(const Order& order) {
   ::umask(S_IRWXG | S_IRWXO);
   const fs::path folder = order.folder;
-  fs::create_directories(folder);
   const fs::path ca_certificate = folder / "ca.pem";
   const fs::path ca_key = folder / "ca.key";
   const bool is_new = !fs::exists(ca_certificate) && !fs::exists(ca_key);
@@ -128,6 +133,7 @@ void make_files(const Order& order) {
     throw std::runtime_error("--renew needs the cluster's ca.pem and ca.key in " + order.folder);
   }
   if (is_new) {
+    fs::create_directories(folder);
     const KeyPair made = Authority::create();
     Draft(ca_key, made.key).publish("the key of the new CA; keep it off the nodes");
     Draft(ca_certificate, made.certificate).publish("the CA, for --tls-ca and for clients");

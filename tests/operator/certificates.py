@@ -55,11 +55,16 @@ def test_no_file_is_replaced_unless_it_is_renewed(node):
                   ["5=0.0.0.0"], ["5=a,6=b"], ["5=a..b"], ["5="], ["--days=0", "5=a"],
                   ["--dir=~/a", "a"]):
         make(node, *words, code=2)
+    for host in ("b", "10.0.0.2"):
+        expect_in(make(node, "--renew", host, code=2), f"node-1.pem is not for {host}", "ID=")
     expect(files_in(node.folder) == before, "a refused command has changed files")
     make(node, "--renew", "2=b")
     changed = {name for name, text in files_in(node.folder).items() if before.get(name) != text}
     expect(changed == {"node-2.pem", "node-2.key"}, f"a renewal changes {changed}")
     expect_in(make(node, "--renew", "--dir=elsewhere", "a", code=1), "needs the cluster's ca.pem")
+    expect(not (node.folder / "elsewhere").exists(), "a refused command has made a directory")
+    for ids in (("1=", "2="), ("", "")):
+        make(node, "--renew", f"{ids[0]}*.kv.example,a", f"{ids[1]}fd00::2")
     shutil.copy(node.folder / "node-1.key", node.folder / "ca.key")
     expect_in(make(node, "5=e", code=1), "does not belong")
     (node.folder / "ca.key").unlink()
