@@ -81,15 +81,31 @@ bool looks_random(std::string_view text) {
   return has('0', '9') || (has('a', 'z') && has('A', 'Z'));
 }
 
+bool has_any(std::string_view text, std::initializer_list<std::string_view> parts) {
+  const std::string lower = input::word(text);
+  return std::ranges::any_of(parts, [&](auto part) { return lower.find(part) != lower.npos; });
+}
+
+bool names_a_secret(std::string_view text) {
+  return has_any(text, {"token", "secret", "password"});
+}
+
+// Whether it reads like YOUR_ADMIN_TOKEN_HERE. An operator may have chosen such words, though.
+bool looks_like_example(std::string_view text) {
+  return names_a_secret(text) && has_any(text, {"your", "here", "change", "replace", "example"});
+}
+
 // Whether it is what a program prints for a missing value, or what an example has for a token.
 bool is_placeholder(std::string_view written) {
-  constexpr std::array<std::string_view, 9> stand_ins{
-      "", "null", "none", "nil", "undefined", "token", "changeme", "change-me", "change_me"};
+  constexpr std::array<std::string_view, 10> stand_ins{
+      "",          "null",  "(null)",   "none",      "nil",
+      "undefined", "token", "changeme", "change-me", "change_me"};
   const std::string_view bare = input::unquote(written);
   const std::string token = input::word(bare);
   return std::ranges::count(stand_ins, token) != 0 ||
          ((token.starts_with("${") || token.starts_with("{{")) && token.ends_with('}')) ||
-         (token.starts_with('<') && token.ends_with('>') && !looks_random(bare));
+         (token.starts_with('<') && token.ends_with('>') &&
+          (!looks_random(bare) || names_a_secret(bare)));
 }
 
 // Whether the second word is what a template leaves when it has no value for the token: the next
@@ -208,6 +224,9 @@ raft::Result<std::shared_ptr<const Tokens>> Tokens::read(const std::string& file
       tokens->warnings_.push_back(
           "the token" + place + " has fewer than " + std::to_string(secret_bytes_min) +
           " bytes, so it can be guessed; make one with: openssl rand -hex 32");
+    } else if (looks_like_example(bare)) {
+      tokens->warnings_.push_back("the token" + place +
+                                  " looks like that of an example, so it can be guessed");
     }
     if (token.find(no_break_space) != token.npos) {
       tokens->warnings_.push_back("the token" + place +

@@ -50,13 +50,15 @@ def test_a_list_may_have_lines_and_a_last_comma(node):
 
 
 def test_a_placeholder_is_no_token(node):
-    for word in ("null", "None", "undefined", "<nil>"):
+    for word in ("null", "None", "undefined", "<nil>", "(null)", "<Your-Admin-Token-1>"):
         write(node, "tokens", f"admin {word}\n")
         expect_in(check(node, "token-file = tokens", code=2), "line 1", "placeholder")
     write(node, "tokens", f"admin {ADMIN}\nread guessable\n")
     output = check(node, "token-file = tokens")
     expect_in(output, "line 2 of tokens has fewer than 16 bytes")
     expect("line 1" not in output and "guessable" not in output, output)
+    write(node, "tokens", "admin YOUR_ADMIN_TOKEN_HERE\n")
+    expect_in(check(node, "token-file = tokens"), "line 1 of tokens looks like that of an example")
 
 
 def test_a_name_that_leads_to_loopback_gets_a_warning(node):
