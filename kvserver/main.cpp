@@ -1,4 +1,5 @@
 // The program kvserver: reads its configuration and runs.
+#include <algorithm>
 #include <cstdio>
 #include <string>
 #include <variant>
@@ -9,6 +10,7 @@
 #include "kvserver/process/commands.hpp"
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/options.hpp"
+#include "kvserver/process/usage.hpp"
 
 int main(int count, char** words) {
   std::vector<std::string> arguments(words + (count > 0 ? 1 : 0), words + count);
@@ -38,6 +40,10 @@ int main(int count, char** words) {
     return kv::exit_code::usage;
   }
   if (launch.replaces) {
+    if (std::ranges::count(arguments, "--help") + std::ranges::count(arguments, "-h") != 0) {
+      std::fputs(kv::replace_usage().c_str(), stdout);
+      return kv::exit_code::success;
+    }
     arguments.erase(arguments.begin());
     launch.exits_once_joined = std::erase(arguments, "--then-exit") != 0;
   }

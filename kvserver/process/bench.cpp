@@ -320,7 +320,10 @@ int run_bench(const std::vector<std::string>& arguments) {
     position.add("servers", 1);
     po::store(po::command_line_parser(arguments).options(flags).positional(position).run(), given);
     if (given.count("help") != 0) {
-      std::cout << "kvserver bench [FLAGS] HOST:PORT[,HOST:PORT...]\n\n" << flag_lines(flags);
+      std::cout << "kvserver bench [FLAGS] HOST:PORT[,HOST:PORT...]\n\n"
+                << "Sends requests to a running cluster, and prints their throughput and latency.\n"
+                << "Its keys begin with " << own_prefix << ", and it deletes them at the end.\n\n"
+                << flag_lines(flags);
       return exit_code::success;
     }
     po::notify(given);

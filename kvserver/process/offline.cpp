@@ -42,12 +42,13 @@ int exit_code_of(raft::Errc code) {
 namespace {
 
 constexpr const char* usage = R"(kvserver inspect DIR, or kvserver inspect --data=DIR
-  Prints what the directory of a stopped node holds, verifies it, and changes nothing.
+  Prints what the directory of a stopped node holds, verifies it, and changes
+  nothing.
 kvserver inspect FILE
   Verifies a backup from GET /v1/snapshot.
 kvserver recover --data=DIR --keep=ID [--yes]
-  Makes the stopped node ID the only member of a new cluster, after the majority was lost.
-  Run it as the user that owns DIR. Without --yes it asks first.
+  Makes the stopped node ID the only member of a new cluster, after the majority
+  was lost. Run it as the user that owns DIR. Without --yes it asks first.
 )";
 
 int fail(int code, const std::string& text) {

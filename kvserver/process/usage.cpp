@@ -44,8 +44,8 @@ Usage:
   kvserver help [COMMAND]                print this page, or that of a command
   kvserver version                       print the version
 
-To try it, run a single node with temporary data:
-  kvserver --dev
+To try it, run a single node with temporary data (browsers refuse port 6000):
+  kvserver --dev --http=127.0.0.1:6001
 
 To start a cluster on a trusted network, run this on each host with its id as N:
   kvserver --node=N --http=:6001 --raft=:7000 --insecure \
@@ -54,6 +54,19 @@ To start a cluster on a trusted network, run this on each host with its id as N:
 A flag is written --name=VALUE or --name VALUE. It overrides the variable
 KVSERVER_NAME, which overrides the line "name = VALUE" in the file of --config.
 )";
+}
+
+std::string replace_usage() {
+  return R"(kvserver replace [--then-exit] FLAGS
+
+Replaces a stopped node whose data is corrupt or lost, under the same id. It has
+the cluster remove the old member, moves the node's files into replaced-TIME/ in
+the data directory, and joins as a new member. After a failure, repeat it.
+
+FLAGS are the node's usual ones, which kvserver help lists. It needs --join if
+the log is lost, and --join-token-file if the cluster has tokens.
+
+)" + help_entry("--then-exit", "exit once the cluster has accepted the node");
 }
 
 std::string flag_lines(const boost::program_options::options_description& described) {
