@@ -1,5 +1,6 @@
 """Runs the test functions of a script, and has the helpers that they share."""
 import sys
+from typing import Any
 
 from rig.checks import PATIENCE, expect, wait_for
 from rig.node import Node
@@ -9,7 +10,7 @@ from rig.process import last_lines, scratch
 ADMIN = "5f1c9a7e3b0d4b8c2a61"
 
 
-def run(names):
+def run(names: dict[str, Any]) -> None:
     """Calls each function test_* of `names` with node 1, which has not been started."""
     tests = [test for name, test in names.items() if name.startswith("test_")]
     expect(tests, "there are no tests")
@@ -24,7 +25,7 @@ def run(names):
                 raise
 
 
-def write(node, name, text):
+def write(node: Node, name: str, text: str) -> None:
     """Replaces a private file in the node's folder in one step."""
     draft = node.folder / "draft"
     draft.touch(0o600)
@@ -32,17 +33,17 @@ def write(node, name, text):
     draft.replace(node.folder / name)
 
 
-def output_of(node, *words, code=0, **variables):
+def output_of(node: Node, *words: str, code: int = 0, **variables: str) -> str:
     done = node.command(*words, seconds=PATIENCE, **variables)
     output = done.stdout + done.stderr
     expect(done.returncode == code, f"{words} exits with {done.returncode}: {output}")
     return output
 
 
-def expect_in(text, *parts):
+def expect_in(text: str, *parts: str) -> None:
     for part in parts:
         expect(part in text, f"{part!r} is not in: {text}")
 
 
-def wait_logged(node, text, times=1):
+def wait_logged(node: Node, text: str, times: int = 1) -> None:
     wait_for([node], lambda: node.logged().count(text) >= times, f"the log has {text!r}", PATIENCE)

@@ -4,6 +4,7 @@ import shutil
 import ssl
 import subprocess
 import textwrap
+from pathlib import Path
 
 from cases import ADMIN, expect_in, output_of, run, wait_logged, write
 from rig.checks import PATIENCE, expect, wait_for
@@ -12,24 +13,24 @@ from rig.node import Node, bearer, wait_ready, wait_voters
 from rig.ports import HOST, take_ports
 
 
-def make(node, *words, code=0):
+def make(node: Node, *words: str, code: int = 0) -> str:
     return output_of(node, "certificates", *words, code=code)
 
 
-def files_in(folder):
+def files_in(folder: Path) -> dict[str, bytes]:
     return {file.name: file.read_bytes() for file in folder.iterdir()}
 
 
-def token_in(folder):
+def token_in(folder: Path) -> str:
     return (folder / "tokens").read_text().split()[1]
 
 
-def tls_flags(folder, number):
+def tls_flags(folder: Path | str, number: int) -> list[str]:
     return [f"--tls-cert={folder}/node-{number}.pem", f"--tls-key={folder}/node-{number}.key",
             f"--tls-ca={folder}/ca.pem", f"--token-file={folder}/tokens"]
 
 
-def test_one_command_equips_a_cluster(node):
+def test_one_command_equips_a_cluster(node: Node) -> None:
     make(node, "--dir=secret", "10.0.0.1", "kv2.example,*.kv.example,fd00::2")
     secret = node.folder / "secret"
     for name in ("ca.key", "node-1.key", "tokens"):
@@ -47,7 +48,7 @@ def test_one_command_equips_a_cluster(node):
         cluster.found()
 
 
-def test_no_file_is_replaced_unless_it_is_renewed(node):
+def test_no_file_is_replaced_unless_it_is_renewed(node: Node) -> None:
     make(node, "a", "b")
     before = files_in(node.folder)
     expect_in(make(node, "3=c", "1=a", code=2), "node 1 has its files", "--renew")
@@ -72,7 +73,7 @@ def test_no_file_is_replaced_unless_it_is_renewed(node):
     expect((node.folder / "ca.pem").read_bytes() == before["ca.pem"], "the CA was replaced")
 
 
-def test_a_ca_that_openssl_has_made_can_sign(node):
+def test_a_ca_that_openssl_has_made_can_sign(node: Node) -> None:
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
                     "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=kv cluster", "-keyout",
                     "ca.key", "-out", "ca.pem"], cwd=node.folder, check=True, capture_output=True)
@@ -80,7 +81,7 @@ def test_a_ca_that_openssl_has_made_can_sign(node):
     output_of(node, "--check-config", "--node=1", *tls_flags(node.folder, 1)[:3])
 
 
-def test_changed_files_take_effect_without_a_signal(node):
+def test_changed_files_take_effect_without_a_signal(node: Node) -> None:
     old, new, secret = (node.folder / name for name in ("old", "new", "secret"))
     make(node, "--dir=old", HOST)
     shutil.copytree(old, new)
@@ -90,10 +91,10 @@ def test_changed_files_take_effect_without_a_signal(node):
     node.flags = tls_flags(secret, 1)
     wait_ready([node.start("--bootstrap")], PATIENCE)
 
-    def status_with(token):
+    def status_with(token: str) -> int:
         return node.ask("GET", "/v1/status", headers=bearer(token)).status
 
-    def is_served(folder):
+    def is_served(folder: Path) -> bool:
         served = ssl.get_server_certificate((HOST, node.port))
         return served.split() == (folder / "node-1.pem").read_text().split()
 
@@ -114,7 +115,7 @@ def test_changed_files_take_effect_without_a_signal(node):
     expect(node.stop() == 0, node.last_words())
 
 
-def test_clients_may_get_a_certificate_of_another_ca(one):
+def test_clients_may_get_a_certificate_of_another_ca(one: Node) -> None:
     make(one, "--dir=nodes", "a", "b")
     make(one, "--dir=public", "--days=10", "a")
     two = Node(one.binary, one.folder, 2, take_ports(2)[0])
@@ -137,11 +138,11 @@ def test_clients_may_get_a_certificate_of_another_ca(one):
     wait_voters([one, two], PATIENCE)
 
 
-def test_an_unusable_pem_file_is_explained(node):
+def test_an_unusable_pem_file_is_explained(node: Node) -> None:
     make(node, "a", "b")
     pem = {name: text.decode() for name, text in files_in(node.folder).items()}
 
-    def check(code=2, **texts):
+    def check(code: int = 2, **texts: str) -> str:
         files = {"cert": pem["node-1.pem"], "key": pem["node-1.key"], "ca": pem["ca.pem"], **texts}
         for name, text in files.items():
             write(node, name, text)

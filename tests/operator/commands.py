@@ -3,10 +3,10 @@ import re
 
 from cases import expect_in, output_of, run
 from rig.checks import PATIENCE, expect
-from rig.node import wait_ready
+from rig.node import Node, wait_ready
 
 
-def test_help_is_for_people(node):
+def test_help_is_for_people(node: Node) -> None:
     for command in ([], ["bench"], ["certificates"], ["inspect"], ["recover"], ["replace"]):
         page = output_of(node, "help", *command)
         expect(page == output_of(node, *command, "--help"), f"help {command} is another page")
@@ -20,13 +20,13 @@ def test_help_is_for_people(node):
     expect_in(" ".join(page.split()), "--max-value=SIZE largest value (default: 1MiB)")
 
 
-def test_version_is_a_command_and_other_words_are_not(node):
+def test_version_is_a_command_and_other_words_are_not(node: Node) -> None:
     expect(output_of(node, "version") == output_of(node, "--version"), "the versions differ")
     for words in (["status"], ["help", "status"]):
         expect_in(output_of(node, *words, code=2), "no command 'status'", "kvserver help")
 
 
-def test_inspect_takes_a_path(node):
+def test_inspect_takes_a_path(node: Node) -> None:
     wait_ready([node.start("--bootstrap")], PATIENCE)
     (node.folder / "backup").write_bytes(node.ask("GET", "/v1/snapshot").body)
     node.stop()

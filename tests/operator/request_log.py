@@ -5,23 +5,23 @@ import time
 
 from cases import ADMIN, expect_in, run, wait_logged, write
 from rig.checks import PATIENCE, expect
-from rig.node import bearer, wait_ready
+from rig.node import Node, bearer, wait_ready
 from rig.ports import HOST
 
 READER, REVOKED = "reader-0d4b8c2a61aa", "revoked-0d4b8c2a61"
 BACKUP = f"/v1/snapshot?timeout={PATIENCE}s"
 
 
-def start(node, *flags):
+def start(node: Node, *flags: str) -> None:
     write(node, "tokens", f"# people\nadmin {ADMIN}\nread {READER} prefix=own/\n")
     wait_ready([node.start("--bootstrap", "--token-file=tokens", *flags)], PATIENCE)
 
 
-def ask(node, token, method, target, **headers):
+def ask(node: Node, token: str | None, method: str, target: str, **headers: str) -> int:
     return node.ask(method, target, None, {**bearer(token), **headers}, PATIENCE).status
 
 
-def test_the_log_names_who_was_refused_and_who_administered(node):
+def test_the_log_names_who_was_refused_and_who_administered(node: Node) -> None:
     start(node, "--log-level=http=debug,info", "--io-threads=1")
     ask(node, REVOKED, "GET", "/v1/kv/hidden")
     ask(node, None, "GET", "/set?key=hidden&value=hidden")
@@ -49,7 +49,7 @@ def test_the_log_names_who_was_refused_and_who_administered(node):
         expect(secret not in node.logged(), f"the log has {secret}")
 
 
-def test_a_flood_of_refusals_is_counted_and_hides_no_administrator(node):
+def test_a_flood_of_refusals_is_counted_and_hides_no_administrator(node: Node) -> None:
     start(node)
     began, sent = time.monotonic(), 0
     for token in (None, REVOKED):
@@ -71,11 +71,11 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_administrator(node):
     expect(node.logged().count("token of line 2") == 1, "an ordinary request is logged")
 
 
-def test_the_metrics_describe_the_process(node):
+def test_the_metrics_describe_the_process(node: Node) -> None:
     before = int(time.time()) - 1
     wait_ready([node.start("--bootstrap")], PATIENCE)
 
-    def metrics():
+    def metrics() -> dict[str, float]:
         page = node.ask("GET", "/metrics").body.decode()
         return {name: float(value) for name, value in re.findall(r"\nprocess_(\S+) (\S+)", page)}
 

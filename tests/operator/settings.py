@@ -5,17 +5,17 @@ from rig.node import Node, wait_ready
 from rig.ports import take_ports
 
 
-def check(node, text, *flags, code=0, **variables):
+def check(node: Node, text: str, *flags: str, code: int = 0, **variables: str) -> str:
     write(node, "conf", text)
     words = "--check-config", "--node=1", "--config=conf", *flags
     return output_of(node, *words, code=code, **variables)
 
 
-def expect_calm(output):
+def expect_calm(output: str) -> None:
     expect("warning" not in output, output)
 
 
-def test_an_overridden_setting_gets_a_warning(node):
+def test_an_overridden_setting_gets_a_warning(node: Node) -> None:
     expect_in(check(node, "data = /fast\n", "--data=/slow"),
               "data = '/fast' in conf is ignored, since the command line gives '/slow'")
     expect_in(check(node, "data = /fast\n", KVSERVER_DATA="/data"),
@@ -28,13 +28,13 @@ def test_an_overridden_setting_gets_a_warning(node):
     expect_calm(check(node, "node = 1\ninsecure = yes\ndata =\n", "--insecure", "--data=/slow"))
 
 
-def test_a_comment_within_a_word_gets_a_warning(node):
+def test_a_comment_within_a_word_gets_a_warning(node: Node) -> None:
     expect_in(check(node, "\ndata = /srv/kv#1\n"), "conf:2: the # in /srv/kv#1", "is /srv/kv;")
     for line in ("data = /srv/kv #1", "data = '/srv/kv#1'", "data = '/srv/kv'#1", "data = #1"):
         expect_calm(check(node, line))
 
 
-def test_a_list_may_have_lines_and_a_last_comma(node):
+def test_a_list_may_have_lines_and_a_last_comma(node: Node) -> None:
     one, two = "1=127.0.0.1:7000", "2=127.0.0.1:7001"
     for text in (f"{one}, {two},", f"{one},\n{two}", f"\n  {one}  # own\n  # next\n  {two}",
                  f"{one},\n\t{two},"):
@@ -49,7 +49,7 @@ def test_a_list_may_have_lines_and_a_last_comma(node):
         check(node, f"{name} = {value}\n  max_dta=1\n", code=2)
 
 
-def test_a_placeholder_is_no_token(node):
+def test_a_placeholder_is_no_token(node: Node) -> None:
     for word in ("null", "None", "undefined", "<nil>", "(null)", "<Your-Admin-Token-1>"):
         write(node, "tokens", f"admin {word}\n")
         expect_in(check(node, "token-file = tokens", code=2), "line 1", "placeholder")
@@ -61,8 +61,8 @@ def test_a_placeholder_is_no_token(node):
     expect_in(check(node, "token-file = tokens"), "line 1 of tokens looks like that of an example")
 
 
-def test_a_name_that_leads_to_loopback_gets_a_warning(node):
-    def log_with(host):
+def test_a_name_that_leads_to_loopback_gets_a_warning(node: Node) -> None:
+    def log_with(host: str) -> str:
         return check(node, "", "--insecure", f"--http={host}:0", f"--raft={host}:0")
 
     # Only the resolver takes this name for 127.0.0.1, and it needs no hosts file for that.
@@ -72,7 +72,7 @@ def test_a_name_that_leads_to_loopback_gets_a_warning(node):
     expect("loopback" not in log_with("localhost"), "localhost gets a warning")
 
 
-def test_nodes_that_were_tried_alone_do_not_run_as_two_clusters(one):
+def test_nodes_that_were_tried_alone_do_not_run_as_two_clusters(one: Node) -> None:
     two = Node(one.binary, one.folder, 2, take_ports(2)[0])
     wait_ready([node.start("--bootstrap") for node in (one, two)], PATIENCE)
     for node in (one, two):
