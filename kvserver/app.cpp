@@ -238,6 +238,7 @@ class App {
     options.priority = options_.priority;
     options.probe_members = true;
     options.thrifty = !options_.send_to_all;
+    options.hand_over_when_slow = !options_.keep_slow_leader;
     options.timing.heartbeat = options_.heartbeat;
     options.timing.election_timeout = options_.election_timeout;
     options.limits.command_bytes_max =

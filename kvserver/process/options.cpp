@@ -304,6 +304,9 @@ constexpr Flag replication_flags[] = {
      "how often all nodes verify and compare their data; 0: only on POST /v1/cluster/compare"},
     {"send-to-all", "false", "", read_switch<&Options::send_to_all>,
      "turn off thrifty replication: send entries to all followers at once"},
+    {"keep-slow-leader", "false", "", read_switch<&Options::keep_slow_leader>,
+     "a leader whose disk or state machine is much slower than its followers' keeps the "
+     "leadership instead of handing it over"},
 };
 
 constexpr Flag information_flags[] = {

@@ -46,6 +46,7 @@ struct Options {
   std::size_t log_cache_bytes = 0;
   std::size_t watch_history_bytes = 0;
   bool send_to_all = false;
+  bool keep_slow_leader = false;
   raft::Duration election_timeout{0};
   raft::Duration heartbeat{0};
   raft::LogLevels log_levels;

@@ -51,6 +51,7 @@ TEST_CASE("all ways to write a flag mean the same", "[http][options]") {
   }
   CHECK(good({"--node=1", "--data="}).options.data == "data/node-1");
   CHECK(good({"--node=1", "--send-to-all"}).options.send_to_all);
+  CHECK(good({"--node=1", "--keep-slow-leader"}).options.keep_slow_leader);
   CHECK(ended({"-h"}).text == ended({"--help"}).text);
   CHECK_FALSE(good({"--node=1", "--bootstrap", "false"}).options.bootstrap);
   CHECK_FALSE(good({"--node=1", "--bootstrap=false"}).options.bootstrap);
@@ -83,6 +84,7 @@ TEST_CASE("the defaults are those of the documentation", "[http][options]") {
   CHECK(options.election_timeout == std::chrono::milliseconds(500));
   CHECK(options.heartbeat == std::chrono::milliseconds(50));
   CHECK_FALSE(options.send_to_all);
+  CHECK_FALSE(options.keep_slow_leader);
   CHECK(options.join.empty());
   CHECK_FALSE(options.bootstrap);
 }
