@@ -149,9 +149,18 @@ TEST_CASE("found 12: a node that cannot write down its cluster says so and stops
   node.tick(nullptr);
   REQUIRE(node.driver.failures.empty());
 
-  node.identity.broken = Error{Errc::storage_failed, "identity: I/O error"};
   test::HandProcess process;
   Host host(process, node.identity, {});
+  NoWitness witness;
+  VolatileRegister machine(witness, {});
+  HandStorage storage(node.disk.engine(), GroupId{0});
+  storage::SnapshotFiles files(node.disk.files(), GroupId{0});
+  HostedGroup group(host, {},
+                    {machine, storage, node.worker, storage.store, node.disk.engine(), files});
+  REQUIRE(group.open());
+  host.take_in(group);
+
+  node.identity.broken = Error{Errc::storage_failed, "identity: I/O error"};
   Hello by_leader;
   by_leader.cluster = {1, 2};
   by_leader.node = NodeId{1};

@@ -34,13 +34,22 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
   });
 }
 
+/// Whether a node agrees to a founder, but was given a backup: only then an agreement has a detail.
+bool expects_backup(const Result<Introduction>& introduction) {
+  return introduction && introduction->reply && introduction->reply->error == 0 &&
+         !introduction->reply->detail.empty();
+}
+
+bool has_log_of(const Hello& peer, GroupId group) {
+  return std::ranges::any_of(peer.standings, [&](const Standing& standing) {
+    return standing.group == group && standing.durable > Index{};
+  });
+}
+
 void respond(Replica::Reply& reply, const ServiceMessage& question, RequestId id, NodeId own,
-             const Result<void>& result, ClusterVersion accepted = {}, Term term = {}) {
+             const Result<void>& result, ServiceReply answer = {}) {
   if (!reply) return;
-  ServiceReply answer;
   answer.id = id;
-  answer.accepted = accepted;
-  answer.term = term;
   if (!result) {
     answer.error = static_cast<std::uint8_t>(result.code());
     answer.detail = result.error().detail;
@@ -78,6 +87,17 @@ Member Beginning::self() const {
   return member;
 }
 
+/// The list of the options by ascending id, or else this node alone.
+std::vector<Member> Beginning::founders() const {
+  std::vector<Member> members;
+  for (const InitialMember& initial : options_.founding.initial_members) {
+    members.push_back({initial.id, {}, initial.address, Role::voter, false, initial.attributes});
+  }
+  if (options_.founding.bootstrap || members.empty()) return {self()};
+  std::ranges::sort(members, {}, &Member::id);
+  return members;
+}
+
 Result<std::optional<RecoveredLog>> Beginning::open() {
   Result<RecoveredLog> recovered = ports_.store.recover();
   if (!recovered) return recovered.error();
@@ -107,6 +127,8 @@ Result<std::optional<RecoveredLog>> Beginning::open() {
 Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   const Founding& founding = options_.founding;
   is_outside_ = true;
+  // This directory may replace a lost one. Then members that know its address call meanwhile.
+  if (!ports_.identity.identity()->cluster) no_founding_before_ = ports_.driver.now() + home_.quiet;
   std::vector<std::string> seeds = founding.join;
   if (founding.wait_to_be_added) seeds = {waits_to_be_added};
   const bool founds = founding.bootstrap || !founding.initial_members.empty();
@@ -146,17 +168,9 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   return std::optional(std::move(nothing));
 }
 
-/// A lone founder cannot ask others whether its directory replaces a lost one. It waits
-/// `home_.quiet` for a call of members that know its address.
 Result<void> Beginning::gather(Term erased_in) {
   const Member own = self();
-  std::vector<Member> members;
-  for (const InitialMember& initial : options_.founding.initial_members) {
-    members.push_back({initial.id, {}, initial.address, Role::voter, false, initial.attributes});
-  }
-  if (options_.founding.bootstrap) members = {own};
-  std::sort(members.begin(), members.end(),
-            [](const Member& a, const Member& b) { return a.id < b.id; });
+  std::vector<Member> members = founders();
   const auto listed = std::find_if(members.begin(), members.end(),
                                    [&](const Member& member) { return member.id == own.id; });
   if (listed == members.end()) {
@@ -169,10 +183,7 @@ Result<void> Beginning::gather(Term erased_in) {
   }
   listed->instance = own.instance;
   const Instant now = ports_.driver.now();
-  const bool is_alone = members.size() == 1 && !cluster;
-  const Duration quiet = is_alone ? home_.quiet : Duration{0};
-  no_founding_before_ = now + quiet;
-  tell_at_ = quiet > Duration{0} ? now : now + told_every;
+  tell_at_ = members.size() == 1 && now < no_founding_before_ ? now : now + told_every;
   gathering_.emplace(own.id, ports_.identity.identity()->boot, std::move(members), erased_in);
   return {};
 }
@@ -188,13 +199,20 @@ Result<void> Beginning::agree_to(NodeId founder) const {
   return ports_.choice->agree(founder, ports_.driver.now());
 }
 
-bool Beginning::awaits_founder(ClusterId cluster) const {
-  if (!gathering_ || gathering_->is_founder() || failure_) return false;
+bool Beginning::may_belong_to(ClusterId cluster) const {
   return !wanted_cluster() || wanted_cluster() == cluster;
 }
 
+// A listed node would hand an adopted id on to its founder. So it believes only that founder at
+// once: any other caller may know a lost directory under this node's id.
+bool Beginning::follows(const Hello& caller) const {
+  if (!gathering_) return ports_.identity.identity()->joining.contains(options_.group);
+  return !failure_ && agreed_to_ == std::pair(caller.instance, caller.boot) &&
+         may_belong_to(caller.cluster);
+}
+
 bool Beginning::may_found() const {
-  return gathering_->is_founder() && gathering_->is_complete() &&
+  return gathering_->is_founder() && gathering_->is_complete() && !claimant_ &&
          ports_.driver.now() >= no_founding_before_;
 }
 
@@ -455,8 +473,17 @@ void Beginning::answered_gathering(const Result<Introduction>& introduction) {
   const Result<void> answered =
       gathering_->answered(introduction, wanted_cluster(), ports_.driver.now());
   if (!answered) return fail(answered.error());
+  const bool begins_empty = options_.founding.backup.empty() && !options_.founding.from_store;
+  if (gathering_->is_founder() && begins_empty && expects_backup(introduction)) {
+    return fail({Errc::invalid_argument, introduction->reply->detail + ", but node " +
+                                             to_string(self().id) +
+                                             ", which founds the cluster, has none: give the "
+                                             "backup to that node, or to none"});
+  }
   if (!gathering_->is_complete()) tell_first_trouble();
 }
+
+// --- callers of other clusters ---
 
 void Beginning::claimed(const Hello& by) {
   if (!claimant_ && !by.address.empty()) claimant_ = by.address;
@@ -466,25 +493,40 @@ void Beginning::claimed(const Hello& by) {
 /// a hello. If this node's cluster has other members by now, they depend on it: then it stays.
 void Beginning::check_claim(const core::Core* core) {
   if (!claimant_ || is_asking_claimant_) return;
-  const Member own = self();
-  const bool is_founding = gathering_ && gathering_->is_founder();
+  const auto own = ports_.identity.identity();
+  const bool is_founding = gathering_ && (gathering_->is_founder() || !own->cluster);
   const bool is_alone = core != nullptr && core->membership().membership->members.size() == 1 &&
-                        core->membership().membership->names(own.id, own.instance);
+                        core->membership().membership->names(own->node, own->instance);
   if (!is_founding && !is_alone) return claimant_.reset();
   is_asking_claimant_ = true;
-  const RequestId id{ports_.identity.identity()->boot, 0};
-  ask(*claimant_, FoundingRequest{id, own.instance, {own}},
+  ask(*claimant_, FoundingRequest{{own->boot, 0}, own->instance, founders()},
       [this](const Result<Introduction>& introduction) {
         is_asking_claimant_ = false;
         claimant_.reset();
-        if (!introduction || !introduction->reply) return;
-        const ServiceReply& reply = *introduction->reply;
-        const auto error = static_cast<Errc>(reply.error);
-        // Who was removed from that cluster may found another one, but hardly means to do so while
-        // it still calls.
-        const bool was_removed = gathering_ && error == Errc::conflict;
-        if (error == Errc::id_taken || was_removed) fail({error, reply.detail});
+        if (introduction && introduction->reply) answered_claim(*introduction);
       });
+}
+
+/// The caller has answered with what its membership says about this node.
+void Beginning::answered_claim(const Introduction& introduction) {
+  const ClusterId theirs = cluster_in(introduction);
+  if (!theirs || theirs == ports_.identity.identity()->cluster) return;
+  const ServiceReply& reply = *introduction.reply;
+  const auto error = static_cast<Errc>(reply.error);
+  // A node that was removed from that cluster may found another one, but hardly means to do so
+  // while it is still called.
+  if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
+    return fail({error, reply.detail});
+  }
+  if (!gathering_) return;
+  // The caller knows no other directory under this id. If it has a log, that names this one.
+  if (!gathering_->is_founder()) {
+    if (reply.error == 0 && may_belong_to(theirs)) adopt_cluster(theirs);
+  } else if (has_log_of(introduction.peer, options_.group)) {
+    fail({Errc::conflict, "node " + to_string(self().id) + " already belongs to cluster " +
+                              to_string(theirs) +
+                              ", whose data it lacks: it may join that, but found no other one"});
+  }
 }
 
 // --- requests of nodes that found or join ---
@@ -492,9 +534,14 @@ void Beginning::check_claim(const core::Core* core) {
 void Beginning::receive(ServiceMessage message, Replica::Reply reply, Replica* replica) {
   const NodeId own = self().id;
   if (const auto* founding = std::get_if<FoundingRequest>(&message.body)) {
+    ServiceReply facts;
+    facts.accepted = accepted_version(options_);
+    if (replica != nullptr) facts.term = replica->core().term();
+    if (gathering_ && !options_.founding.backup.empty()) {
+      facts.detail = "node " + to_string(own) + " was given a backup";
+    }
     return respond(reply, message, founding->id, own, answer(*founding, message.from, replica),
-                   accepted_version(options_),
-                   replica != nullptr ? replica->core().term() : Term{});
+                   std::move(facts));
   }
   if (const auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
     return respond(reply, message, admission->id, own, admit(message.from, replica));
@@ -534,7 +581,7 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
   // A node that only waits to be added agrees to any list.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
     if (failure_) return Error{Errc::not_leader, own + " has failed: " + failure_->detail};
-    return is_founder ? agree_to(from) : Result<void>();
+    return is_founder ? answer_founder(request, from) : Result<void>();
   }
   const std::string why = "the lists of members differ: " + own + " was started with " +
                           list_of(gathering_->members()) + "; " + other + " with " +
@@ -544,6 +591,34 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
     RAFT_LOG(ports_.log, warning, *line);
   }
   return Error{Errc::conflict, why};
+}
+
+/// This node has no log of the group, and no other list than the founder.
+Result<void> Beginning::answer_founder(const FoundingRequest& request, NodeId founder) {
+  const std::string own = "node " + to_string(self().id);
+  if (awaits_first_data()) {
+    return Error{Errc::not_leader,
+                 own + " waits for the data of cluster " +
+                     to_string(ports_.identity.identity()->cluster) +
+                     " and founds no other one; if that cluster is lost for good, empty the "
+                     "directory of " +
+                     own + ", which holds no data"};
+  }
+  if (claimant_ || ports_.driver.now() < no_founding_before_) {
+    return Error{Errc::not_leader, own + " first listens for members that know it from before"};
+  }
+  if (const auto agreed = agree_to(founder); !agreed) return agreed;
+  agreed_to_ = {request.instance, request.id.boot};
+  return {};
+}
+
+/// Whether this node has its cluster only from a caller. A founder would adopt that id, and found a
+/// second cluster under it. It is different if the list names the id, or other groups have data.
+bool Beginning::awaits_first_data() const {
+  if (!is_on_its_way(*ports_.identity.identity(), options_.group)) return false;
+  if (options_.founding.cluster && !options_.founding.initial_members.empty()) return false;
+  const Result<std::vector<GroupId>> stored = storage::find_groups(ports_.engine);
+  return stored && std::ranges::all_of(*stored, [&](GroupId id) { return id == options_.group; });
 }
 
 /// Whether a member may add this node to the group; the error says why not.

@@ -27,8 +27,8 @@
 
 namespace raft::replica {
 
-/// How long a lone founder listens for members that know it: longer than they pause between two
-/// dials.
+/// How long a node without a cluster listens for members that know it, before it takes part in a
+/// founding: longer than they pause between two dials.
 inline constexpr Duration founding_quiet = 2 * redial_pause_max;
 
 /// Writes the cluster into the identity of a node that belongs to none yet. Errors: conflict, if it
@@ -75,8 +75,9 @@ class Beginning {
 
   /// A message that came for the group; `replica` is null until there is one.
   void receive(ServiceMessage message, Replica::Reply reply, Replica* replica);
-  /// A node of another cluster has dialled this one as its member. If that is true, this directory
-  /// replaces a lost one: the group fails, unless it has other members by now.
+  /// A node of another cluster has dialled this one as its member, and was refused. This node asks
+  /// it back. If this directory replaces a lost one, the group fails, unless it has other members
+  /// by now.
   void claimed(const Hello& by);
 
   /// The replica could not be opened: nothing more is tried, and nodes that ask are told why.
@@ -85,16 +86,18 @@ class Beginning {
   void close() { life_.reset(); }
 
   const std::optional<Error>& failure() const { return failure_; }
-  /// Whether another node is to found the group with this one, and may do so in that cluster.
-  bool awaits_founder(ClusterId cluster) const;
+  /// Whether this node, which has no cluster, adopts that of the caller without asking it back.
+  bool follows(const Hello& caller) const;
   /// What this node waits for before it takes part in the group; empty once it does.
   std::string waiting_for() const;
 
  private:
   Member self() const;
+  std::vector<Member> founders() const;
   Result<std::optional<RecoveredLog>> begin(RecoveredLog nothing);
   Result<void> gather(Term erased_in);
   ClusterId wanted_cluster() const;
+  bool may_belong_to(ClusterId cluster) const;
   Result<void> agree_to(NodeId founder) const;
   Result<void> check_machine(const RecoveredLog& log, bool founds) const;
   Result<void> take_first_state();
@@ -110,12 +113,15 @@ class Beginning {
   void go_on_gathering();
   void answered_gathering(const Result<Introduction>& introduction);
   void check_claim(const core::Core* core);
+  void answered_claim(const Introduction& introduction);
   void adopt_cluster(ClusterId cluster);
   void tell_first_trouble();
   void tell_waiting();
   void fail(const Error& error);
 
   Result<void> answer(const FoundingRequest& request, NodeId from, const Replica* replica);
+  Result<void> answer_founder(const FoundingRequest& request, NodeId founder);
+  bool awaits_first_data() const;
   Result<void> admit(NodeId by, const Replica* replica) const;
   void take_in(ServiceMessage message, Replica::Reply reply, Replica& replica);
 
@@ -130,6 +136,8 @@ class Beginning {
   std::optional<Gathering> gathering_;
   RecoveredLog founded_on_;  ///< Nothing, a backup, or the machine's own state.
   Instant no_founding_before_{};
+  /// The process of the founder that this node has agreed to.
+  std::optional<std::pair<InstanceId, BootNumber>> agreed_to_;
   std::optional<RecoveredLog> founded_;
   bool is_outside_ = false;       ///< Neither a founder nor a member yet.
   NodeId leader_;                 ///< As of the last tick.

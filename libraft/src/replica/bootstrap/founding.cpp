@@ -13,12 +13,6 @@ constexpr Duration pause_between_tries = std::chrono::milliseconds(200);
 /// Longer than a founder takes from its last question to its first connection.
 constexpr Duration founder_held_for = std::chrono::seconds(3);
 
-/// The reply is newer than the hello.
-ClusterId cluster_in(const Introduction& introduction) {
-  const bool is_told = introduction.reply && introduction.reply->cluster;
-  return is_told ? introduction.reply->cluster : introduction.peer.cluster;
-}
-
 MembershipPtr all_voting(std::vector<Member> members, ClusterVersion version) {
   for (Member& member : members) {
     member.role = Role::voter;
@@ -70,6 +64,12 @@ std::string list_of(const std::vector<Member>& members) {
     list += (list.empty() ? "" : ", ") + to_string(member.id) + " at " + member.address;
   }
   return list;
+}
+
+// The reply is newer than the hello.
+ClusterId cluster_in(const Introduction& introduction) {
+  const bool is_told = introduction.reply && introduction.reply->cluster;
+  return is_told ? introduction.reply->cluster : introduction.peer.cluster;
 }
 
 Joiner::Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Instant give_up,

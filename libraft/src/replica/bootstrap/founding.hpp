@@ -37,6 +37,9 @@ std::string was_removed(const std::string& node, GroupId group);
 /// "1 at 10.0.0.1:7000, 2 at 10.0.0.2:7000"
 std::string list_of(const std::vector<Member>& members);
 
+/// The cluster of the node that has answered; 0: it has none.
+ClusterId cluster_in(const Introduction& introduction);
+
 /// Asks one member after the other to add this node, until one does. Sans-IO: the caller sends what
 /// next() gives and reports the answer.
 class Joiner {

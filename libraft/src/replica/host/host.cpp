@@ -478,12 +478,8 @@ std::optional<Refused> Host::go_with(const Hello& hello) {
   const auto refuse = [](std::string why) {
     return Refused{Refusal::wrong_cluster, {}, {}, std::move(why)};
   };
-  const auto awaits_founder = [&](const auto& item) {
-    return item.second->awaits_founder(hello.cluster);
-  };
-  if (identity_.identity()->joining.empty() && std::ranges::none_of(groups_, awaits_founder)) {
-    return refuse("this node belongs to no cluster yet");
-  }
+  const auto follows = [&](const auto& item) { return item.second->follows(hello); };
+  if (std::ranges::none_of(groups_, follows)) return refuse("this node belongs to no cluster yet");
   const Result<void> adopted = adopt(identity_, hello.cluster);
   if (adopted) return std::nullopt;
   return refuse("this node cannot join: " + adopted.error().detail);
@@ -499,8 +495,26 @@ void Host::refused(NodeId peer, const std::string& address, const Refused& why) 
   if (line) {
     RAFT_LOG(log_, warning, *line);
   }
+  if (why.reason != Refusal::removed && why.reason != Refusal::id_taken) {
+    return for_each_replica([&](Replica& replica) { replica.refused(peer, why); });
+  }
+  // A refusal does not say which directory has sent it, but an introduction does.
+  driver_.transport().introduce(
+      address, why.group, std::nullopt,
+      [this, alive = std::weak_ptr(life_), peer, why](const Result<Introduction>& came) {
+        if (!alive.expired() && came && came->peer.node == peer) expelled_by(came->peer, why);
+      });
+}
+
+// A directory that the membership does not name may belong to a second cluster with the same id.
+void Host::expelled_by(const Hello& peer, const Refused& why) {
   for_each_replica([&](Replica& replica) {
-    if (concerns(why, replica.group())) replica.refused(peer, why);
+    if (!concerns(why, replica.group())) return;
+    const core::Core& core = replica.core();
+    const bool is_member =
+        core.membership().membership->names(peer.node, peer.instance) ||
+        core.log().membership_at(core.commit()).membership->names(peer.node, peer.instance);
+    if (is_member) replica.refused(peer.node, why);
   });
 }
 

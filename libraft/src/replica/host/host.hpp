@@ -70,7 +70,7 @@ class HostedGroup final {
   // --- for the host ---
   void tick();
   void receive(ServiceMessage message, Replica::Reply reply);
-  bool awaits_founder(ClusterId of) const { return beginning_.awaits_founder(of); }
+  bool follows(const Hello& caller) const { return beginning_.follows(caller); }
   void claimed(const Hello& by) { beginning_.claimed(by); }
   void failed(const Error& why) { beginning_.failed(why); }
   void close();
@@ -169,6 +169,7 @@ class Host : public TransportHandler, public Driver {
   Replica* replica(GroupId group) const;
   std::vector<const Replica*> working_replicas() const;
   std::optional<Refused> go_with(const Hello& hello);
+  void expelled_by(const Hello& peer, const Refused& why);
   void send_heartbeats(Instant now);
   void clock_arrived(NodeId peer, Duration clock);
   void tell_inflows();
