@@ -105,6 +105,7 @@ std::vector<Family> listed() {
         "the links are slow"}},
       {"failure: ",
        {"corrupt", "id_taken", "machine_failed", "newer_format", "removed", "storage_failed"}},
+      {"first start fails: ", {"conflict", "id_taken", "removed"}},
       {"hang while ", {"campaigning", "replaying"}},
       {"log read: ", {"compacted", "failed", "ok", "stopped", "timed_out", "version_too_old"}},
       {"new term while ",

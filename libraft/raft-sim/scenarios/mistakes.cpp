@@ -397,6 +397,7 @@ void makes_mistakes(Stage& stage) {
         erases_damaged_log, gives_wrong_lists, asks_wrong_nodes, joins_in_vain, bootstraps_again}) {
     if (stage.chance(40) && !stage.has_failed()) mistake(stage);
   }
+  if (!stage.has_failed()) draws_first_starts(stage.world);
 }
 
 }  // namespace raft::sim::scenarios

@@ -86,7 +86,10 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
         transport_(world_.network(), *this, node.id, node.address, host),
         group(host, options,
               {*machine_, storage_, worker_, store_, node.disk.engine(), files_,
-               world_.jobs().random.next()}) {}
+               world_.jobs().random.next(),
+               [this](const std::string&, const std::vector<Member>& founders) {
+                 return take_backup(founders);
+               }}) {}
 
   Result<void> open() {
     if (Result<void> opened = group.open(); !opened) return opened;
@@ -108,6 +111,16 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
   }
 
  private:
+  /// Every backup is that of an empty state.
+  Result<SnapshotMeta> take_backup(const std::vector<Member>& founders) {
+    SnapshotMeta meta;
+    meta.last = {Term{3}, Index{40}};
+    const std::unique_ptr<SnapshotReader> state = snapshot_of("nothing");
+    const Bytes no_sessions(4, '\0');
+    return files_.write(replica::with_founders(meta, founders), no_sessions,
+                        [&](std::size_t max) { return state->read(max); });
+  }
+
   void tick() {
     after(group.options().timing.tick, [this] {
       host.tick();

@@ -41,6 +41,7 @@ class Outsider {
   bool leads() const;
   /// As its disk has it; 0: none.
   ClusterId cluster();
+  InstanceId instance() const { return instance_; }
 
   NodeId id;
   std::string address;

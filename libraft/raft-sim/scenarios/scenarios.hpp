@@ -64,4 +64,9 @@ void contradicts(Stage& stage);
 // mistakes.cpp
 void makes_mistakes(Stage& stage);  ///< O3: a wrong start is refused with its reason.
 
+// starts.cpp
+/// O3 to O5: nodes start, lose their disks and get old ones back, with drawn options. They have a
+/// world of their own, so this one only lends its seed and gets the violation.
+void draws_first_starts(World& world);
+
 }  // namespace raft::sim::scenarios
