@@ -260,6 +260,8 @@ class App {
     is_accepted_ = !shutdown_.has_begun();
     if (is_accepted_) notify("READY=1");
     if (launch_.exits_once_joined) shutdown_.begin();
+    founding = co_await joining_->reconsider();
+    if (founding) co_await start_group(*std::move(founding));
   }
 
   // To read the log and restore the store may take minutes, in which clients and signals are heard.
@@ -386,6 +388,7 @@ class App {
 
   // What libraft says when the group cannot go on.
   void fail(const raft::Error& error) {
+    if (joining_->joins_after(error)) return;
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
     const int code = joining_->exit_code_for(error.code);

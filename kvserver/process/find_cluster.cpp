@@ -64,12 +64,16 @@ struct Question {
   raft::Result<JoinTarget> answer = unreachable("no answer in time");  // The thread's until then.
 };
 
+bool wants_token(const raft::Result<HttpAnswer>& answer) {
+  return answer && (answer->status == 401 || answer->status == 403);
+}
+
 raft::Error refusal_in(const raft::Result<HttpAnswer>& answer) {
   if (!answer) return answer.error();
-  const bool wants_token = answer->status == 401 || answer->status == 403;
   return unreachable("answers with status " + std::to_string(answer->status) +
-                     (wants_token ? "; give a token with the right admin by --join-token-file"
-                                  : reason_in(answer->body)));
+                     (wants_token(answer)
+                          ? "; give a token with the right admin by --join-token-file"
+                          : reason_in(answer->body)));
 }
 
 asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
@@ -80,8 +84,13 @@ asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
     if (!added || added->status != 201) co_return refusal_in(added);
   }
   const auto answer = co_await client.ask("POST", "/v1/cluster/join");
-  if (!answer || answer->status != 200) co_return refusal_in(answer);
-  co_return parse_join_target(answer->body);
+  if (answer && answer->status == 200) co_return parse_join_target(answer->body);
+  raft::Error refusal = refusal_in(answer);
+  if (!wants_token(answer)) co_return refusal;
+  // The probe needs no token, and succeeds only in a cluster.
+  const auto probe = co_await client.ask("GET", "/readyz");
+  if (probe && probe->status == 200) refusal.code = raft::Errc::conflict;
+  co_return refusal;
 }
 
 // A thread for each question, which nothing waits for: the look-up of a name cannot be
@@ -102,6 +111,7 @@ asio::awaitable<raft::Result<JoinTarget>> ask_each(const Contacts& contacts,
                                                    Clock::time_point until) {
   asio::steady_timer pause(co_await asio::this_coro::executor);
   std::string reasons;
+  bool is_refused = false;
   for (const raft::Address& address : contacts.addresses) {
     const std::shared_ptr<Question> question(
         new Question{address, contacts.tls, contacts.token, contacts.new_member});
@@ -114,10 +124,11 @@ asio::awaitable<raft::Result<JoinTarget>> ask_each(const Contacts& contacts,
     }
     const bool is_answered = question->is_answered;
     if (is_answered && question->answer) co_return std::move(question->answer);
+    is_refused = is_refused || (is_answered && question->answer.code() == raft::Errc::conflict);
     reasons += (reasons.empty() ? "" : "; ") + to_string(address) + ": " +
                (is_answered ? question->answer.error().detail : "no answer in time");
   }
-  co_return unreachable(reasons);
+  co_return raft::Error{is_refused ? raft::Errc::conflict : raft::Errc::timed_out, reasons};
 }
 
 }  // namespace

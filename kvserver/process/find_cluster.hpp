@@ -32,8 +32,8 @@ struct Contacts {
   std::string new_member{};
 };
 
-/// Asks each address once, in turn, until one answers with a cluster. Errors: timed_out, whose
-/// detail says what each address answered.
+/// Asks each address once, in turn, until one answers with a cluster. Errors: conflict, if a node
+/// serves a cluster but refuses the token; else timed_out. The detail has each address's answer.
 boost::asio::awaitable<raft::Result<JoinTarget>> ask_for_cluster(Contacts contacts);
 
 /// The same again and again, until the time is over.

@@ -30,6 +30,10 @@ std::string ways_to_begin(const Options& options) {
   return "To found a new cluster, " + found + "; to join one, add " + join_flag;
 }
 
+bool shows_cluster(const raft::Result<JoinTarget>& answer) {
+  return answer || answer.code() == raft::Errc::conflict;
+}
+
 }  // namespace
 
 Failure refuse_to_guess(const Options& options) {
@@ -91,21 +95,47 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   co_return std::nullopt;
 }
 
-// A listed node joins if --join leads to a cluster now. Otherwise it founds one, which is safe even
-// if that cluster is only out of reach: all listed nodes must agree, and a member never does.
+// A listed node joins if --join leads to a cluster now. Otherwise it begins to found one, to which
+// all listed nodes must agree, and a member never does.
 asio::awaitable<std::optional<raft::Founding>> Joining::found_or_join() {
   const auto target = co_await ask_for_cluster(contacts_);
   if (shutdown_.has_begun()) co_return std::nullopt;
-  if (target) {
-    if (!options_.restore.empty()) log_.warning("--restore is ignored: --join leads to a cluster");
-    co_return co_await join();
-  }
+  if (shows_cluster(target)) co_return co_await join();
+  if (!options_.join.empty()) log_.info("--join leads to no cluster yet: " + target.error().detail);
   is_founding_ = true;
   raft::Founding founding;
   founding.initial_members = options_.members;
   founding.backup = options_.restore;
   founding.join_timeout = options_.join_timeout;
   co_return founding;
+}
+
+asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
+  if (!is_founding_ || options_.join.empty()) co_return std::nullopt;
+  asio::steady_timer pause(node_.executor());
+  while (!has_met_cluster_) {
+    pause.expires_after(std::chrono::milliseconds(500));
+    co_await pause.async_wait(asio::as_tuple(asio::deferred));
+    if (has_met_cluster_) break;
+    if (shutdown_.has_begun() || node_.identity().cluster) co_return std::nullopt;
+    const auto target = co_await ask_for_cluster(contacts_);
+    if (shows_cluster(target) && !node_.identity().cluster) has_met_cluster_ = true;
+  }
+  if (shutdown_.has_begun()) co_return std::nullopt;
+  log_.warning("a cluster exists already, so this node joins it instead of founding one");
+  co_await node_.async_stop_group({}, raft::Duration{0}, asio::as_tuple(asio::deferred));
+  is_founding_ = false;
+  if (shutdown_.has_begun()) co_return std::nullopt;
+  co_return co_await join();
+}
+
+// Only its words tell this conflict from that of lists that differ, in all releases of libraft.
+bool Joining::joins_after(const raft::Error& error) {
+  if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
+  const bool is_met = error.code == raft::Errc::conflict &&
+                      error.detail.find("already belongs to cluster") != std::string::npos;
+  has_met_cluster_ = has_met_cluster_ || is_met;
+  return is_met;
 }
 
 // The directory belongs to a cluster, or is on its way into one: what was begun goes on, whatever
@@ -116,7 +146,7 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   founding.initial_members = options_.members;  // Where to look for members that have moved.
   founding.join_timeout = options_.join_timeout;
   if (options_.join_wait) log_.info(ignored("--join", identity));
-  if (!options_.restore.empty()) log_.info(ignored("--restore", identity));
+  if (!options_.restore.empty()) log_.warning(ignored("--restore", identity));
   if (!options_.join.empty()) {
     asio::co_spawn(node_.executor(), look_for_members(identity), asio::detached);
   }
@@ -231,6 +261,7 @@ std::string Joining::ignored(const std::string& flag, const raft::NodeIdentity& 
 }
 
 asio::awaitable<std::optional<raft::Founding>> Joining::join() {
+  if (!options_.restore.empty()) log_.warning("--restore is ignored: this node joins a cluster");
   const auto started = std::chrono::steady_clock::now();
   auto target = co_await find_cluster(contacts_, options_.join_timeout, log_);
   if (shutdown_.has_begun()) co_return std::nullopt;
@@ -259,11 +290,19 @@ int Joining::exit_code_for(raft::Errc error) const {
 std::string Joining::advice(raft::Errc error) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
+    // Once the member is removed, only --join keeps this node from founding a second cluster.
+    const bool lacks_join = is_founding_ || options_.bootstrap;
     const std::string where =
-        options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
+        lacks_join || options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
+    const std::string flag = options_.bootstrap      ? "replace --bootstrap by --join=HOST:PORT"
+                             : options_.join.empty() ? "add --join=HOST:PORT"
+                                                     : "add HOST:PORT to --join";
     return "; to give the id to this directory, remove that member first: curl -X DELETE " +
            scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node) +
-           (is_founding_ && options_.join.empty() ? ", and add --join=HOST:PORT" : "");
+           (lacks_join ? ", and " + flag + ", with the --http address of a running member" : "");
+  }
+  if (error == raft::Errc::conflict && options_.bootstrap) {
+    return std::string("; in place of --bootstrap, give this node ") + join_flag;
   }
   if (error == raft::Errc::conflict && is_founding_) {
     return std::string(

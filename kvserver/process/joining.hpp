@@ -44,6 +44,11 @@ class Joining {
   boost::asio::awaitable<void> ask_to_be_added(std::string http_address);
   /// With --join, waits until the cluster has accepted this node or the node is shutting down.
   boost::asio::awaitable<void> wait_until_accepted() const;
+  /// Keeps asking --join while the listed nodes found a cluster. If one turns out to exist, stops
+  /// the group and returns what to start it with again. Absent: there is nothing to do.
+  boost::asio::awaitable<std::optional<raft::Founding>> reconsider();
+  /// Whether reconsider() takes care of this error, which has ended the group.
+  bool joins_after(const raft::Error& error);
 
   /// The exit code for an error that has ended the group.
   int exit_code_for(raft::Errc error) const;
@@ -68,7 +73,8 @@ class Joining {
   Shutdown& shutdown_;
   const raft::LogWriter& log_;
   const raft::Group* group_ = nullptr;
-  bool is_founding_ = false;  // With the other nodes of --members.
+  bool is_founding_ = false;      // With the other nodes of --members.
+  bool has_met_cluster_ = false;  // While founding.
 };
 
 }  // namespace kv
