@@ -48,7 +48,7 @@ spec:
     metadata:
       labels: {app: kvserver}
     spec:
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 60
       # Otherwise the Services set variables such as KVSERVER_PORT, of which a node warns.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -90,7 +90,6 @@ spec:
             - --raft=0.0.0.0:7000
             - --advertise-http=kvserver-$(NODE).kvserver-peers.$(NAMESPACE).svc:6000
             - --advertise-raft=kvserver-$(NODE).kvserver-peers.$(NAMESPACE).svc:7000
-            - --allow-host=kvserver.$(NAMESPACE),kvserver.$(NAMESPACE).svc,kvserver.$(NAMESPACE).svc.cluster.local
             - --data=/data/node
             - --tls-cert=/secret/node.pem
             - --tls-key=/secret/node.key
@@ -100,6 +99,11 @@ spec:
           ports:
             - {name: https, containerPort: 6000}
             - {name: raft, containerPort: 7000}
+          # As long as the name server caches an answer: by then the pod that was restarted before
+          # this one can be found at its new address.
+          lifecycle:
+            preStop:
+              sleep: {seconds: 30}
           # A node answers nothing while it verifies a backup or converts its data: allow an hour.
           startupProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
