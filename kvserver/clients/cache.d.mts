@@ -1,0 +1,107 @@
+// The types of cache.mjs. They need no other package.
+
+/** Node's `Buffer` where @types/node is installed, and else its base class. */
+export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer Type } }
+  ? Type : Uint8Array;
+export type Value = string | number | bigint | boolean | ArrayBuffer | ArrayBufferView | Blob;
+export type Key = string | number | ArrayBuffer | ArrayBufferView;
+/** Seconds, or a duration such as "1h". */
+export type Ttl = number | string;
+
+/** Files are given by their paths. What is not given is read from the KV_ variables. */
+export interface Settings {
+  ca?: string;
+  cert?: string;
+  key?: string;
+  token?: string;
+  tokenFile?: string;
+  /** For how many seconds a request is retried; 10 by default. */
+  patience?: number;
+}
+
+export interface Options { signal?: AbortSignal }
+export interface WriteOptions extends Options { ttl?: Ttl }
+export interface IncrOptions extends WriteOptions { by?: number | bigint }
+
+export interface Entry<K = string | Bytes> {
+  /** A listed key is a string if it is UTF-8. */
+  key: K;
+  value: Bytes;
+  /** The index of the key's last change, or 0 in a list of keys only. */
+  index: number;
+}
+
+export type Operation = { key: Key; cas?: number } & (
+  | { op: "put"; value: Value; ttl?: Ttl }
+  | { op: "incr"; by?: number | bigint; ttl?: Ttl }
+  | { op: "touch"; ttl: Ttl }
+  | { op: "get" | "delete" });
+
+export interface Result {
+  outcome: "created" | "replaced" | "deleted" | "found" | "not_found";
+  value: Bytes | null;
+  index: number;
+}
+
+/** After an `overflow`, changes are missing: read the data again. */
+export type Event =
+  | { type: "put" | "delete" | "expire" | "evict"; index: number; key: string | Bytes;
+      value: Bytes | null }
+  | { type: "overflow"; index: number; key: null; value: null };
+
+export interface Response {
+  status: number;
+  value: Bytes;
+  index: string | null;
+  headers: Record<string, string | string[] | undefined>;
+}
+
+/** A failed call. An aborted one has the name "AbortError". */
+export class CacheError extends Error {
+  private constructor();
+  /** The HTTP status, or 0 if no server has answered. */
+  status: number;
+  code: string;
+  detail: string;
+  /** Whether any attempt took effect. */
+  applied: "no" | "unknown" | "yes";
+  /** The server's whole error document, if it sent one. */
+  problem: Record<string, unknown>;
+}
+
+export class Cache {
+  /** Each node is a URL or HOST:PORT. Without any, they are read from KV_URLS. */
+  constructor(...nodes: (string | string[])[]);
+  constructor(...nodesAndSettings: [...(string | string[])[], Settings]);
+  /** The first one is in use. */
+  nodes: string[];
+  patience: number;
+
+  get(key: Key, options?: Options): Promise<Bytes | null>;
+  /** Resolves to the value with the index that `compareAndSwap` needs. */
+  entry<K extends Key>(key: K, options?: Options): Promise<Entry<K> | null>;
+  set(key: Key, value?: Value, ttl?: Ttl | WriteOptions): Promise<void>;
+  /** Writes if the key last changed at `index` (0: is absent). Resolves to its new index. */
+  compareAndSwap(key: Key, value: Value, index: number,
+                 ttl?: Ttl | WriteOptions): Promise<number | null>;
+  delete(key: Key, options?: Options): Promise<void>;
+  incr(key: Key, options: IncrOptions & { bigint: true }): Promise<bigint>;
+  incr(key: Key, options?: IncrOptions): Promise<number>;
+  /** Sets a new time to live, and resolves to whether the key exists. */
+  touch(key: Key, ttl: Ttl | (Options & { ttl: Ttl })): Promise<boolean>;
+  /** A watch that starts after the result's `index` misses no change. */
+  list(prefix?: Key,
+       options?: Options & { keysOnly?: boolean }): Promise<Entry[] & { index: number }>;
+  /** Applies all operations or none. */
+  batch(operations: Iterable<Operation>, options?: Options): Promise<Result[]>;
+  /** Reports each change once, from the index `start` or from when the iteration begins. */
+  watch(prefix?: Key,
+        options?: Options & { start?: number; keysOnly?: boolean }): AsyncGenerator<Event, void>;
+  /** Lets one client compute a missing value while the others wait. */
+  fill_once(key: Key, compute: () => Value | Promise<Value>,
+            ttl?: Ttl | WriteOptions): Promise<Bytes>;
+  send(method: string, key: Key, parameters?: Record<string, Value | undefined>, body?: Value,
+       options?: Options): Promise<Response>;
+  /** Closes the idle connections. A later call connects again. */
+  close(): void;
+}
