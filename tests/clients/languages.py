@@ -2,26 +2,33 @@
 """Checks what each client owes to its own language, on one node without TLS."""
 import argparse
 import array
+import copy
 import io
 import multiprocessing
 import os
 import pathlib
-import subprocess
+import pickle
 import sys
+import threading
 import time
-import traceback
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
+from common import run, run_cases, same
+from front import Front
 from rig.checks import PATIENCE, Wrong, expect
 from rig.cluster import Cluster
+from rig.node import Node
 from rig.process import scratch
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "kvserver/clients"))
 
-from cache import Cache  # noqa: E402
-from recipes import Lock, NearCache  # noqa: E402
+from cache import Cache, ConditionFailed, RequestFailed  # noqa: E402
+from recipes import Lock, NearCache, is_allowed  # noqa: E402
 
 FORK = multiprocessing.get_context("fork")
+SHOP = "5f1c9a7e3b6d2840a7e9"
 
 
 def in_child(work):
@@ -44,26 +51,12 @@ def eventually(condition):
     return holds
 
 
-def same(actual, expected):
-    expect(actual == expected, f"{actual!r:.600} instead of {expected!r:.600}")
-
-
 def raised(kind, function, *arguments):
     try:
         result = function(*arguments)
-    except kind:
-        return
+    except kind as error:
+        return error
     raise Wrong(f"{result!r:.600} instead of {kind.__name__} for {arguments!r:.200}")
-
-
-def run(*words):
-    """Runs a program without the caller's settings for the clients, curl and proxies."""
-    kept = {name: value for name, value in os.environ.items()
-            if not name.startswith("KV_") and not name.lower().endswith("_proxy")}
-    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE,
-                          env={**kept, "CURL_HOME": str(HERE), "HOME": str(HERE)})
-    expect(done.returncode == 0, f"{words[0]} exits with {done.returncode}:\n"
-                                 f"{done.stdout}{done.stderr}")
 
 
 def forked_processes_share_neither_name_nor_connection(node):
@@ -117,12 +110,91 @@ def python_stores_a_value_rightly_or_refuses_it(node):
     same([cache.get(key) for key in ("typed", "unfilled", "fill/unfilled")], [b"ab", None, None])
 
 
+def threads_share_a_cache(node: Node) -> None:
+    with Cache(node.http, patience=PATIENCE) as cache, ThreadPoolExecutor(8) as pool:
+        same(sorted(pool.map(cache.incr, ["threads"] * 400)), list(range(1, 401)))
+        connection = cache.connection
+    same(connection.sock, None)
+    same(cache.incr("threads"), 401)
+    for twin in (copy.copy(cache), pickle.loads(pickle.dumps(cache))):
+        expect(twin.incr("threads") + 1 == cache.incr("threads"), "a copy repeats a write")
+        expect(twin.name != cache.name, "a copy has the name of its original")
+
+
+def another_thread_closes_a_watch(node: Node) -> None:
+    cache, has_event = Cache(node.http, patience=PATIENCE), threading.Event()
+    cache.set("closed/before", "0")
+    with cache.watch("closed/") as watch, ThreadPoolExecutor(1) as pool:
+        cache.set("closed/after", "1")
+        keys = pool.submit(lambda: [has_event.set() or event.key for event in watch])
+        expect(has_event.wait(PATIENCE), "the event does not arrive")
+        watch.close()
+        same(keys.result(PATIENCE), ["closed/after"])
+
+
+def a_mirror_misses_no_change(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    cache.set("mirror/a", "1")
+    listing = cache.list("mirror/", keys_only=True)
+    same([(entry.key, entry.value) for entry in listing], [("mirror/a", b"")])
+    cache.set("mirror/b", "2")
+    with cache.watch("mirror/", start=listing.index + 1) as watch:
+        same(next(watch).key, "mirror/b")
+    error = raised(ConditionFailed, cache.batch, [{"op": "delete", "key": "mirror/a", "cas": 0}])
+    same(pickle.loads(pickle.dumps(error)).problem["operation"], 0)
+
+
+def a_name_is_kept_while_it_is_in_use(node: Node) -> None:
+    cache, names = Cache(node.http), []
+    for seconds in (0, 50, 100, 150, 211):
+        with mock.patch("cache.time", monotonic=lambda: seconds):
+            names.append(cache.next_idempotency_key().split(":"))
+    same([sequence for _, sequence in names], ["1", "2", "3", "4", "1"])
+    same([name == names[0][0] for name, _ in names], [True, True, True, True, False])
+
+
+def a_near_cache_survives_a_broken_event(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    with Front(node, lambda exchange: exchange.relay(cut_after=b"broken/cut")) as front, \
+            NearCache("broken/", front.url, node.http, age=3600, patience=PATIENCE) as near:
+        expect(eventually(lambda: near.last_id), "the watch does not begin")
+        same(near.get("broken/key"), None)
+        cache.set("broken/cut", "x" * 100_000)
+        cache.set("broken/key", "new")
+        expect(eventually(lambda: near.get("broken/key") == b"new"), "it keeps an old value")
+    cache.set("broken/key", "newer")
+    same(near.get("broken/key"), b"newer")
+
+
+def recipes_work_with_a_token_for_one_prefix(node: Node) -> None:
+    with Cluster(node.binary, node.folder / "guarded", ["--token-file=tokens"], size=1) as cluster:
+        cluster.folder.mkdir()
+        (cluster.folder / "tokens").touch(0o600)
+        (cluster.folder / "tokens").write_text(f"write {SHOP} prefix=shop/\n")
+        (guarded,) = cluster.nodes
+        guarded.token = SHOP
+        cluster.found()
+        cache = Cache(guarded.http, patience=PATIENCE, token=SHOP)
+        same([is_allowed(cache, "ann", 1, 600, prefix="shop/") for _ in range(2)], [True, False])
+        with Lock(cache, "report", PATIENCE, prefix="shop/") as lock:
+            lock.set("shop/report", "made")
+            same([entry.key for entry in cache.list("shop/")],
+                 ["shop/lock/report", "shop/rate/ann", "shop/report"])
+        same(raised(RequestFailed, Lock(cache, "report").__enter__).status, 403)
+        same(raised(RequestFailed, is_allowed, cache, "ann").status, 403)
+        with NearCache("shop/", guarded.http, age=3600, patience=PATIENCE, token=SHOP) as near:
+            expect(eventually(lambda: near.last_id), "the watch does not begin")
+            same(near.get("shop/report"), b"made")
+            cache.set("shop/report", "changed")
+            expect(eventually(lambda: near.get("shop/report") == b"changed"), "it is stale")
+
+
 def javascript_keeps_its_rules(node):
-    run("node", HERE / "javascript.mjs", node.http)
+    run(node.folder, "node", HERE / "javascript.mjs", node.http)
 
 
 def shell_keeps_its_rules(node):
-    run("bash", HERE / "shell.sh", f"http://{node.http}")
+    run(node.folder, "bash", HERE / "shell.sh", f"http://{node.http}")
 
 
 CASES = [
@@ -130,6 +202,12 @@ CASES = [
     a_lock_belongs_to_the_process_that_took_it,
     an_inherited_near_cache_sees_changes,
     python_stores_a_value_rightly_or_refuses_it,
+    threads_share_a_cache,
+    another_thread_closes_a_watch,
+    a_mirror_misses_no_change,
+    a_name_is_kept_while_it_is_in_use,
+    a_near_cache_survives_a_broken_event,
+    recipes_work_with_a_token_for_one_prefix,
     javascript_keeps_its_rules,
     shell_keeps_its_rules,
 ]
@@ -139,20 +217,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kvserver")
     parser.add_argument("--only", nargs="+", choices=[case.__name__ for case in CASES])
-    options, failed = parser.parse_args(), []
+    options = parser.parse_args()
+    for name in [name for name in os.environ if name.startswith("KV_")]:
+        del os.environ[name]
     with scratch() as folder, Cluster(options.kvserver, folder, size=1) as cluster:
         cluster.found()
-        for case in CASES:
-            if options.only and case.__name__ not in options.only:
-                continue
-            begun = time.monotonic()
-            try:
-                case(cluster.nodes[0])
-                print(f"{case.__name__}: passed in {time.monotonic() - begun:.1f} s", flush=True)
-            except Exception:
-                print(f"{case.__name__}: FAILED\n{traceback.format_exc()}", flush=True)
-                failed.append(case.__name__)
-    return f"failed: {', '.join(failed)}" if failed else 0
+        return run_cases(CASES, cluster.nodes[0], options.only)
 
 
 if __name__ == "__main__":

@@ -31,3 +31,15 @@ for key in 'sh/a#b' 'sh/{a,b}' 'sh/[1-2]' 'sh/a?b' 'sh/a b'; do
 done
 same "$(cache_get sh/a%23b)" 'sh/a#b'
 refused cache_get sh/a
+
+# A value may be larger than a command line, and one with a zero byte is not returned in part.
+large=$(printf '%0200000d' 7)
+cache_set sh/large "$large"
+same "$(cache_get sh/large)" "$large"
+printf 'a\0b' | send PUT sh/binary "" --data-binary @-
+refused cache_get sh/binary
+
+# Exported functions work in a child shell, and the caller's IFS does not matter.
+export nodes
+export -f send cache_get
+same "$(bash -c 'IFS=:; cache_get sh/a%20b')" 'sh/a b'

@@ -1,0 +1,51 @@
+"""What the tests of this folder share."""
+from __future__ import annotations
+
+import os
+import pathlib
+import subprocess
+import time
+import traceback
+from typing import Callable, Sequence, TypeVar
+
+from rig.checks import PATIENCE, expect
+
+T = TypeVar("T")
+
+
+def same(actual: object, expected: object) -> None:
+    expect(actual == expected, f"{actual!r:.600} instead of {expected!r:.600}")
+
+
+def plain_environment(home: pathlib.Path, **variables: str) -> dict[str, str]:
+    """Leaves out the caller's settings for the clients, their tools and proxies."""
+    kept = {name: value for name, value in os.environ.items()
+            if not name.upper().startswith(("KV_", "PIP_", "NPM_", "GIT_", "PYTHON"))
+            and not name.lower().endswith("_proxy")}
+    return {**kept, "HOME": str(home), "CURL_HOME": str(home), **variables}
+
+
+def run(folder: pathlib.Path, *words: object, **variables: str) -> str:
+    """Runs a program in the folder, which is also its home, and returns its output."""
+    done = subprocess.run(list(map(str, words)), cwd=folder, capture_output=True, text=True,
+                          timeout=PATIENCE, env=plain_environment(folder, **variables))
+    expect(done.returncode == 0, f"{words[0]} exits with {done.returncode}:\n"
+                                 f"{done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def run_cases(cases: Sequence[Callable[[T], None]], subject: T,
+              only: Sequence[str] | None = None) -> str | int:
+    """Runs each case, also after a failure, and returns the argument for `sys.exit`."""
+    failed = []
+    for case in cases:
+        if only and case.__name__ not in only:
+            continue
+        begun = time.monotonic()
+        try:
+            case(subject)
+            print(f"{case.__name__}: passed in {time.monotonic() - begun:.1f} s", flush=True)
+        except Exception:
+            print(f"{case.__name__}: FAILED\n{traceback.format_exc()}", flush=True)
+            failed.append(case.__name__)
+    return f"failed: {', '.join(failed)}" if failed else 0

@@ -1,0 +1,52 @@
+#!/bin/bash
+# The conformance suite's driver for cache.sh: see README.md. Each call runs in a subshell, as
+# $(cache_get KEY) does in a user's script.
+set -uo pipefail
+# shellcheck source=../../kvserver/clients/cache.sh
+source "$(dirname "$0")/../../kvserver/clients/cache.sh"
+errors=$(mktemp -p .)
+
+# decode VARIABLE WORD leaves the variable as it is if the word is absent.
+decode() {
+  local text=${2:1}
+  [ "$2" = - ] || printf -v "$1" %b "${text//%/\\x}"
+}
+
+data() { printf ' :%s' "$(od -An -v -tx1 | tr -d '\n' | tr ' ' %)"; }
+
+# answer CALL KEY ARGUMENT TTL. The client takes its keys URL-encoded, as they arrive here.
+answer() {
+  local content='' ttl=${4#-} code=-
+  [[ $3 != :* ]] || decode content "$3"
+  if case $1 in
+    get) cache_get "${2:1}" ;;
+    set) cache_set "${2:1}" "$content" "$ttl" ;;
+    delete) cache_delete "${2:1}" ;;
+    incr) cache_incr "${2:1}" "$3" "$ttl" ;;
+    fill) cache_fill_once "${2:1}" 300 printf %s "$content" ;;
+  esac >"$errors.out" 2>"$errors"; then
+    printf ok
+    case $1 in
+      get | fill) head -c -1 "$errors.out" | data ;;
+      incr) printf ' %s' "$(<"$errors.out")" ;;
+    esac
+  elif [ ! -s "$errors" ]; then
+    printf 'ok -'
+  else
+    [[ ! $value =~ \"code\":\ ?\"([a-z_]+) ]] || code=${BASH_REMATCH[1]}
+    printf 'error %d %s %s' "$((10#$status))" "$code" "$applied"
+    data <"$errors"
+  fi
+  echo
+}
+
+while read -r -a words; do
+  if [ "${words[0]}" = open ]; then
+    cache_patience=${words[1]}
+    at=2
+    for variable in nodes KV_CA KV_CERT KV_KEY KV_TOKEN; do decode $variable "${words[at++]}"; done
+    echo ok
+  else
+    (answer "${words[@]}" - -)
+  fi
+done

@@ -1,0 +1,87 @@
+"""A reverse proxy on loopback, which shows a client's requests to a test and spoils answers."""
+from __future__ import annotations
+
+import contextlib
+import http.client
+import http.server
+import json
+import ssl
+import threading
+from typing import Any, Callable
+
+from rig.checks import BROKEN_CONNECTION, PATIENCE
+from rig.node import Node
+from rig.ports import HOST, take_ports
+
+
+class Exchange(http.server.BaseHTTPRequestHandler):
+    """One request. The connection closes after it."""
+    protocol_version = "HTTP/1.1"
+    server: Front
+
+    def do_GET(self) -> None:
+        self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.close_connection = True
+        self.server.requests.append(self)
+        with contextlib.suppress(*BROKEN_CONNECTION), contextlib.ExitStack() as self.cleanup:
+            if self.path.startswith(self.server.path + "/"):
+                self.server.serve(self)
+            else:
+                self.refuse(404, "not_found", "no")
+
+    do_PUT = do_POST = do_DELETE = do_GET
+
+    def log_message(self, *words: Any) -> None:
+        """The test's output is for its results."""
+
+    def forward(self) -> http.client.HTTPResponse:
+        connection = self.server.node.connect(PATIENCE)
+        self.cleanup.callback(connection.close)
+        connection.request(self.command, self.path.removeprefix(self.server.path), self.body,
+                           dict(self.headers))
+        return connection.getresponse()
+
+    def begin(self, status: int, headers: dict[str, str]) -> None:
+        self.send_response_only(status)
+        for name, value in {**headers, "Connection": "close"}.items():
+            self.send_header(name, value)
+        self.end_headers()
+
+    def relay(self, cut_after: bytes | None = None) -> None:
+        """Passes the node's answer on, up to the first `cut_after` in its body."""
+        response = self.forward()
+        self.begin(response.status, dict(response.headers))
+        while part := response.readline():
+            before, found, _ = part.partition(cut_after) if cut_after else (part, b"", b"")
+            part = before + found
+            self.wfile.write(b"%x\r\n%s\r\n" % (len(part), part) if response.chunked else part)
+            if found:
+                return
+        self.wfile.write(b"0\r\n\r\n" if response.chunked else b"")
+
+    def refuse(self, status: int, code: str, applied: str) -> None:
+        body = json.dumps({"status": status, "code": code, "detail": "made up",
+                           "applied": applied}).encode()
+        self.begin(status, {"Content-Length": str(len(body)), "X-KV-Applied": applied})
+        self.wfile.write(body)
+
+
+class Front(http.server.ThreadingHTTPServer):
+    """With `tls` it demands a client certificate, which kvserver itself never does."""
+
+    def __init__(self, node: Node, serve: Callable[[Exchange], object] = Exchange.relay,
+                 path: str = "", tls: ssl.SSLContext | None = None) -> None:
+        super().__init__((HOST, take_ports(1)[0]), Exchange)
+        self.node, self.serve, self.path = node, serve, path
+        self.requests: list[Exchange] = []
+        self.url = f"{'https' if tls else 'http'}://{HOST}:{self.server_address[1]}{path}"
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, True, do_handshake_on_connect=False)
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def __exit__(self, *error: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, request: Any, address: Any) -> None:
+        """Clients hang up and fail handshakes on purpose."""
