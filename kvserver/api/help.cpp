@@ -57,7 +57,7 @@ Answer show_help(Service&, Call& call) {
     co_return text_response(200, page);
   }
   Response sent_on = text_response(302, "");
-  sent_on.add("Location", "/ui");
+  sent_on.add("Location", "ui");  // Relative, since a proxy may serve this node under a path.
   co_return sent_on;
 }
 Answer show_version(Service&, Call&) { co_return text_response(200, version_line() + "\n"); }

@@ -565,7 +565,7 @@ TEST_CASE("browsers get the dashboard, and may ask no other origin but whether i
   request.headers.accept = "text/html,application/xhtml+xml";
   const Response sent_on = f.serve(request);
   CHECK(sent_on.status == 302);
-  CHECK(header(sent_on, "Location") == "/ui");
+  CHECK(header(sent_on, "Location") == "ui");
 
   const Response page = f.serve(Method::get, "/ui");
   CHECK(page.content_type == "text/html; charset=utf-8");
