@@ -14,6 +14,12 @@ version_of_installed() {
   dpkg-query -W -f '${db:Status-Status} ${Version}' "$1" 2>/dev/null | sed -n 's/^installed //p'
 }
 
+# is_provided PACKAGE: whether an installed package stands in for it, as some nodejs do for npm.
+is_provided() {
+  dpkg-query -W -f '${db:Status-Status} ${Provides},\n' | grep '^installed ' |
+    grep -F " $1," >/dev/null
+}
+
 # version_of_candidate PACKAGE: the version that apt would install, or nothing.
 version_of_candidate() {
   apt-cache policy "$1" 2>/dev/null | sed -n 's/^  Candidate: //p' | grep -v '^(none)$' || true
@@ -50,7 +56,7 @@ install_packages() {
     return 0
   fi
   for need in $(needs_of "$@"); do
-    met_by version_of_installed "$need" >/dev/null || missing+=("$need")
+    met_by version_of_installed "$need" >/dev/null || is_provided "$need" || missing+=("$need")
   done
   [ ${#missing[@]} -gt 0 ] || return 0
 

@@ -2,5 +2,19 @@ if(NOT TARGET kvserver)
   return()
 endif()
 find_program(python python3 REQUIRED)
+
+add_executable(clients_driver EXCLUDE_FROM_ALL driver.cpp)
+target_link_libraries(clients_driver PRIVATE kvserver::client_tls libraft_flags test_flags)
+
 raft_register(clients.languages
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/languages.py $<TARGET_FILE:kvserver>)
+raft_register(clients.conformance
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/conformance.py $<TARGET_FILE:kvserver>
+          cpp=$<TARGET_FILE:clients_driver>)
+raft_register(clients.dashboard
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>)
+
+add_dependencies(raft_tests libraft_core libraft_raft libraft_sim kvctl)  # The packages hold them.
+raft_register(clients.release
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/release.py $<TARGET_FILE:kvserver>
+          ${PROJECT_BINARY_DIR} ${PROJECT_VERSION})
