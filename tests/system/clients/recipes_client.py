@@ -1,6 +1,9 @@
 # recipes_client.py NAME NODE...: works until the file "enough" is there. Adding under a lock must
 # give the same sum as counting does; twenty requests are allowed, whoever asks.
-import os, sys, time
+import importlib.util, os, sys, time
+package = importlib.util.spec_from_file_location("kvserver_client", os.path.abspath("__init__.py"))
+sys.modules[package.name] = importlib.util.module_from_spec(package)  # As if pip had installed it.
+package.loader.exec_module(sys.modules[package.name])
 import show  # The examples of docs/clients.md.
 from cache import Cache
 from recipes import Lock, NearCache, is_allowed
