@@ -1,33 +1,437 @@
-// A client of kvserver that needs only the headers of Boost.Beast. Each thread needs its own Cache.
+// A client of kvserver that needs only the headers of Boost. For https, define KVSERVER_CLIENT_TLS
+// and link OpenSSL. Threads may share a Cache, and a forked process may use its parent's.
 #pragma once
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <boost/beast.hpp>
+#include <boost/property_tree/json_parser.hpp>
 #include <chrono>
+#include <cstdint>
+#include <cstdlib>
+#include <fstream>
 #include <functional>
 #include <iterator>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <random>
+#include <sstream>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <thread>
+#include <utility>
 #include <vector>
+#ifdef KVSERVER_CLIENT_TLS
+#include <boost/asio/ssl.hpp>
+#endif
 
+// Encodings and connections. Programs use only the class Cache, which follows them.
+namespace cache_detail {
+
+namespace asio = boost::asio;
+namespace http = boost::beast::http;
+namespace base64 = boost::beast::detail::base64;
+using boost::system::error_code;
+using Clock = std::chrono::steady_clock;
+using Json = boost::property_tree::ptree;  // Boost.JSON would need a library.
+
+inline std::string to_base64(const std::string& bytes) {
+  std::string text(base64::encoded_size(bytes.size()), '\0');
+  base64::encode(text.data(), bytes.data(), bytes.size());
+  return text;
+}
+
+inline Json parse_json(const std::string& text) {
+  std::istringstream stream(text);
+  Json json;
+  boost::property_tree::read_json(stream, json);
+  return json;
+}
+
+// The server sends bytes that are not UTF-8 as NAME_base64.
+inline std::optional<std::string> bytes_in(const Json& json, const std::string& name) {
+  if (const auto text = json.get_child_optional(name)) return text->data();
+  const auto text = json.get_child_optional(name + "_base64");
+  if (!text) return std::nullopt;
+  const std::string& encoded = text->data();
+  std::string bytes(encoded.size(), '\0');
+  bytes.resize(base64::decode(bytes.data(), encoded.data(), encoded.size()).first);
+  return bytes;
+}
+
+inline std::string trimmed(std::string text) {
+  text.erase(text.find_last_not_of(" \t\r\n") + 1);
+  return text.erase(0, text.find_first_not_of(" \t\r\n"));
+}
+
+inline std::string or_variable(const std::string& given, const char* variable) {
+  const char* const value = given.empty() ? std::getenv(variable) : nullptr;
+  return value != nullptr ? value : given;
+}
+
+// A network error. After a failed TLS handshake, `is_refusal`, the node has read no request.
+struct Broken : std::runtime_error {
+  explicit Broken(const std::string& why, bool refusal = false)
+      : std::runtime_error(why), is_refusal(refusal) {}
+  bool is_refusal;
+};
+
+// A blocking TCP stream whose operations fail after `silence`, or once `stop` returns true.
+class Socket {
+ public:
+  using lowest_layer_type = asio::ip::tcp::socket;
+  Clock::duration silence{};
+  std::function<bool()> stop;
+
+  lowest_layer_type& lowest_layer() { return socket_; }
+
+  void connect(const std::string& host, const std::string& port) {
+    error_code error;
+    for (const auto& address : asio::ip::tcp::resolver(io_).resolve(host, port, error)) {
+      socket_.close(error);
+      await([&](auto done) { socket_.async_connect(address.endpoint(), done); }, error);
+      if (!error) break;
+    }
+    if (error) throw Broken(error.message());
+    ::fcntl(socket_.native_handle(), F_SETFD, FD_CLOEXEC);
+    socket_.set_option(asio::ip::tcp::no_delay(true), error);
+  }
+
+  // Between requests, a socket is readable only if the node has closed it.
+  bool is_closed() {
+    pollfd readable{socket_.native_handle(), POLLIN, 0};
+    return ::poll(&readable, 1, 0) != 0;
+  }
+
+  std::size_t read_some(asio::mutable_buffer buffer, error_code& error) {
+    return await([&](auto done) { socket_.async_read_some(buffer, done); }, error);
+  }
+
+  std::size_t write_some(asio::const_buffer buffer, error_code& error) {
+    return await([&](auto done) { socket_.async_write_some(buffer, done); }, error);
+  }
+
+ private:
+  template <class Start>
+  std::size_t await(const Start& start, error_code& error) {
+    std::optional<std::size_t> moved;
+    start([&](const error_code& result, std::size_t bytes = 0) {
+      error = result;
+      moved = bytes;
+    });
+    io_.restart();
+    const auto deadline = Clock::now() + silence;
+    while (!moved && Clock::now() < deadline && !(stop && stop())) {
+      io_.run_one_for(std::chrono::milliseconds(100));
+    }
+    if (moved) return *moved;
+    socket_.close(error);
+    io_.run();
+    error = asio::error::timed_out;
+    return 0;
+  }
+
+  asio::io_context io_{1};
+  lowest_layer_type socket_{io_};
+};
+
+// An HTTP connection. All functions throw Broken.
+class Connection {
+ public:
+  using Response = http::response<http::string_body>;
+  Socket socket;
+
+  virtual ~Connection() = default;
+  virtual void connect(const std::string& host, const std::string& port) {
+    socket.connect(host, port);
+  }
+
+  void send(std::string_view bytes) {
+    while (!bytes.empty()) bytes.remove_prefix(write(asio::buffer(bytes.data(), bytes.size())));
+  }
+
+  // Shows the response to `goes_on` as it grows, and returns early if that returns false.
+  Response receive(const std::function<bool(Response&)>& goes_on) {
+    http::response_parser<http::string_body> parser;
+    parser.eager(true);
+    parser.body_limit(UINT64_MAX);
+    for (std::string unparsed; !parser.is_done();) {
+      const std::size_t bytes = read(asio::buffer(part_));
+      if (bytes == 0 && parser.is_header_done() && parser.need_eof()) break;
+      if (bytes == 0) throw Broken("the connection closed before the response was complete");
+      unparsed.append(part_.data(), bytes);
+      error_code error;
+      while (!error && !unparsed.empty() && !parser.is_done()) {
+        unparsed.erase(0, parser.put(asio::buffer(unparsed), error));
+      }
+      if (error && error != http::error::need_more) throw Broken("not HTTP: " + error.message());
+      if (parser.is_header_done() && !goes_on(parser.get())) break;
+    }
+    return parser.release();
+  }
+
+ protected:
+  static std::size_t checked(std::size_t bytes, const error_code& error) {
+    if (error && error != asio::error::eof) throw Broken(error.message());
+    return bytes;
+  }
+
+ private:
+  virtual std::size_t read(asio::mutable_buffer buffer) {
+    error_code error;
+    const std::size_t bytes = socket.read_some(buffer, error);
+    return checked(bytes, error);
+  }
+
+  virtual std::size_t write(asio::const_buffer buffer) {
+    error_code error;
+    const std::size_t bytes = socket.write_some(buffer, error);
+    return checked(bytes, error);
+  }
+
+  std::vector<char> part_ = std::vector<char>(std::size_t{64} << 10);
+};
+
+struct TlsFiles {
+  std::string ca, cert, key;
+};
+using MakeConnection = std::function<std::unique_ptr<Connection>()>;
+
+// Any file that is compiled with KVSERVER_CLIENT_TLS sets this. So Cache is the same class in all
+// files of a program, with or without the macro.
+inline MakeConnection (*load_tls)(const TlsFiles&) = nullptr;
+
+#ifdef KVSERVER_CLIENT_TLS
+class TlsConnection final : public Connection {
+ public:
+  explicit TlsConnection(asio::ssl::context& context) : stream_(socket, context) {}
+
+  void connect(const std::string& host, const std::string& port) override {
+    socket.connect(host, port);
+    SSL* const ssl = stream_.native_handle();
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) != 1 &&
+        (SSL_set1_host(ssl, host.c_str()) != 1 ||
+         SSL_set_tlsext_host_name(ssl, host.c_str()) != 1)) {
+      throw Broken("TLS: the host's name is invalid", true);
+    }
+    error_code error;
+    stream_.handshake(asio::ssl::stream_base::client, error);
+    if (const long verdict = SSL_get_verify_result(ssl); verdict != X509_V_OK) {
+      const std::string why = X509_verify_cert_error_string(verdict);
+      throw Broken("the node's certificate is not trusted: " + why, true);
+    }
+    const bool is_refusal = error.category() == asio::error::get_ssl_category();
+    if (error) throw Broken("the TLS handshake failed: " + error.message(), is_refusal);
+  }
+
+  static MakeConnection load(const TlsFiles& files) {
+    auto context = std::make_shared<asio::ssl::context>(asio::ssl::context::tls_client);
+    SSL_CTX_set_min_proto_version(context->native_handle(), TLS1_2_VERSION);
+    context->set_verify_mode(asio::ssl::verify_peer);
+    error_code error;
+    const auto check = [&](const std::string& what, const std::string& file) {
+      if (!error) return;
+      const std::string why = std::ifstream(file) ? error.message() : "it cannot be read";
+      throw std::invalid_argument(what + " " + file + " is unusable: " + why);
+    };
+    if (files.ca.empty()) context->set_default_verify_paths(error);
+    if (!files.ca.empty()) context->load_verify_file(files.ca, error);
+    check("the CA", files.ca);
+    if (!files.cert.empty()) {
+      context->use_certificate_chain_file(files.cert, error);
+      check("the certificate", files.cert);
+      const std::string& key = files.key.empty() ? files.cert : files.key;
+      context->use_private_key_file(key, asio::ssl::context::pem, error);
+      check("the key", key);
+    }
+    return [context] { return std::make_unique<TlsConnection>(*context); };
+  }
+
+ private:
+  std::size_t read(asio::mutable_buffer buffer) override {
+    error_code error;
+    const std::size_t bytes = stream_.read_some(buffer, error);
+    if (error == asio::ssl::error::stream_truncated) return 0;
+    // With TLS 1.3, the node's verdict on our certificate arrives in place of the first response.
+    if (error.category() == asio::error::get_ssl_category()) {
+      const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
+      if (reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED ||
+          reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA ||
+          reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED) {
+        throw Broken("the node wants a valid client certificate: " + error.message(), true);
+      }
+    }
+    return checked(bytes, error);
+  }
+
+  std::size_t write(asio::const_buffer buffer) override {
+    error_code error;
+    const std::size_t bytes = stream_.write_some(buffer, error);
+    if (error) throw Broken(error.message());
+    return bytes;
+  }
+
+  asio::ssl::stream<Socket&> stream_;
+};
+
+inline const bool has_tls = (load_tls = TlsConnection::load) != nullptr;
+#endif
+
+// What one call at a time uses: a connection, and a name for Idempotency-Keys.
+struct Session {
+  std::unique_ptr<Connection> connection;
+  std::string url;  // Where the connection leads.
+  std::string name;
+  std::uint64_t sequence = 0;
+  Clock::time_point answered, written;
+
+  std::string next_idempotency_key() {
+    // The cluster forgets a name after an hour without a write.
+    if (name.empty() || Clock::now() - written > std::chrono::minutes(30)) {
+      std::random_device random;
+      name = std::to_string(random());
+      for (int part = 0; part < 3; ++part) name += "-" + std::to_string(random());
+      sequence = 0;
+    }
+    written = Clock::now();
+    return name + ":" + std::to_string(++sequence);
+  }
+};
+
+struct Credentials {
+  std::string token;
+  TlsFiles files;
+  MakeConnection tls;  // Made for the first https URL.
+  bool prefers_tls() const { return !files.ca.empty() || !files.cert.empty(); }
+};
+
+// What the calls of one Cache share. A copy starts empty, since it is a client of its own.
+struct Shared {
+  Shared() = default;
+  Shared(const Shared&) noexcept {}
+  Shared& operator=(const Shared&) noexcept {
+    idle.clear();
+    credentials.reset();
+    return *this;
+  }
+
+  std::mutex mutex;  // Also guards Cache::nodes.
+  std::vector<Session> idle;
+  pid_t owner = 0;  // The process that `idle` belongs to.
+  std::optional<Credentials> credentials;
+};
+
+}  // namespace cache_detail
+
+// All calls throw Cache::Error if they fail, and std::invalid_argument for unusable options.
 class Cache {
  public:
   using Verb = boost::beast::http::verb;
   using Request = boost::beast::http::request<boost::beast::http::string_body>;
   using Response = boost::beast::http::response<boost::beast::http::string_body>;
+  using Index = std::uint64_t;
+  using Duration = std::chrono::milliseconds;
 
+  // A URL, split at the colon before its port: "https://host" and "6001/path", or less of that.
   struct Node {
     std::string host;
     std::string port;
   };
-  std::vector<Node> nodes;  // The first one is in use.
+
+  // Each empty text is read from its environment variable, once.
+  struct Options {
+    std::string urls{};         // KV_URLS, separated by commas or spaces; used if `nodes` is empty.
+    std::string ca{};           // KV_CA; without it, https trusts the system's authorities.
+    std::string cert{};         // KV_CERT, the file of a client certificate.
+    std::string key{};          // KV_KEY, the file of its key, unless `cert` holds that too.
+    std::string token{};        // KV_TOKEN
+    std::string token_file{};   // KV_TOKEN_FILE, which holds the token alone.
+    Duration patience{10'000};  // For how long a call is retried.
+    Duration timeout{2'000};    // The server's deadline. A node may be silent for a second more.
+  };
+
+  enum class Applied { no, unknown, yes };
+
+  struct Error : std::runtime_error {
+    using std::runtime_error::runtime_error;
+    unsigned status = 0;  // 0 if no node has answered.
+    std::string code;     // The server's, such as "no_leader", or empty.
+    std::string detail;   // The server's explanation, or the network error.
+    Applied applied = Applied::no;
+  };
+
+  struct Entry {
+    std::string key;
+    std::string value;
+    Index index = 0;  // Of the key's last change.
+  };
+
+  struct Operation {
+    enum Kind { get, put, erase, incr, touch };
+    Kind kind = get;
+    std::string key{};
+    std::string value{};            // For put.
+    long by = 1;                    // For incr.
+    std::optional<Duration> ttl{};  // For put, incr and touch.
+    std::optional<Index> cas{};     // The index of the key's last change; 0 if it must be absent.
+  };
+
+  struct Result {
+    std::string outcome;  // "created", "replaced", "deleted", "found" or "not_found"
+    std::optional<std::string> value;
+    Index index = 0;
+  };
+
+  struct Event {
+    std::string type;  // "put", "delete", "expire", "evict", or "overflow" if events were lost.
+    Index index = 0;
+    std::string key;
+    std::optional<std::string> value;
+  };
+
+  struct Watch {
+    std::string prefix{};
+    std::optional<Index> from{};  // By default, after all acknowledged writes.
+    bool keys_only = false;
+    std::function<bool()> stop{};  // Asked ten times a second; true ends the watch.
+  };
+
+  // A request to any route of the HTTP API.
+  struct Call {
+    Verb method = Verb::get;
+    std::string path{};
+    std::string query{};
+    std::string body{};
+    std::vector<std::pair<std::string, std::string>> headers{};
+    std::optional<Duration> timeout{};  // In place of Options::timeout.
+    // Gets the body of a 200 in parts, and returns whether it wants more. If the connection breaks
+    // after that has begun, the call is not retried, and its Error has the status 200.
+    std::function<bool(std::string_view)> receive{};
+    std::function<bool()> stop{};  // Asked ten times a second; true ends the call with an Error.
+  };
+
+  // Do not read, change or copy these while another thread is in a call.
+  std::vector<Node> nodes{};  // The first one is in use.
+  Options options{};
+  cache_detail::Shared shared_{};  // Internal. It is public so that Cache stays an aggregate.
+
+  // Checks the options and their files at once, which otherwise the first call does.
+  static Cache open(Options given) {
+    Cache cache;
+    cache.options = std::move(given);
+    cache.take_session();
+    for (const Node& node : cache.nodes) cache.route_to(node);
+    return cache;
+  }
 
   std::optional<std::string> get(const std::string& key) {
-    const Response response = send(Verb::get, key);
+    Response response = send(Verb::get, key);
     if (response.result_int() != 200) return std::nullopt;
-    return response.body();
+    return std::move(response.body());
   }
 
   // The query has the request's parameters, such as "ttl=60".
@@ -38,20 +442,117 @@ class Cache {
   void erase(const std::string& key) { send(Verb::delete_, key); }
 
   long incr(const std::string& key, const std::string& query = "") {
-    const Response response = send(Verb::post, key, "op=incr&" + query);
-    if (response.result_int() != 200) throw std::runtime_error(response.body());
-    return std::stol(response.body());
+    return std::stol(request(on_key(Verb::post, key, "op=incr&" + query)).body());
   }
 
+  std::optional<Entry> entry(const std::string& key, const std::string& query = "") {
+    Response response = send(Verb::get, key, query);
+    if (response.result_int() == 404) return std::nullopt;
+    const Index index = index_of(succeeded(response, Verb::get));
+    return Entry{key, std::move(response.body()), index};
+  }
+
+  // Writes only if the key last changed at `index`, where 0 means absent. Returns the new index.
+  std::optional<Index> cas(const std::string& key, const std::string& value, Index index,
+                           const std::string& query = "") {
+    const Response response =
+        send(Verb::put, key, "cas=" + std::to_string(index) + "&" + query, value);
+    if (response.result_int() == 412) return std::nullopt;
+    return index_of(succeeded(response, Verb::put));
+  }
+
+  // Gives the key a new time to live, where 0 means for ever. Returns whether the key exists.
+  bool touch(const std::string& key, Duration ttl) {
+    const Response response = send(Verb::post, key, "op=touch&ttl=" + text_of(ttl));
+    // A 410 says that an earlier attempt was applied, and that only the value it read is gone.
+    const unsigned status = response.result_int();
+    if (status != 404 && status != 410) succeeded(response, Verb::post);
+    return status != 404;
+  }
+
+  std::vector<Entry> list(const std::string& prefix, const std::string& query = "") {
+    std::vector<Entry> entries;
+    const auto keep = [&](const Entry& each) { entries.push_back(each); };
+    for_each(prefix, keep, query);
+    return entries;
+  }
+
+  // Lists a page at a time. Returns the first page's index, after which a watch misses no change.
+  Index for_each(const std::string& prefix, const std::function<void(const Entry&)>& visit,
+                 const std::string& query = "") {
+    const std::string all = "prefix=" + percent_encode(prefix) + "&" + query;
+    std::optional<Index> first;
+    std::string after;
+    do {
+      const auto page =
+          cache_detail::parse_json(request({Verb::get, "/v1/kv", all + after}).body());
+      if (!first) first = number_in(page, "index");
+      for (const auto& [unnamed, item] : page.get_child("items")) {
+        visit({text_in(item, "key"), text_in(item, "value"), number_in(item, "change_index")});
+      }
+      after = page.count("next") != 0 ? "&after=" + text_in(page, "next") : "";
+    } while (!after.empty());
+    return *first;
+  }
+
+  // Applies all operations or none. A failed `cas` is an Error with the status 412.
+  std::vector<Result> batch(const std::vector<Operation>& operations) {
+    if (operations.empty()) return {};
+    std::string body;
+    for (const Operation& each : operations) body += (body.empty() ? "[" : ",") + json_of(each);
+    const auto answer =
+        cache_detail::parse_json(request({Verb::post, "/v1/batch", "", body + "]"}).body());
+    std::vector<Result> results;
+    for (const auto& [unnamed, each] : answer.get_child("results")) {
+      results.push_back({text_in(each, "outcome"), cache_detail::bytes_in(each, "value"),
+                         number_in(each, "change_index")});
+    }
+    return results;
+  }
+
+  // Calls `handle` once for each change, in order, until it returns false. If its node fails, the
+  // watch resumes on another. After an "overflow" event, read the data again.
+  void watch(const Watch& what, const std::function<bool(const Event&)>& handle) {
+    Watcher watcher{handle, what.from};
+    Call call{Verb::get, "/v1/watch"};
+    call.receive = [&](std::string_view part) { return watcher.take(part); };
+    call.stop = what.stop;
+    while (true) {
+      call.query = "format=ndjson&prefix=" + percent_encode(what.prefix);
+      if (what.keys_only) call.query += "&keys=true";
+      if (watcher.next) call.query += "&from=" + std::to_string(*watcher.next);
+      try {
+        request(call);
+      } catch (const Error& error) {
+        if (watcher.is_handling) throw;
+        if (what.stop && what.stop()) return;
+        if (error.status != 200 && error.status != 410) throw;
+        if (error.status == 410) watcher.restart_at_present();
+      }
+      if (watcher.is_done) return;
+      watcher.drop_incomplete();
+      std::this_thread::sleep_for(Duration(50));
+    }
+  }
+
+  // Returns the key's value. If it has none, one client computes it while the others wait.
   std::string fill_once(const std::string& key, const std::function<std::string()>& compute,
                         const std::string& query = "") {
-    const std::string lock = "fill/" + key;
+    std::string lock = "fill/" + key;
     while (true) {
       const Response response = send(Verb::get, key);
       if (response.result_int() == 200) return response.body();
-      if (incr(lock, "ttl=30") == 1) break;
+      try {
+        if (incr(lock, "ttl=30") == 1) break;
+      } catch (const Error& error) {
+        // A token for one prefix can take only a lock within it.
+        if (error.status != 403 || lock == key + ".fill-lock") throw;
+        lock = key + ".fill-lock";
+        continue;
+      }
       // Another client computes the value. Wait until the key changes.
-      send(Verb::get, key, "wait=2s&index=" + std::string(response["X-Raft-Index"]));
+      const std::string index(response["X-Raft-Index"]);
+      send(Verb::get, key, "wait=" + text_of(options.timeout) + "&index=" + index);
     }
     std::optional<std::string> value;
     try {
@@ -68,62 +569,408 @@ class Cache {
     return *value;
   }
 
+  // A request for one key. Returns a success, 404, 410 or 412.
   Response send(Verb method, const std::string& key, const std::string& query = "",
                 const std::string& body = "") {
-    Request request(method, "/v1/kv/" + percent_encode(key) + "?" + query, 11);
-    if (method != Verb::get) request.set("Idempotency-Key", random_name() + ":1");
-    request.keep_alive(false);
-    request.body() = body;
-    request.prepare_payload();
-
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (true) {
-      Response response = attempt(nodes.front(), request);
-      const unsigned status = response.result_int();
-      if (status < 300 || status == 404 || status == 410 || status == 412) return response;
-      const bool may_retry = status == 500 || status == 503 || status == 504;
-      if (!may_retry || std::chrono::steady_clock::now() > deadline) {
-        throw std::runtime_error(nodes.front().host + ": " + response.body());
-      }
-      std::rotate(nodes.begin(), nodes.begin() + 1, nodes.end());
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    }
+    return exchange(on_key(method, key, query, body));
   }
 
- private:
-  // Reports a network error as a response with status 503.
-  static Response attempt(const Node& node, Request& request) {
-    boost::asio::ip::tcp::iostream stream;
-    stream.expires_after(std::chrono::seconds(3));
-    stream.connect(node.host, node.port);
-    request.set("Host", node.host);
-    stream << request << std::flush;
-    const std::string received(std::istreambuf_iterator<char>(stream), {});
-
-    boost::beast::http::response_parser<boost::beast::http::string_body> parser;
-    boost::system::error_code error;
-    parser.eager(true);
-    parser.put(boost::asio::buffer(received), error);
-    if (parser.is_done()) return parser.release();
-    Response failure(boost::beast::http::status::service_unavailable, 11);
-    failure.body() = "no complete response: " + stream.error().message();
-    return failure;
+  // Returns a success. A write other than of a key or a batch cannot be made to execute only once,
+  // so it is not retried after an attempt that may have been applied.
+  Response request(const Call& call) {
+    Response response = exchange(call);
+    succeeded(response, call.method);
+    return response;
   }
 
+  // Makes any bytes fit for a path or for a value in a query.
   static std::string percent_encode(const std::string& text) {
     const char* const digits = "0123456789ABCDEF";
     std::string encoded;
     for (const char character : text) {
       const auto byte = static_cast<unsigned char>(character);
-      encoded += '%';
-      encoded += digits[byte / 16];
-      encoded += digits[byte % 16];
+      if ((byte >= 'a' && byte <= 'z') || (byte >= '0' && byte <= '9')) {
+        encoded += character;
+      } else {
+        encoded += {'%', digits[byte / 16], digits[byte % 16]};
+      }
     }
     return encoded;
   }
 
-  static std::string random_name() {
-    std::random_device random;
-    return std::to_string(random()) + "-" + std::to_string(random());
+ private:
+  using Clock = cache_detail::Clock;
+  using Json = cache_detail::Json;
+  using Session = cache_detail::Session;
+
+  struct Route {
+    std::string url, host, port, path, token;
+    cache_detail::MakeConnection tls;  // Empty for http.
+  };
+
+  // How far an attempt has come.
+  enum class Stage { connecting, sent, streaming };
+
+  // Turns the lines of a watch into events. Only the last event of a log entry has an id, so the
+  // others wait for it: a resumed watch sends them again.
+  struct Watcher {
+    const std::function<bool(const Event&)>& handle;
+    std::optional<Index> next;
+    std::string line{};
+    std::vector<Event> waiting{};
+    bool has_lost_events = false, is_handling = false, is_done = false;
+
+    bool take(std::string_view part) {
+      for (auto end = part.find('\n'); end != part.npos && !is_done; end = part.find('\n')) {
+        take_line(cache_detail::parse_json(line.append(part.substr(0, end))));
+        line.clear();
+        part.remove_prefix(end + 1);
+      }
+      line.append(part);
+      return !is_done;
+    }
+
+    void take_line(const Json& json) {
+      const bool has_id = json.count("id") != 0;
+      const Index index = number_in(json, has_id ? "id" : "index");
+      // The caller hears of a loss once the new watch runs, so that what it reads then is covered.
+      if (std::exchange(has_lost_events, false)) waiting.push_back({"overflow", index, "", {}});
+      if (const std::string type = text_in(json, "event"); type != "progress") {
+        if (type == "overflow") waiting.clear();
+        waiting.push_back(
+            {type, index, text_in(json, "key"), cache_detail::bytes_in(json, "value")});
+        if (!has_id) return;
+      } else if (!waiting.empty() && waiting.back().index > index) {
+        return;  // The server may report its position between the events of an entry.
+      }
+      next = index + 1;
+      is_handling = true;
+      for (const Event& event : std::exchange(waiting, {})) is_done = is_done || !handle(event);
+      is_handling = false;
+    }
+
+    void restart_at_present() {
+      next.reset();
+      has_lost_events = true;
+    }
+
+    void drop_incomplete() {
+      line.clear();
+      waiting.clear();
+    }
+  };
+
+  // Retries a call on one node after the other. Returns a success, 404, 410 or 412.
+  Response exchange(const Call& call) {
+    const bool is_write = writes(call.method);
+    const bool is_keyed =
+        is_write && (call.path == "/v1/batch" || has_prefix(call.path, "/v1/kv/"));
+    Session session = take_session();
+    std::string idempotency_key = is_keyed ? session.next_idempotency_key() : "";
+    const auto deadline = Clock::now() + options.patience;
+    std::optional<Error> reported;
+    Applied applied = Applied::no;
+    for (std::size_t refusals = 0;;) {
+      const auto [node, count] = node_in_use();
+      const Route route = route_to(node);
+      Stage stage = Stage::connecting;
+      Error failure("");
+      bool may_retry = true;
+      try {
+        Response response = attempt(session, route, call, idempotency_key, stage);
+        const unsigned status = response.result_int();
+        if (status < 300 || is_absent(call, response) || status == 410 || status == 412) {
+          if (stage == Stage::streaming && call.path == "/v1/watch") leave(node);
+          keep(std::move(session));
+          return response;
+        }
+        failure = error_in(response, route.url + ": ");
+        // The cluster has forgotten the name, but no earlier attempt can have been applied.
+        if (failure.code == "session_expired" && applied == Applied::no && session.sequence > 1) {
+          session.name.clear();
+          idempotency_key = session.next_idempotency_key();
+          continue;
+        }
+        may_retry = status == 500 || status == 503 || status == 504;
+      } catch (const cache_detail::Broken& broken) {
+        session.connection.reset();
+        failure = Error(route.url + ": " + broken.what());
+        failure.detail = broken.what();
+        if (stage == Stage::sent && !broken.is_refusal) failure.applied = Applied::unknown;
+        if (stage == Stage::streaming) failure.status = 200;
+        refusals = broken.is_refusal ? refusals + 1 : 0;
+        may_retry = stage != Stage::streaming && refusals < count;
+      }
+      if (may_retry || failure.status == 200) leave(node);
+      if (is_write) applied = std::max(applied, failure.applied);
+      // A server's answer explains more than a later network error.
+      if (!reported || reported->status == 0 || failure.status != 0) reported = failure;
+      if (!is_keyed && applied != Applied::no) may_retry = false;
+      if (!may_retry || Clock::now() >= deadline || (call.stop && call.stop())) {
+        // After a write that may still arrive, the next one takes a new name.
+        if (applied == Applied::no) keep(std::move(session));
+        throw concluded(*reported, is_write, applied);
+      }
+      std::this_thread::sleep_for(Duration(50));
+    }
+  }
+
+  Response attempt(Session& session, const Route& route, const Call& call,
+                   const std::string& idempotency_key, Stage& stage) const {
+    const Duration timeout = call.timeout.value_or(options.timeout);
+    auto& connection = session.connection;
+    // A node closes a connection that has been idle for 75 s.
+    const bool is_fresh = !connection || session.url != route.url ||
+                          Clock::now() - session.answered > std::chrono::minutes(1) ||
+                          connection->socket.is_closed();
+    if (is_fresh) {
+      connection = route.tls ? route.tls() : std::make_unique<cache_detail::Connection>();
+    }
+    cache_detail::Socket& socket = connection->socket;
+    socket.stop = call.stop;
+    socket.silence = options.timeout + std::chrono::seconds(1);
+    if (is_fresh) connection->connect(route.host, route.port);
+    session.url = route.url;
+    socket.silence = timeout + std::chrono::seconds(1);
+
+    stage = Stage::sent;
+    connection->send(serialized(route, call, idempotency_key, timeout));
+    Response response = connection->receive([&](Response& partial) {
+      if (call.method == Verb::head) return false;
+      if (!call.receive || partial.result_int() != 200) return true;
+      stage = Stage::streaming;
+      socket.silence = timeout + std::chrono::seconds(18);  // A quiet watch reports every 15 s.
+      return call.receive(std::exchange(partial.body(), {}));
+    });
+    socket.stop = nullptr;
+    session.answered = Clock::now();
+    if (stage == Stage::streaming || call.method == Verb::head || !response.keep_alive()) {
+      connection.reset();
+    }
+    return response;
+  }
+
+  static std::string serialized(const Route& route, const Call& call,
+                                const std::string& idempotency_key, Duration timeout) {
+    // The routes that do not wait for the cluster refuse a timeout.
+    const bool waits = call.timeout || call.path == "/v1/batch" || call.path == "/v1/watch" ||
+                       has_prefix(call.path, "/v1/kv");
+    std::string query = call.query;
+    if (waits && ("&" + query).find("&timeout=") == query.npos) {
+      query = "timeout=" + text_of(timeout) + (query.empty() ? "" : "&") + query;
+    }
+    Request request(call.method, route.path + call.path + "?" + query, 11);
+    request.set("Host", authority(route.host, route.port));
+    if (!route.token.empty()) request.set("Authorization", "Bearer " + route.token);
+    if (!idempotency_key.empty()) request.set("Idempotency-Key", idempotency_key);
+    for (const auto& [name, value] : call.headers) request.set(name, value);
+    if (call.method != Verb::get || !call.body.empty()) request.content_length(call.body.size());
+    std::ostringstream head;
+    head << request.base();
+    return head.str() + call.body;
+  }
+
+  // The first call also reads the environment and the token's file.
+  Session take_session() {
+    const std::lock_guard lock(shared_.mutex);
+    if (nodes.empty()) nodes = parse_urls(cache_detail::or_variable(options.urls, "KV_URLS"));
+    if (!shared_.credentials) shared_.credentials = read_credentials(options);
+    // A forked process must share neither names nor connections with its parent.
+    if (std::exchange(shared_.owner, ::getpid()) != ::getpid()) shared_.idle.clear();
+    if (shared_.idle.empty()) return {};
+    Session session = std::move(shared_.idle.back());
+    shared_.idle.pop_back();
+    return session;
+  }
+
+  void keep(Session session) {
+    const std::lock_guard lock(shared_.mutex);
+    shared_.idle.push_back(std::move(session));
+  }
+
+  std::pair<Node, std::size_t> node_in_use() {
+    const std::lock_guard lock(shared_.mutex);
+    return {nodes.front(), nodes.size()};
+  }
+
+  // Moves to the next node, unless another thread has done so.
+  void leave(const Node& failed) {
+    const std::lock_guard lock(shared_.mutex);
+    if (nodes.front().host != failed.host || nodes.front().port != failed.port) return;
+    std::rotate(nodes.begin(), nodes.begin() + 1, nodes.end());
+  }
+
+  Route route_to(const Node& node) {
+    const std::lock_guard lock(shared_.mutex);
+    cache_detail::Credentials& credentials = *shared_.credentials;
+    const std::size_t mark = node.host.find("://");
+    const bool has_scheme = mark != std::string::npos;
+    const bool is_tls = has_scheme ? has_prefix(node.host, "https:") : credentials.prefers_tls();
+    const std::size_t slash = std::min(node.port.find('/'), node.port.size());
+    Route route;
+    route.host = node.host.substr(has_scheme ? mark + 3 : 0);
+    if (has_prefix(route.host, "[")) route.host = route.host.substr(1, route.host.size() - 2);
+    route.port = node.port.substr(0, slash);
+    route.path = node.port.substr(slash);
+    route.url = (is_tls ? "https://" : "http://") + authority(route.host, route.port) + route.path;
+    route.token = credentials.token;
+    if (!is_tls) return route;
+    if (cache_detail::load_tls == nullptr) {
+      throw std::invalid_argument(route.url + " needs TLS: define KVSERVER_CLIENT_TLS");
+    }
+    if (!credentials.tls) credentials.tls = cache_detail::load_tls(credentials.files);
+    route.tls = credentials.tls;
+    return route;
+  }
+
+  static std::vector<Node> parse_urls(std::string urls) {
+    std::replace(urls.begin(), urls.end(), ',', ' ');
+    std::istringstream words(urls);
+    std::vector<Node> parsed;
+    for (std::string url; words >> url;) parsed.push_back(parse_url(url));
+    if (parsed.empty()) throw std::invalid_argument("no node is named: give URLs or set KV_URLS");
+    return parsed;
+  }
+
+  static Node parse_url(std::string url) {
+    if (url.find('@') != url.npos) {
+      throw std::invalid_argument("a URL has a user's name; give a token in its place");
+    }
+    const std::size_t begin = has_prefix(url, "https://") ? 8 : has_prefix(url, "http://") ? 7 : 0;
+    const std::string given = url;
+    url.erase(std::max(begin, url.find_last_not_of('/') + 1));
+    const std::size_t end = std::min(url.find('/', begin), url.size());
+    const std::size_t bracket = url[begin] == '[' ? url.find(']') : begin;
+    const std::size_t colon = std::min(url.find(':', bracket), end);
+    const std::string usual = begin == 8 ? "443" : begin == 7 ? "80" : "";
+    const std::string port = colon == end ? usual : url.substr(colon + 1, end - colon - 1);
+    if (colon == begin || bracket > end || url.find_first_of("?#") != url.npos || port.empty() ||
+        port.size() > 5 || port.find_first_not_of("0123456789") != url.npos ||
+        std::stoi(port) == 0 || std::stoi(port) > 65535) {
+      throw std::invalid_argument("\"" + given + "\" is not a URL such as https://host:6001");
+    }
+    return {url.substr(0, colon), port + url.substr(end)};
+  }
+
+  static cache_detail::Credentials read_credentials(const Options& given) {
+    using cache_detail::or_variable;
+    cache_detail::Credentials read;
+    read.files = {or_variable(given.ca, "KV_CA"), or_variable(given.cert, "KV_CERT"),
+                  or_variable(given.key, "KV_KEY")};
+    if (read.files.cert.empty() && !read.files.key.empty()) {
+      throw std::invalid_argument("the key " + read.files.key + " is given without a certificate");
+    }
+    read.token = given.token_file.empty() ? or_variable(given.token, "KV_TOKEN") : given.token;
+    const std::string file =
+        read.token.empty() ? or_variable(given.token_file, "KV_TOKEN_FILE") : "";
+    if (!file.empty()) {
+      std::ostringstream text;
+      text << std::ifstream(file).rdbuf();
+      read.token = cache_detail::trimmed(text.str());
+      if (read.token.empty()) {
+        throw std::invalid_argument("the token file " + file + " is empty or cannot be read");
+      }
+    }
+    const auto is_blank = [](unsigned char byte) { return byte <= ' ' || byte == 0x7f; };
+    if (std::any_of(read.token.begin(), read.token.end(), is_blank)) {
+      throw std::invalid_argument(file.empty() ? "the token has blanks or control characters"
+                                               : file + " must hold the token alone");
+    }
+    return read;
+  }
+
+  static bool writes(Verb method) { return method != Verb::get && method != Verb::head; }
+
+  // A URL with a wrong path gets 404 too, which must pass neither for a miss nor for a write.
+  static bool is_absent(const Call& call, const Response& response) {
+    return response.result_int() == 404 && call.method != Verb::put &&
+           response.body().find("no such route") == std::string::npos;
+  }
+
+  static const Response& succeeded(const Response& response, Verb method) {
+    if (response.result_int() < 300) return response;
+    const Error error = error_in(response, "");
+    throw concluded(error, writes(method), error.applied);
+  }
+
+  static Error error_in(const Response& response, const std::string& origin) {
+    Json problem;
+    try {
+      problem = cache_detail::parse_json(response.body());
+    } catch (const boost::property_tree::json_parser_error&) {
+      // A proxy or a health check answers in text.
+    }
+    const std::string code = text_in(problem, "code");
+    const std::string detail = cache_detail::bytes_in(problem, "detail")
+                                   .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
+    const std::string status = std::to_string(response.result_int());
+    Error error(origin + status + (code.empty() ? "" : " " + code) + ": " + detail);
+    error.status = response.result_int();
+    error.code = code;
+    error.detail = detail;
+    const auto applied = response["X-KV-Applied"];
+    if (applied == "unknown" || (applied.empty() && error.status >= 500)) {
+      error.applied = Applied::unknown;
+    }
+    if (applied == "yes") error.applied = Applied::yes;
+    return error;
+  }
+
+  static Error concluded(Error error, bool is_write, Applied applied) {
+    error.applied = applied;
+    if (!is_write) return error;
+    const char* const verdict = applied == Applied::no    ? " (not applied)"
+                                : applied == Applied::yes ? " (applied)"
+                                                          : " (it may have been applied)";
+    static_cast<std::runtime_error&>(error) =
+        std::runtime_error(error.what() + std::string(verdict));
+    return error;
+  }
+
+  static std::string json_of(const Operation& operation) {
+    const char* const names[] = {"get", "put", "delete", "incr", "touch"};
+    std::string json = R"({"op":")" + std::string(names[operation.kind]) + R"(","key_base64":")" +
+                       cache_detail::to_base64(operation.key) + '"';
+    if (operation.kind == Operation::put) {
+      json += R"(,"value_base64":")" + cache_detail::to_base64(operation.value) + '"';
+    }
+    if (operation.kind == Operation::incr) json += R"(,"by":)" + std::to_string(operation.by);
+    if (operation.ttl) json += R"(,"ttl":")" + text_of(*operation.ttl) + '"';
+    if (operation.cas) json += R"(,"cas":)" + std::to_string(*operation.cas);
+    return json + "}";
+  }
+
+  static Call on_key(Verb method, const std::string& key, const std::string& query,
+                     const std::string& body = "") {
+    return {method, "/v1/kv/" + percent_encode(key), query, body};
+  }
+
+  // A proxy may have made the tag weak.
+  static Index index_of(const Response& response) {
+    const std::string tag(response["ETag"]);
+    if (tag.find('"') == tag.npos) throw Error("the response has no ETag; is this a kvserver?");
+    return std::stoull(tag.substr(tag.find('"') + 1));
+  }
+
+  static std::string text_in(const Json& json, const std::string& name) {
+    return cache_detail::bytes_in(json, name).value_or("");
+  }
+
+  static Index number_in(const Json& json, const std::string& name) {
+    return std::strtoull(text_in(json, name).c_str(), nullptr, 10);
+  }
+
+  static std::string text_of(Duration duration) {
+    const auto count = duration.count();
+    return count % 1000 == 0 ? std::to_string(count / 1000) + "s" : std::to_string(count) + "ms";
+  }
+
+  static std::string authority(const std::string& host, const std::string& port) {
+    const std::string name = host.find(':') == host.npos ? host : "[" + host + "]";
+    return port.find_first_not_of("0123456789") == port.npos ? name + ":" + port : name;
+  }
+
+  static bool has_prefix(const std::string& text, const char* prefix) {
+    return text.rfind(prefix, 0) == 0;
   }
 };

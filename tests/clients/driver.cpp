@@ -1,0 +1,180 @@
+// The conformance suite's driver for cache.hpp: see README.md. tests/cpp_client adds three calls.
+#include <sys/wait.h>
+
+#include <atomic>
+#include <future>
+#include <iostream>
+
+#include "cache.hpp"
+
+namespace {
+
+using Words = std::vector<std::string>;
+
+std::string decoded(const std::string& word) {
+  std::string bytes;
+  for (std::size_t at = 1; at < word.size(); ++at) {
+    if (word[at] != '%') {
+      bytes += word[at];
+      continue;
+    }
+    bytes += static_cast<char>(std::stoi(word.substr(at + 1, 2), nullptr, 16));
+    at += 2;
+  }
+  return bytes;
+}
+
+std::string bytes(const std::optional<std::string>& value) {
+  return value ? " :" + Cache::percent_encode(*value) : " -";
+}
+
+template <class Number>
+std::string number(Number value) {
+  return " " + std::to_string(value);
+}
+
+std::string ttl(const std::string& word) { return word == "-" ? "" : "ttl=" + word; }
+
+std::string batch(Cache& cache, const Words& words) {
+  const Words names = {"get", "put", "delete", "incr", "touch"};
+  std::vector<Cache::Operation> operations;
+  for (std::size_t at = 1; at < words.size(); at += 4) {
+    const auto kind = std::ranges::find(names, words[at]) - names.begin();
+    Cache::Operation operation{static_cast<Cache::Operation::Kind>(kind), decoded(words[at + 1])};
+    const std::string& argument = words[at + 2];
+    if (words[at] == "put") operation.value = decoded(argument);
+    if (words[at] == "incr") operation.by = std::stol(argument);
+    if (words[at] == "touch") operation.ttl = std::chrono::seconds(std::stol(argument));
+    if (words[at + 3] != "-") operation.cas = std::stoull(words[at + 3]);
+    operations.push_back(operation);
+  }
+  std::string answer;
+  for (const auto& result : cache.batch(operations)) {
+    answer += " " + result.outcome + bytes(result.value);
+  }
+  return answer;
+}
+
+std::string watch(Cache& cache, const Words& words) {
+  Cache::Watch what{.prefix = decoded(words[1])};
+  if (words[2] != "-") what.from = std::stoull(words[2]);
+  std::string answer;
+  long left = std::stol(words[3]);
+  cache.watch(what, [&](const Cache::Event& event) {
+    answer += " " + event.type + number(event.index) +
+              (event.type == "overflow" ? " -" : bytes(event.key)) + bytes(event.value);
+    return --left > 0;
+  });
+  return answer;
+}
+
+// Increments a key `count` times on each of eight threads, and answers all sums.
+std::string count_on_threads(Cache& cache, const std::string& key, int count) {
+  std::vector<std::future<std::string>> threads(8);
+  for (auto& thread : threads) {
+    thread = std::async(std::launch::async, [&] {
+      std::string sums;
+      for (int done = 0; done < count; ++done) sums += number(cache.incr(key));
+      return sums;
+    });
+  }
+  std::string answer;
+  for (auto& thread : threads) answer += thread.get();
+  return answer;
+}
+
+// Increments a key in a child and then here, and answers the child's status and the sum.
+std::string count_after_fork(Cache& cache, const std::string& key) {
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(cache.incr(key) > 0 ? 0 : 1);
+  int status = -1;
+  ::waitpid(child, &status, 0);
+  return number(status) + number(cache.incr(key));
+}
+
+// Stops a watch from this thread once it has delivered the event at `from` and waits for more.
+std::string stop_watch(Cache& cache, const std::string& prefix, Cache::Index from) {
+  std::atomic<bool> is_stopped = false;
+  std::promise<std::string> first;
+  auto watching = std::async(std::launch::async, [&] {
+    const auto stop = [&] { return is_stopped.load(); };
+    cache.watch({.prefix = prefix, .from = from, .stop = stop}, [&](const Cache::Event& event) {
+      first.set_value(cache.get(event.key).value());
+      return true;
+    });
+  });
+  const std::string value = first.get_future().get();
+  is_stopped = true;
+  watching.get();
+  return bytes(value);
+}
+
+std::string answer_to(Cache& cache, const Words& words) {
+  const std::string& call = words.at(0);
+  const auto text = [&](std::size_t at) { return decoded(words.at(at)); };
+  if (call == "open") {
+    const Cache::Duration patience(std::lround(std::stod(words.at(1)) * 1000));
+    cache = Cache::open({text(2), text(3), text(4), text(5), text(6), "", patience});
+  } else if (call == "get") {
+    return bytes(cache.get(text(1)));
+  } else if (call == "set") {
+    cache.set(text(1), text(2), ttl(words.at(3)));
+  } else if (call == "delete") {
+    cache.erase(text(1));
+  } else if (call == "incr") {
+    return number(cache.incr(text(1), "by=" + words.at(2) + "&" + ttl(words.at(3))));
+  } else if (call == "fill") {
+    return bytes(cache.fill_once(text(1), [&] { return text(2); }));
+  } else if (call == "entry") {
+    const auto entry = cache.entry(text(1));
+    return entry ? bytes(entry->value) + number(entry->index) : " -";
+  } else if (call == "cas") {
+    const auto index = cache.cas(text(1), text(2), std::stoull(words.at(3)));
+    return index ? number(*index) : " -";
+  } else if (call == "touch") {
+    return cache.touch(text(1), std::chrono::seconds(std::stol(words.at(2)))) ? " 1" : " 0";
+  } else if (call == "list") {
+    std::string answer;
+    for (const auto& entry : cache.list(text(1))) {
+      answer += bytes(entry.key) + bytes(entry.value) + number(entry.index);
+    }
+    return answer;
+  } else if (call == "batch") {
+    return batch(cache, words);
+  } else if (call == "watch") {
+    return watch(cache, words);
+  } else if (call == "threads") {
+    return count_on_threads(cache, text(1), std::stoi(words.at(2)));
+  } else if (call == "fork") {
+    return count_after_fork(cache, text(1));
+  } else if (call == "stop") {
+    return stop_watch(cache, text(1), std::stoull(words.at(2)));
+  } else {
+    throw std::logic_error("no such call: " + call);
+  }
+  return "";
+}
+
+}  // namespace
+
+int main() try {
+  Cache cache;
+  for (std::string line; std::getline(std::cin, line);) {
+    std::istringstream stream(line);
+    const Words words(std::istream_iterator<std::string>(stream), {});
+    std::string answer;
+    try {
+      answer = "ok" + answer_to(cache, words);
+    } catch (const Cache::Error& error) {
+      const char* const applied[] = {" no", " unknown", " yes"};
+      answer = "error" + number(error.status) + " " + (error.code.empty() ? "-" : error.code) +
+               applied[static_cast<int>(error.applied)] + bytes(error.what());
+    } catch (const std::invalid_argument& error) {
+      answer = "error 0 - no" + bytes(error.what());
+    }
+    std::cout << answer << std::endl;
+  }
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}

@@ -1,0 +1,12 @@
+cmake_minimum_required(VERSION 3.25)
+project(user LANGUAGES CXX)
+
+set(CMAKE_CXX_STANDARD 17)
+set(TARGET client CACHE STRING "client or client_tls")
+if(CLIENT)
+  add_subdirectory(${CLIENT} client)
+else()
+  find_package(kvserver-client REQUIRED)
+endif()
+add_executable(user user.cpp)
+target_link_libraries(user PRIVATE kvserver::${TARGET})
