@@ -83,6 +83,7 @@ const std::map<std::string, Names, std::less<>>& server_layers() {
       {"api", {"kv", "cache", "http", "input"}},
       {"ui", {"api"}},
       {"legacy", {}},
+      {"kvctl", {"input", "clients"}},
       {"process", {"kv", "cache", "http", "input", "api", "legacy"}},
   };
   return table;

@@ -81,6 +81,8 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
       {"kvserver/http/session.cpp", "kvserver/api/service.hpp", false},
       {"kvserver/kv/store.cpp", "kvserver/cache/cache.hpp", false},
       {"kvserver/app.cpp", "kvserver/process/options.hpp", true},
+      {"kvserver/kvctl/keys.cpp", "kvserver/clients/cache.hpp", true},
+      {"kvserver/kvctl/keys.cpp", "kvserver/api/routes.hpp", false},
   }));
   CAPTURE(row.file, row.header);
   CHECK(why_not_include(row.file, row.header).has_value() != row.allowed);

@@ -1,0 +1,140 @@
+// The commands that show and change the members, move the leadership and compare the replicas.
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "kvserver/kvctl/commands.hpp"
+
+namespace kvctl {
+namespace {
+
+namespace json = boost::json;
+
+// Waits for a serving node, since the request is not retried once it may have been applied.
+Cache::Response administer(Cache& cache, const Arguments& arguments, Cache::Call call) {
+  if (!call.timeout) call.timeout = std::chrono::seconds(30);
+  if (const auto timeout = arguments.duration("timeout")) call.timeout = timeout;
+  find_serving_node(cache);
+  return cache.request(call);
+}
+
+// From the words ID RAFT HTTP at the end of the command line.
+json::object new_member(const Arguments& arguments) {
+  const auto words = arguments.words.end() - 3;
+  return {{"id", to_number(words[0], "ID")}, {"raft", words[1]}, {"http", words[2]}};
+}
+
+Exit report(const Arguments& arguments, const std::string& sentence, const json::object& object) {
+  arguments.has("json") ? print_json(object) : print(escaped(sentence) + "\n");
+  return Exit::success;
+}
+
+Exit report_comparison(Cache& cache, const Arguments& arguments, Cache::Call call) {
+  call.timeout = std::chrono::minutes(10);
+  const json::value result = json::parse(administer(cache, arguments, call).body());
+  std::string sentence = field(result, "verdict") + " at index " + field(result, "index");
+  for (const std::string name : {"differing", "absent", "copies"}) {
+    const std::string ids = field(result, name);
+    if (ids != "[]" && ids != "-") sentence.append("; ").append(name).append(": ").append(ids);
+  }
+  report(arguments, sentence, result.as_object());
+  // After `trust`, the members that differ are healing, which is what was asked for.
+  const bool is_well = field(result, "verdict") == "equal" || !call.body.empty();
+  return is_well ? Exit::success : Exit::unhealthy;
+}
+
+}  // namespace
+
+json::object document(Cache& cache, const Cache::Call& call) {
+  return json::parse(cache.request(call).body()).as_object();
+}
+
+std::string field(const json::value& object, std::string_view name) {
+  const json::value* const value =
+      object.is_object() ? object.get_object().if_contains(name) : nullptr;
+  if (value == nullptr) return "-";
+  return value->is_string() ? std::string(value->get_string()) : json::serialize(*value);
+}
+
+void find_serving_node(Cache& cache) { cache.request({.path = "/v1/cluster/leader"}); }
+
+Exit list_members(Cache& cache, const Arguments& arguments) {
+  const json::object cluster = document(cache, {.path = "/v1/cluster"});
+  std::vector<Row> rows{{"NODE", "ROLE", "HEALTH", "RAFT", "HTTP"}};
+  for (const json::value& member : cluster.at("members").as_array()) {
+    rows.emplace_back();
+    for (const char* name : {"id", "role", "health", "raft", "http"}) {
+      rows.back().push_back(field(member, name));
+    }
+  }
+  arguments.has("json") ? print_json(cluster) : print_table(rows);
+  return Exit::success;
+}
+
+Exit add_member(Cache& cache, const Arguments& arguments) {
+  json::object member = new_member(arguments);
+  const bool is_learner = arguments.has("learner");
+  member["role"] = is_learner ? "learner" : "voter";
+  administer(cache, arguments, {Cache::Verb::post, "/v1/cluster/members", "", serialize(member)});
+  const char* const role = is_learner ? " as a learner" : "; it votes once it has caught up";
+  return report(arguments, "added node " + field(member, "id") + role, {{"added", member["id"]}});
+}
+
+Exit remove_member(Cache& cache, const Arguments& arguments) {
+  const std::uint64_t id = to_number(arguments.words[0], "ID");
+  administer(cache, arguments, {Cache::Verb::delete_, "/v1/cluster/members/" + std::to_string(id)});
+  return report(arguments, "removed node " + std::to_string(id), {{"removed", id}});
+}
+
+Exit replace_member(Cache& cache, const Arguments& arguments) {
+  const std::uint64_t old_id = to_number(arguments.words[0], "OLD");
+  const std::string old_name = std::to_string(old_id);
+  const json::object successor = new_member(arguments);
+  if (field(successor, "id") == old_name) {
+    throw Failure(Exit::usage,
+                  "the new node needs another id; to keep the id, run kvserver replace");
+  }
+  find_serving_node(cache);
+  const json::object cluster = document(cache, {.path = "/v1/cluster"});
+  json::array voters;
+  bool has_old = false;
+  for (const json::value& member : cluster.at("members").as_array()) {
+    if (field(member, "role") != "voter" && field(member, "role") != "leader") continue;
+    if (field(member, "id") == old_name) {
+      has_old = true;
+    } else {
+      voters.push_back(json::object{
+          {"id", member.at("id")}, {"raft", member.at("raft")}, {"http", member.at("http")}});
+    }
+  }
+  if (!has_old) throw Failure(Exit::absent, "node " + old_name + " is not a voter");
+  voters.push_back(successor);
+  Cache::Call call{Cache::Verb::put, "/v1/cluster/members", "", serialize(voters)};
+  call.headers = {{"If-Match", '"' + field(cluster, "membership_index") + '"'}};
+  call.timeout = std::chrono::minutes(10);  // The new node catches up first.
+  administer(cache, arguments, call);
+  return report(arguments, "replaced node " + old_name + " with node " + field(successor, "id"),
+                {{"removed", old_id}, {"added", successor.at("id")}});
+}
+
+Exit transfer_leadership(Cache& cache, const Arguments& arguments) {
+  Cache::Call call{Cache::Verb::post, "/v1/cluster/leader"};
+  json::object leader;
+  if (!arguments.words.empty()) {
+    leader["id"] = to_number(arguments.words[0], "ID");
+    call.body = serialize(json::object{{"to", leader["id"]}});
+  }
+  administer(cache, arguments, call);
+  if (leader.empty()) leader = document(cache, {.path = call.path});
+  return report(arguments, "node " + field(leader, "id") + " leads", {{"leader", leader["id"]}});
+}
+
+Exit compare_replicas(Cache& cache, const Arguments& arguments) {
+  return report_comparison(cache, arguments, {Cache::Verb::post, "/v1/cluster/compare"});
+}
+
+Exit trust_replica(Cache& cache, const Arguments& arguments) {
+  const std::string body = serialize(json::object{{"id", to_number(arguments.words[0], "ID")}});
+  return report_comparison(cache, arguments, {Cache::Verb::post, "/v1/cluster/trust", "", body});
+}
+
+}  // namespace kvctl

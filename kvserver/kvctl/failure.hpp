@@ -1,0 +1,28 @@
+// How kvctl ends. docs/kvctl.md lists the codes, and scripts rely on them.
+#pragma once
+
+#include <cstdint>
+#include <stdexcept>
+#include <string>
+
+namespace kvctl {
+
+enum class Exit : std::uint8_t {
+  success = 0,
+  absent = 1,
+  usage = 2,
+  condition_failed = 3,
+  unavailable = 4,
+  unknown_outcome = 5,
+  denied = 6,
+  refused = 7,
+  unhealthy = 8,
+  file = 9,
+};
+
+struct Failure : std::runtime_error {
+  Failure(Exit code, const std::string& message) : std::runtime_error(message), exit(code) {}
+  Exit exit;
+};
+
+}  // namespace kvctl

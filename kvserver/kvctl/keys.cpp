@@ -1,0 +1,160 @@
+// The commands that read and write keys.
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstring>
+
+#include "kvserver/kvctl/commands.hpp"
+
+namespace kvctl {
+namespace {
+
+const std::string& key_in(const Arguments& arguments) {
+  if (arguments.words.front().empty()) throw Failure(Exit::usage, "the key is empty");
+  return arguments.words.front();
+}
+
+std::string prefix_in(const Arguments& arguments) {
+  return arguments.words.empty() ? "" : arguments.words.front();
+}
+
+Failure no_such_key(const std::string& key) { return {Exit::absent, "there is no key " + key}; }
+
+// The parameters for those of these options that the command line has.
+std::string query_of(const Arguments& arguments) {
+  std::string query;
+  if (const auto ttl = arguments.duration("ttl")) {
+    query += "&ttl=" + std::to_string(ttl->count()) + "ms";
+  }
+  if (const auto index = arguments.number("cas")) query += "&cas=" + std::to_string(*index);
+  if (arguments.has("stale")) query += "&consistency=stale";
+  if (arguments.has("keys")) query += "&keys=true";
+  return query.empty() ? query : query.substr(1);
+}
+
+std::string path_in(const Arguments& arguments) {
+  return "/v1/kv/" + Cache::percent_encode(key_in(arguments));
+}
+
+// Returns whether the key existed.
+bool delete_key(Cache& cache, const Arguments& arguments) try {
+  cache.request({Cache::Verb::delete_, path_in(arguments), "strict=true&" + query_of(arguments)});
+  return true;
+} catch (const Cache::Error& error) {
+  if (error.detail != "no such key") throw;
+  return false;
+}
+
+std::string read_input() {
+  constexpr std::size_t bytes_max = std::size_t{4} << 20;  // The largest --max-value.
+  if (::isatty(STDIN_FILENO) != 0) std::fputs("Type the value, and then Ctrl-D.\n", stderr);
+  std::string value(bytes_max + 1, '\0');
+  value.resize(std::fread(value.data(), 1, value.size(), stdin));
+  if (std::ferror(stdin) != 0) {
+    throw Failure(Exit::file, std::string("cannot read the input: ") + std::strerror(errno));
+  }
+  if (value.size() > bytes_max) throw Failure(Exit::refused, "no value may exceed 4 MiB");
+  return value;
+}
+
+// A list of keys alone has neither values nor indexes.
+void print_entry(const Cache::Entry& entry, bool has_value) {
+  boost::json::object object;
+  add_bytes(object, "key", entry.key);
+  if (has_value) {
+    add_bytes(object, "value", entry.value);
+    object["index"] = entry.index;
+  }
+  print_json(object);
+}
+
+}  // namespace
+
+Exit get_key(Cache& cache, const Arguments& arguments) {
+  const auto entry = cache.entry(key_in(arguments), query_of(arguments));
+  if (!entry) throw no_such_key(key_in(arguments));
+  arguments.has("json") ? print_entry(*entry, true) : print_value(entry->value);
+  return Exit::success;
+}
+
+Exit put_key(Cache& cache, const Arguments& arguments) {
+  const std::string value = arguments.words.size() > 1 ? arguments.words[1] : read_input();
+  const Cache::Response response =
+      cache.request({Cache::Verb::put, path_in(arguments), query_of(arguments), value});
+  if (arguments.has("json")) {
+    print_json({{"index", std::stoull(std::string(response["X-Raft-Index"]))},
+                {"created", response.result_int() == 201}});
+  }
+  return Exit::success;
+}
+
+Exit delete_keys(Cache& cache, const Arguments& arguments) {
+  if (!arguments.has("prefix")) {
+    const bool has_existed = delete_key(cache, arguments);
+    if (arguments.has("json")) print_json({{"deleted", has_existed ? 1 : 0}});
+    return Exit::success;
+  }
+  if (arguments.has("cas")) throw Failure(Exit::usage, "--cas is for one key, not for --prefix");
+  Cache::Call call{Cache::Verb::delete_, "/v1/kv"};
+  call.query = "prefix=" + Cache::percent_encode(key_in(arguments));
+  call.timeout = arguments.duration("timeout").value_or(std::chrono::minutes(10));
+  find_serving_node(cache);
+  const boost::json::object answer = document(cache, call);
+  arguments.has("json") ? print_json(answer) : print(field(answer, "deleted") + "\n");
+  return Exit::success;
+}
+
+Exit increment_key(Cache& cache, const Arguments& arguments) {
+  const std::string by = arguments.words.size() > 1 ? arguments.words[1] : "1";
+  const long sum =
+      cache.incr(key_in(arguments), "by=" + Cache::percent_encode(by) + "&" + query_of(arguments));
+  arguments.has("json") ? print_json({{"value", sum}}) : print(std::to_string(sum) + "\n");
+  return Exit::success;
+}
+
+Exit touch_key(Cache& cache, const Arguments& arguments) {
+  const std::string& key = key_in(arguments);
+  if (!cache.touch(key, to_duration(arguments.words[1], "TTL"))) throw no_such_key(key);
+  if (arguments.has("json")) print_json({{"touched", 1}});
+  return Exit::success;
+}
+
+Exit list_keys(Cache& cache, const Arguments& arguments) {
+  constexpr std::size_t table_bytes_max = std::size_t{1} << 20;  // Bounds the memory of long lists.
+  const bool is_table = !arguments.has("json") && !arguments.has("keys");
+  std::vector<Row> rows{{"KEY", "INDEX", "VALUE"}};
+  std::size_t bytes = 0;
+  const auto show = [&](const Cache::Entry& entry) {
+    if (arguments.has("json")) return print_entry(entry, !arguments.has("keys"));
+    if (!is_table) return print(escaped(entry.key) + "\n");
+    rows.push_back({entry.key, std::to_string(entry.index), entry.value});
+    bytes += entry.key.size() + entry.value.size();
+    if (bytes < table_bytes_max) return;
+    print_table(std::exchange(rows, {}));
+    bytes = 0;
+  };
+  cache.for_each(prefix_in(arguments), show, query_of(arguments));
+  if (is_table) print_table(rows);
+  return Exit::success;
+}
+
+Exit watch_keys(Cache& cache, const Arguments& arguments) {
+  std::uint64_t left = arguments.number("count").value_or(UINT64_MAX);
+  if (left == 0) throw Failure(Exit::usage, "--count is 1 or more");
+  const Cache::Watch what{prefix_in(arguments), arguments.number("from"), arguments.has("keys")};
+  cache.watch(what, [&](const Cache::Event& event) {
+    boost::json::object object{{"event", event.type}, {"index", event.index}};
+    Row row{std::to_string(event.index), event.type};
+    const auto add = [&](const std::string& name, const std::string& bytes) {
+      add_bytes(object, name, bytes);
+      row.push_back(bytes);
+    };
+    if (!event.key.empty()) add("key", event.key);
+    if (event.value) add("value", *event.value);
+    arguments.has("json") ? print_json(object) : print_table({row});
+    return --left > 0;
+  });
+  return Exit::success;
+}
+
+}  // namespace kvctl

@@ -1,0 +1,171 @@
+// `kvctl status`: asks every URL, and judges the other members by what those nodes know of them.
+#include <boost/algorithm/string/join.hpp>
+#include <future>
+
+#include "kvserver/kvctl/commands.hpp"
+
+namespace kvctl {
+namespace {
+
+namespace json = boost::json;
+
+// What one URL has said. Both documents are null if it has not answered.
+// NOLINTNEXTLINE(bugprone-exception-escape): the assignment of JSON is not noexcept.
+struct Probe {
+  std::string address;
+  json::value status{};
+  json::value cluster{};
+  std::string problem{};
+};
+
+// NOLINTNEXTLINE(bugprone-exception-escape): as for Probe.
+struct Health {
+  std::vector<std::string> problems;
+  std::string summary;  // For a cluster without problems.
+  json::array nodes;
+};
+
+// From the lines "[-]name reason" of /readyz. Every node without a leader is also behind it.
+std::string failed_checks(const std::string& page) {
+  const bool lacks_leader = page.starts_with("[-]leader ");
+  std::vector<std::string> reasons;
+  std::istringstream lines(page);
+  for (std::string line; std::getline(lines, line);) {
+    if (!line.starts_with("[-]") || (lacks_leader && line.starts_with("[-]applied "))) continue;
+    reasons.push_back(line.substr(line.find(' ') + 1));
+  }
+  return reasons.empty() ? page : boost::algorithm::join(reasons, ", ");
+}
+
+Probe probe(const Cache::Node& node, const Cache::Options& options) {
+  Cache cache{{node}, options};
+  cache.options.patience = {};
+  Probe found{node.host + ":" + node.port};
+  try {
+    json::object status = document(cache, {.path = "/v1/status"});
+    found.cluster = document(cache, {.path = "/v1/cluster"});
+    found.status = std::move(status);
+    cache.request({.path = "/readyz"});
+  } catch (const Cache::Error& error) {
+    if (error.status == 401 || error.status == 403) throw;
+    found.problem = error.status == 0 ? "does not answer (" + error.detail + ")"
+                                      : "is not ready (" + failed_checks(error.detail) + ")";
+  }
+  return found;
+}
+
+std::vector<Probe> probe_all(const Cache& cache) {
+  std::vector<std::future<Probe>> running(cache.nodes.size());
+  std::ranges::transform(cache.nodes, running.begin(), [&](const Cache::Node& node) {
+    return std::async(std::launch::async, probe, node, cache.options);
+  });
+  std::vector<Probe> probes(running.size());
+  std::ranges::transform(running, probes.begin(), [](auto& each) { return each.get(); });
+  return probes;
+}
+
+// The leader knows most, and a follower more than a node without a leader.
+int knowledge_of(const Probe& each) {
+  if (each.status.is_null()) return 0;
+  if (field(each.status, "role") == "leader") return each.problem.empty() ? 4 : 2;
+  return field(each.status, "leader") != "0" ? 3 : 1;
+}
+
+bool is_probe_of(const Probe& each, const json::value& member) {
+  if (!each.status.is_null()) return field(each.status, "id") == field(member, "id");
+  const std::string http = field(member, "http");
+  return each.address == http || each.address.ends_with("//" + http);
+}
+
+// Adds a member's row and problem, and takes the probes of that member out of `probes`.
+void judge_member(const json::value& member, std::vector<Probe>& probes, Health& health) {
+  const auto is_its = [&](const Probe& each) { return is_probe_of(each, member); };
+  const auto found = std::ranges::find_if(probes, is_its);
+  const Probe own = found != probes.end() ? *found : Probe{};
+  std::erase_if(probes, is_its);
+  const std::string state = field(member, "health");
+  std::string problem = own.problem;
+  if (problem.empty() && state != "ok" && state != "-") {
+    problem = state == "storage_full" ? "lacks disk space or file descriptors" : "is " + state;
+  }
+  if (problem.empty() && field(own.status, "full") == "true") {
+    problem = "rejects writes, because the cache is full";
+  }
+  json::object node = member.as_object();
+  node["status"] = own.status;
+  if (!problem.empty()) {
+    node["problem"] = problem;
+    health.problems.push_back("node " + field(member, "id") + " " + problem);
+  }
+  health.nodes.push_back(std::move(node));
+}
+
+Health judge(std::vector<Probe> probes) {
+  Health health;
+  const Probe best = *std::ranges::max_element(probes, {}, knowledge_of);
+  if (!best.status.is_null()) {
+    for (Probe& each : probes) {
+      if (each.status.is_null() || field(each.status, "cluster") == field(best.status, "cluster")) {
+        continue;
+      }
+      each = {each.address, {}, {}, "is not in the cluster of " + best.address};
+    }
+    const std::string leader = field(best.status, "leader");
+    if (leader == "0") health.problems.emplace_back("there is no leader");
+    for (const json::value& member : best.cluster.at("members").as_array()) {
+      judge_member(member, probes, health);
+    }
+    const json::value* const comparison = best.status.as_object().if_contains("comparison");
+    if (comparison != nullptr && field(*comparison, "verdict") == "split") {
+      health.problems.push_back("the data of the nodes " + field(*comparison, "differing") +
+                                " differs, and no majority decides");
+    }
+    health.summary = std::to_string(health.nodes.size()) +
+                     (health.nodes.size() == 1 ? " member" : " members") + ", node " + leader +
+                     " leads, cluster version " + field(best.status, "cluster_version");
+  }
+  for (const Probe& each : probes) {
+    health.problems.push_back(each.address + " " +
+                              (each.problem.empty() ? "is not a member" : each.problem));
+  }
+  return health;
+}
+
+void print_health(const Health& health) {
+  const std::string problems = boost::algorithm::join(health.problems, "; ");
+  print(escaped(problems.empty() ? "healthy: " + health.summary : "unhealthy: " + problems) + "\n");
+  if (health.nodes.empty()) return;
+  std::vector<Row> rows{{"NODE", "ROLE", "HEALTH", "HTTP", "APPLIED", "KEYS", "DATA", "VERSION"}};
+  for (const json::value& node : health.nodes) {
+    const json::value& status = node.at("status");
+    const std::string bytes = field(status, "bytes");
+    const std::string version = field(status, "version");
+    rows.push_back({field(node, "id"), field(node, "role"), field(node, "health"),
+                    field(node, "http"), field(status.is_null() ? node : status, "applied"),
+                    field(status, "keys"), bytes == "-" ? bytes : size_text(std::stoull(bytes)),
+                    version.substr(version.find(' ') + 1)});
+  }
+  print("\n");
+  print_table(rows);
+}
+
+}  // namespace
+
+Exit show_status(Cache& cache, const Arguments& arguments) {
+  const auto begun = std::chrono::steady_clock::now();
+  const auto wait = arguments.duration("wait").value_or(Cache::Duration(0));
+  Health health = judge(probe_all(cache));
+  while (!health.problems.empty() && std::chrono::steady_clock::now() - begun < wait) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    health = judge(probe_all(cache));
+  }
+  if (arguments.has("json")) {
+    const json::array problems(health.problems.begin(), health.problems.end());
+    print_json({{"healthy", problems.empty()}, {"problems", problems}, {"nodes", health.nodes}});
+  } else {
+    print_health(health);
+  }
+  return health.problems.empty() ? Exit::success : Exit::unhealthy;
+}
+
+}  // namespace kvctl
