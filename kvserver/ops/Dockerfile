@@ -5,7 +5,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
       ninja-build
 COPY . /source
 RUN cmake -G Ninja -S /source -B /build -DCMAKE_BUILD_TYPE=Release -DLIBRAFT_BUILD_TESTS=OFF && \
-    ninja -C /build kvserver
+    ninja -C /build kvserver kvctl
 
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
@@ -13,7 +13,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     rm -rf /var/lib/apt/lists/* && \
     groupadd --system --gid 999 kvserver && useradd --system --uid 999 --gid 999 kvserver && \
     install -d -o kvserver -m 700 /data
-COPY --from=build /build/kvserver/kvserver /usr/local/bin/
+COPY --from=build /build/kvserver/kvserver /build/kvserver/kvctl /usr/local/bin/
 # Kubernetes can tell only from a number that the user is not root.
 USER 999:999
 VOLUME /data

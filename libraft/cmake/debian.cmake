@@ -26,7 +26,9 @@ if(TARGET kvserver)
   set(ops ${PROJECT_SOURCE_DIR}/kvserver/ops)
   # A plain `cmake --install` installs the library alone.
   set(in_package COMPONENT kvserver EXCLUDE_FROM_ALL)
-  install(TARGETS kvserver RUNTIME DESTINATION bin ${in_package})
+  install(TARGETS kvserver kvctl RUNTIME DESTINATION bin ${in_package})
+  install(FILES ${PROJECT_SOURCE_DIR}/kvserver/kvctl/kvctl.bash RENAME kvctl
+    DESTINATION share/bash-completion/completions ${in_package})
   # The units in the sources are for a server that is copied by hand.
   foreach(name kvserver@.service kvserver-replace@.service)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${ops}/${name})
@@ -42,7 +44,7 @@ if(TARGET kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)
   set(CPACK_DEBIAN_KVSERVER_DESCRIPTION
-      "A replicated cache with an HTTP interface, and the systemd unit kvserver@N for node N.")
+      "A replicated HTTP cache, its client kvctl, and the systemd unit kvserver@N for node N.")
   # The unit reloads a node with /bin/kill, which belongs to procps.
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_DEPENDS "adduser, procps")
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SHLIBDEPS ON)

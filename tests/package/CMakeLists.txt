@@ -27,7 +27,7 @@ set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pk
                      PROPERTIES FIXTURES_REQUIRED installed)
 
 if(TARGET kvserver)
-  add_dependencies(raft_tests kvserver)
+  add_dependencies(raft_tests kvserver kvctl)
   raft_register(package.debs
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debs.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION})
 endif()

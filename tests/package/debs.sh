@@ -28,6 +28,10 @@ grep -E '^Depends: libboost1\.[0-9]+-dev, librocksdb-dev \(>= [0-9]+\.[0-9]+\).*
 
 cd ../kvserver
 [ "$(usr/bin/kvserver --version | cut -d' ' -f2 | head -n 1)" = "$version" ]
+[ "$(usr/bin/kvctl --version)" = "kvctl $version" ]
+cmp "$source/kvserver/kvctl/kvctl.bash" usr/share/bash-completion/completions/kvctl
+cmp "$source/kvserver/clients/cache.hpp" usr/include/kvserver/cache.hpp
+[ -f usr/share/cmake/kvserver-client/kvserver-client-config.cmake ]
 for need in adduser procps libboost-program-options librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control
 done
