@@ -47,7 +47,7 @@ raft_test_program(system_test
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
   USES Boost::headers OpenSSL::SSL Threads::Threads raft_util_headers)
 add_dependencies(system_test kvserver)
-add_dependencies(raft_tests raft-sim)  # The documents run it.
+add_dependencies(raft_tests raft-sim kvctl libraft_sim)  # The documents run and pack them.
 
 add_executable(three_nodes EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/three_nodes.cpp)
 target_link_libraries(three_nodes PRIVATE libraft::raft libraft_flags)
@@ -86,7 +86,8 @@ function(register_kind prefix kind server patience)
   raft_register(${prefix}system.${kind} ${ARGN} COMMAND system_test "[${kind}]"
     PROPERTIES COST 1 TIMEOUT 900)
   set_property(TEST ${test_prefix}${prefix}system.${kind} PROPERTY ENVIRONMENT_MODIFICATION
-    SERVER_UNDER_TEST=set:${server} SERVER_PATIENCE=set:${patience} SIMULATOR=set:$<TARGET_FILE:raft-sim>)
+    SERVER_UNDER_TEST=set:${server} SERVER_PATIENCE=set:${patience} SIMULATOR=set:$<TARGET_FILE:raft-sim>
+    BUILD_TREE=set:${PROJECT_BINARY_DIR})
   # By default a small machine has no I/O threads, and ThreadSanitizer would not see them.
   if(prefix MATCHES tsan OR LIBRAFT_SANITIZE MATCHES thread)
     set_property(TEST ${test_prefix}${prefix}system.${kind} APPEND PROPERTY ENVIRONMENT_MODIFICATION

@@ -1,6 +1,8 @@
 # What the commands of a document find when documents_test.cpp runs them. SERVER and SIMULATOR,
-# which ctest sets, are programs, REPOSITORY is the root of the sources.
+# which ctest sets, are programs, REPOSITORY is the root of the sources, and BUILD_TREE has kvctl.
 set -euo pipefail
+PATH=${BUILD_TREE:-}/kvserver:$PATH
+unset "${!KV_@}"
 
 raft-sim() { "$SIMULATOR" "$@"; }
 

@@ -64,12 +64,18 @@ std::string with_checks(const std::string& commands) {
 
 // The commands that install the machines, from which other pages continue.
 std::string deployment() {
-  std::string text = read_all(fs::path(repository()) / "docs/operations.md");
-  text.erase(0, text.find("## Deployment"));
+  const std::string text = read_all(fs::path(repository()) / "docs/first-cluster.md");
+  const auto end = text.find("\n## Use it from programs");
+  REQUIRE(end != std::string::npos);
   std::string commands;
-  for (const std::string& block : code_in(text.substr(0, text.find("\n## ")), "sh"))
-    commands += block;
+  for (const std::string& block : code_in(text.substr(0, end), "sh")) commands += block;
   return commands;
+}
+
+// Commands that use kvctl without naming its nodes are for those machines too.
+bool needs_machines(const std::string& commands) {
+  const auto has = [&](const char* word) { return commands.find(word) != std::string::npos; };
+  return has("systemctl") || (has("kvctl") && !has("KV_URLS="));
 }
 
 // The machines 10.0.0.1 to 10.0.0.3 and their files are addresses and a folder here, and ports that
@@ -118,10 +124,12 @@ TEST_CASE("the commands of the documents work", "[system][documents]") {
     if (commands.empty()) continue;
     has_commands = true;
     INFO(document << ": " << section.substr(0, section.find('\n')));
-    if (commands.find("systemctl") != std::string::npos) {
+    if (needs_machines(commands)) {
       if (commands.find("systemctl enable") == std::string::npos)
         commands = deployment() + commands;
       commands = script("machines.sh") + commands;
+      if (commands.find("pip install") != std::string::npos)
+        commands = script("packages.sh") + commands;
     } else if (commands.find("kvserver --") == std::string::npos) {
       commands = demo + commands;
     }

@@ -1,13 +1,13 @@
-# The three machines of docs/operations.md, with systemd and ssh, are folders and functions here:
+# The three machines of docs/first-cluster.md, with systemd and ssh, are folders and functions here:
 # documents_test.cpp runs this behind documents.sh, and puts the test's folder before /etc, /usr/local
 # and /var.
-mkdir -p build/packages var/lib/kvserver
-touch build/packages/kvserver_0_all.deb
-cp "$REPOSITORY/kvserver/clients/cache.sh" .
+mkdir -p var/lib/kvserver
+[ -d packages ] || install -D /dev/null packages/kvserver_0_all.deb
 
 # What the guide needs of the package, which tests/package/debs.sh checks.
 apt-get() { [ "$1" = update ] || { [ -f "${!#}" ] && mkdir -p etc/kvserver; }; }
 chown() { :; }
+sudo() { "$@"; }
 sleep() { command sleep 0.1; }  # The guide sleeps only between two looks at a condition.
 runuser() { "${@:4}"; }  # runuser -u USER -- COMMAND
 ssh() { eval "${*:2}"; }                # ssh HOST COMMAND
