@@ -6,6 +6,7 @@ import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
+import { urlToHttpOptions } from "node:url";
 
 const RETRYABLE = [0, 500, 503, 504];  // 0 stands for a network error.
 
@@ -401,7 +402,10 @@ export class Cache {
     const path = url.pathname.replace(/\/+$/, "") + target;
     const agent = this.#agents[url.protocol];
     if (body) headers = { ...headers, "Content-Length": body.length };
-    const request = (isTls ? https : http).request(url, { method, path, headers, agent });
+    // Given the URL itself, the https of Node.js 18 ignores `path`.
+    const { hostname, port } = urlToHttpOptions(url);
+    const transport = isTls ? https : http;
+    const request = transport.request({ hostname, port, method, path, headers, agent });
     return new Promise((resolve) => {
       let isSent = false;
       const fail = (cause) => {
