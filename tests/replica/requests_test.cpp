@@ -81,6 +81,39 @@ TEST_CASE("a follower says busy before the way to the leader is full", "[replica
   CHECK(caller.told == Lines{"5 busy", "1 done", "2 done", "3 done", "4 done", "6 done"});
 }
 
+// --- changes of members ---
+
+// Catches a caller that makes one change at a time, and is refused because of a promotion.
+TEST_CASE("a change waits for the one that is under way", "[replica][membership]") {
+  HandGroup group(3);
+  const NodeId leader = group.leader();
+  const NodeId through = GENERATE(true, false) ? leader : group.follower();
+  const auto change = [&](NodeId id, const char* attributes, std::optional<Index> expected) {
+    MembershipChange what;
+    what.update.push_back({leader, std::nullopt, attributes});
+    what.expected_index = expected;
+    const HandGroup::Told told = HandGroup::nobody();
+    group.replica(id).change_membership(what, HandGroup::tell(told));
+    group.settle();
+    return told;
+  };
+  for (const NodeId id : group.ids()) group.node(id).storage.is_slow = id != leader;
+  change(leader, "first", {});
+  const auto bound = change(through, "bound", group.replica(leader).core().membership().index);
+  CHECK(bound->value().code() == Errc::conflict);
+  const auto late = change(through, "late", {});
+  group.run_for(default_deadline - std::chrono::seconds(1));
+  const auto second = change(through, "second", {});
+  REQUIRE(group.run_until([&] { return late->has_value(); }));
+  CHECK(late->value().code() == Errc::conflict);
+  REQUIRE(group.run_until([&] {
+    for (const NodeId id : group.ids()) group.node(id).storage.confirm_all();
+    return second->has_value();
+  }));
+  CHECK(second->value());
+  CHECK(group.replica(leader).core().membership().membership->find(leader)->attributes == "second");
+}
+
 // --- joining ---
 
 // Would leave a newcomer waiting for ever: it was told that it is a member by a leader whose entry

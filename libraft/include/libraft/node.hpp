@@ -133,9 +133,10 @@ class Group {
   }
 
   /// Completes with (error_code) when the new membership is committed and no longer joint.
-  /// Errors: conflict (another change is under way, or MembershipChange::expected_index does not
-  /// match), id_taken, invalid_argument, too_large, busy, storage_full: nothing changed;
-  /// unknown_outcome, also where it takes longer than default_deadline.
+  /// A change without MembershipChange::expected_index first waits for one that is under way.
+  /// Errors: conflict (the other change has not ended, or `expected_index` does not match),
+  /// id_taken, invalid_argument, too_large, busy, storage_full: nothing changed; unknown_outcome,
+  /// also where it takes longer than default_deadline.
   template <class Token>
   auto async_change_membership(MembershipChange change, Token&& token) {
     return boost::asio::async_initiate<Token, void(boost::system::error_code)>(

@@ -106,6 +106,8 @@ class Core {
   /// membership that is not joint is applied at or after it. A change that would change
   /// nothing gives the index of the membership in force.
   Result<EntryId> change_membership(const MembershipChange& change, Instant now);
+  /// False while a change of the membership is under way.
+  bool change_is_possible() const;
   /// Leader only. Appends the membership in force with a newer version; the driver knows that all
   /// members can run it. False: not now, for a change of members or of the leader is under way.
   bool raise_version(ClusterVersion version, Instant now);
@@ -327,7 +329,6 @@ class Core {
 
   // core_membership.cpp
   EntryId append_membership(Membership membership);
-  bool change_is_possible() const;
   std::optional<Error> why_no_majority(const Membership& next) const;
   void membership_in_force_changed();
   void memberships_committed_after(Index before);

@@ -212,6 +212,9 @@ void Requests::begin(Ticket ticket, Read& read) {
 }
 
 void Requests::begin(Ticket ticket, Change& change) {
+  // It waits as for a new leader. No caller can foresee the changes that the cluster makes itself.
+  if (!change.what.expected_index && !core_.change_is_possible())
+    return refused(ticket, {Errc::transferring, {}});
   const Index last = core_.log().last_index();
   const Result<EntryId> entry = core_.change_membership(change.what, sleep_.now());
   if (!entry) return refused(ticket, entry.error());
@@ -383,13 +386,16 @@ void Requests::expire() {
   const Instant now = sleep_.now();
   while (const auto ticket = callers_.due(now)) {
     const bool found_no_leader = callers_.at(*ticket).event.what == Awaited::leader;
-    give_up(*ticket, found_no_leader ? no_leader()
+    give_up(*ticket, found_no_leader ? no_leader(callers_.at(*ticket).request)
                                      : Error{Errc::timed_out, "no answer within the deadline"});
   }
 }
 
-/// The error of a request that found no leader before its deadline.
-Error Requests::no_leader() const {
+/// The error of a request that no leader has accepted before its deadline.
+Error Requests::no_leader(const Request& request) const {
+  if (context_.told_leader && std::holds_alternative<Change>(request) &&
+      !core_.change_is_possible())
+    return {Errc::conflict, "another membership change is under way"};
   if (context_.told_leader)
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
   const auto [reached, needed] = context_.voters_in_reach();

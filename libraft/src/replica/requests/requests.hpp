@@ -94,7 +94,7 @@ class Requests {
   void entry_applied(Ticket ticket, Outcome& outcome);
   void granted(Ticket ticket, Index index);
   void serve(Ticket ticket);
-  Error no_leader() const;
+  Error no_leader(const Request& request) const;
   void give_up(Ticket ticket, Error error);
 
   // forwarding.cpp
