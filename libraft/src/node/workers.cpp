@@ -7,15 +7,20 @@ namespace raft::node {
 
 void Workers::tick(Instant now, std::size_t groups) {
   constexpr Duration patience = std::chrono::milliseconds(50);
-  const std::size_t threads = threads_per_group_ + added_.size();
+  // Shorter jobs wait only if there are very many, and then they lack cores and not threads.
+  constexpr Duration long_job = std::chrono::milliseconds(2);
+  constexpr auto long_jobs = static_cast<std::uint64_t>(patience / long_job);
   const std::uint64_t finished = finished_;
-  const bool has_finished_one = std::exchange(finished_at_tick_, finished) != finished;
-  if (has_finished_one || given_ - finished <= threads) moved_at_ = now;
-  if (now - moved_at_ < patience || threads >= threads_per_group_ * groups) return;
+  if (given_ - finished <= threads() || finished - finished_before_ > threads() * long_jobs) {
+    waiting_since_ = now;
+    finished_before_ = finished;
+    return;
+  }
+  if (now - waiting_since_ < patience || threads() >= threads_per_group_ * groups) return;
   try {
     added_.emplace_back([this] { pool_.attach(); });
   } catch (const std::system_error&) {
-    moved_at_ = now;  // The process may have no more threads: jobs wait for the present ones.
+    waiting_since_ = now;  // The process may have no more threads: jobs wait for the present ones.
   }
 }
 

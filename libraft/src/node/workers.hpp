@@ -29,12 +29,13 @@ class Workers {
       ++finished_;
     });
   }
-  /// On the strand: adds a thread if jobs wait and none has finished for a while. The pool never
-  /// has more than its initial number of threads for each of the `groups`.
+  /// On the strand: adds a thread if jobs have had to wait behind long ones for a while. The pool
+  /// never has more than its initial number of threads for each of the `groups`.
   void tick(Instant now, std::size_t groups);
   /// Waits for the jobs that run; the others are dropped.
   void join();
 
+  std::size_t threads() const { return threads_per_group_ + added_.size(); }
   boost::asio::thread_pool& pool() { return pool_; }
 
  private:
@@ -44,8 +45,8 @@ class Workers {
   boost::asio::thread_pool pool_;
   std::vector<std::thread> added_;
 
-  std::uint64_t finished_at_tick_ = 0;
-  Instant moved_at_{};  ///< The last tick before which a job finished, or at which none waited.
+  Instant waiting_since_{};            ///< At each later tick, jobs have waited behind long ones.
+  std::uint64_t finished_before_ = 0;  ///< Jobs, at that time.
 };
 
 }  // namespace raft::node
