@@ -8,6 +8,7 @@
 
 #include "node/foreign_executor.hpp"
 #include "node/node_impl.hpp"
+#include "storage/posix.hpp"
 
 namespace raft {
 namespace {
@@ -20,6 +21,16 @@ util::Log log_of(const NodeOptions& options) {
     std::fputs(text.c_str(), stderr);
   };
   return {to_stderr, std::max(options.log_level, LogLevel::warning)};
+}
+
+// Files are opened by name for as long as the node runs, and the program may change its directory.
+void make_paths_absolute(NodeOptions& options) {
+  options.data_dir = storage::absolute_path(options.data_dir);
+  if (!options.tls) return;
+  for (std::string* file :
+       {&options.tls->certificate, &options.tls->key, &options.tls->authority}) {
+    *file = storage::absolute_path(*file);
+  }
 }
 
 }  // namespace
@@ -48,6 +59,7 @@ Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeO
                                                ": set advertise to an address that they can"};
     }
   }
+  make_paths_absolute(options);
   util::Log log = log_of(options);
   auto directory = node::DataDirectory::open(options, log.named("storage"), converter);
   if (!directory) return directory.error();
@@ -62,12 +74,13 @@ Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Node::~Node() = default;
 
 Result<Group*> Node::start_group(GroupOptions options, StateMachine& machine) {
-  return impl_->start_group(options, {&machine, [](StateMachine*) {}});
+  return impl_->start_group(std::move(options), {&machine, [](StateMachine*) {}});
 }
 
 Result<Group*> Node::start_group(GroupOptions options, std::unique_ptr<StateMachine> machine) {
   if (!machine) return Error{Errc::invalid_argument, "there is no state machine"};
-  return impl_->start_group(options, {machine.release(), [](StateMachine* own) { delete own; }});
+  return impl_->start_group(std::move(options),
+                            {machine.release(), [](StateMachine* own) { delete own; }});
 }
 
 Result<void> Node::erase_group(GroupId id) { return impl_->erase_group(id); }

@@ -7,6 +7,7 @@
 #include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
 #include "replica/host/erasure.hpp"
+#include "storage/posix.hpp"
 
 namespace raft {
 
@@ -33,7 +34,8 @@ void Node::Impl::release(GroupId id) {
 
 // Reads the log and restores the machine on the calling thread: that takes long, and the other
 // groups must not wait for it.
-Result<Group*> Node::Impl::start_group(const GroupOptions& options, node::MachinePtr machine) {
+Result<Group*> Node::Impl::start_group(GroupOptions options, node::MachinePtr machine) {
+  options.founding.backup = storage::absolute_path(options.founding.backup);
   const Result<std::uint64_t> earlier_runs = reserve(options.group, Use::starting);
   if (!earlier_runs) return earlier_runs.error();
   auto run = std::make_unique<node::GroupRun>(*this, options, std::move(machine), *earlier_runs);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
-#include <filesystem>
 #include <system_error>
 #include <utility>
 
@@ -212,9 +211,7 @@ Instant Node::Impl::now() { return node::boot_time_now(); }
 replica::Home Node::Impl::home() const {
   // No peer can know a port that the system has just chosen.
   const bool is_new = options_.advertise.empty() && options_.listen != transport_.local_address();
-  std::error_code ignored;
-  return {address(), std::filesystem::absolute(options_.data_dir, ignored).string(),
-          is_new ? Duration{0} : replica::founding_quiet};
+  return {address(), options_.data_dir, is_new ? Duration{0} : replica::founding_quiet};
 }
 
 void Node::Impl::introduce_to(const std::string& address) {

@@ -32,7 +32,7 @@ class Node::Impl final : private replica::HostDriver {
 
   Result<void> listen();
   /// Any thread: opens the group there and hands it to the strand.
-  Result<Group*> start_group(const GroupOptions& options, node::MachinePtr machine);
+  Result<Group*> start_group(GroupOptions options, node::MachinePtr machine);
   void stop_group(GroupId id, Duration grace, node::Call<> call);
   void stop(Duration grace, node::Call<> call);
   void introduce_to(const std::string& address);

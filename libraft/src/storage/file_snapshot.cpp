@@ -142,8 +142,8 @@ class Source {
 /// Gives `pending_`, then `source_`, and then the same for each item.
 class FilesReader final : public SnapshotReader {
  public:
-  FilesReader(fs::path path, Kind kind, AfterReading after)
-      : path_(std::move(path)), kind_(kind), after_(after) {
+  FilesReader(const fs::path& path, Kind kind, AfterReading after)
+      : path_(storage::absolute_path(path)), kind_(kind), after_(after) {
     state_ = kind == Kind::file ? open(path_, std::nullopt) : begin_folder();
   }
   ~FilesReader() override {

@@ -266,7 +266,7 @@ Bytes end_of(BytesView prefix) {
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
     const std::string& path, const DiskMapOptions& options,
     const std::shared_ptr<rocksdb::FileSystem>& files) {
-  const std::shared_ptr<MapDatabase> database(new MapDatabase(path, options, files));
+  const std::shared_ptr<MapDatabase> database(new MapDatabase(absolute_path(path), options, files));
   if (const auto done = database->open_to_write(); !done) return done.error();
   return database;
 }

@@ -43,6 +43,13 @@ Error posix_error(int error_number, std::string_view doing, const std::string& p
                        std::generic_category().message(error_number));
 }
 
+std::string absolute_path(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path here = std::filesystem::current_path(error);
+  if (path.empty() || error || !std::filesystem::exists(here, error)) return path;
+  return here / path;
+}
+
 bool can_open_files(std::size_t count) {
   std::vector<FileDescriptor> opened;
   while (opened.size() < count) {

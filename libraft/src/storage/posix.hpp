@@ -35,6 +35,10 @@ class FileDescriptor {
 /// "cannot open data/LOCK: Permission denied", as storage_error().
 Error posix_error(int error_number, std::string_view doing, const std::string& path);
 
+/// A path that leads to the same place after the process has changed its directory. A path stays as
+/// it is if it is empty, or if the process may not enter the folders above its directory.
+std::string absolute_path(const std::string& path);
+
 /// Whether this process can open so many more files now.
 bool can_open_files(std::size_t count);
 
