@@ -307,8 +307,7 @@ class App {
       log_.warning("at most " + std::to_string(http_limits.connections_max) +
                    " clients may connect: the limit of open files is low (ulimit -n, LimitNOFILE)");
     }
-    backend_ = std::make_unique<GroupBackend>(*node_, *store_,
-                                              [this] { return free_bytes(log_folder()); });
+    backend_ = std::make_unique<GroupBackend>(*node_, *store_);
     CacheLimits cache_limits;
     cache_limits.data_bytes_max = data_bytes_max_;
     const bool has_default_limit = !options_.data_bytes_max && data_bytes_max_ != 0;
@@ -421,8 +420,6 @@ class App {
     }
     return to_string(address);
   }
-
-  std::string log_folder() const { return data_ + "/log"; }
 
   Options options_;  // A replacement changes how the node begins.
   const Launch launch_;

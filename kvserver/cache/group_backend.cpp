@@ -35,8 +35,8 @@ raft::Result<void> result_of(error_code error, std::string why = {}) {
 
 }  // namespace
 
-GroupBackend::GroupBackend(raft::Node& node, Store& store, FreeBytes free_bytes)
-    : node_(node), store_(store), free_bytes_(std::move(free_bytes)), executor_(node.executor()) {}
+GroupBackend::GroupBackend(raft::Node& node, Store& store)
+    : node_(node), store_(store), executor_(node.executor()) {}
 
 Position GroupBackend::position() const {
   const auto now = Clock::now();

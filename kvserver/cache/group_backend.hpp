@@ -11,10 +11,8 @@ namespace kv {
 
 class GroupBackend final : public Backend {
  public:
-  using FreeBytes = std::function<std::optional<std::uint64_t>()>;
-
   /// Node and store outlive it.
-  GroupBackend(raft::Node& node, Store& store, FreeBytes free_bytes);
+  GroupBackend(raft::Node& node, Store& store);
 
   /// From now on there is a group, which outlives this as well.
   void attach(raft::Group& group) { group_ = &group; }
@@ -39,7 +37,7 @@ class GroupBackend final : public Backend {
   raft::Status status() const override;
   raft::TransportStatus transport_status() const override;
   raft::NodeIdentity identity() const override;
-  std::optional<std::uint64_t> free_bytes() const override { return free_bytes_(); }
+  std::optional<std::uint64_t> free_bytes() const override { return node_.free_bytes(); }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -54,7 +52,6 @@ class GroupBackend final : public Backend {
   // From then on stale reads need none.
   bool has_replayed_ = false;
   Store& store_;
-  const FreeBytes free_bytes_;
   const boost::asio::any_io_executor executor_;
 
   boost::asio::thread_pool readers_{2};

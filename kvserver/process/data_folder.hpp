@@ -39,9 +39,6 @@ Failure check_move(const std::string& path);
 /// repeated.
 Failure move_node_files(const std::string& path, const std::string& to);
 
-/// What may still be written to the file system around a folder. Absent: it cannot be told.
-std::optional<std::uint64_t> free_bytes(const std::string& folder);
-
 /// A directory that is removed with all its content in the end: for `--dev`.
 class TemporaryFolder {
  public:

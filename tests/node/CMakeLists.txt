@@ -7,6 +7,16 @@ raft_test(node_test QUICK
 # The liars speak the protocol of the nodes by hand, whose archive has all that they need.
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
 
+# Apart, because it changes its directory, and has the shim's functions in place of the C library's.
+if(NOT LIBRAFT_SANITIZE)
+  raft_test(node_surroundings_test
+    SOURCES surroundings_test.cpp ../support/certificates.cpp ../system/slow_sync_shim.cpp
+    USES libraft::raft OpenSSL::SSL ${CMAKE_DL_LIBS})
+  set_source_files_properties(../system/slow_sync_shim.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+  set_property(TEST ${test_prefix}node_surroundings_test PROPERTY ENVIRONMENT_MODIFICATION
+    SYNC_SHIM_FOLDER=set:switches-1)
+endif()
+
 add_executable(shards EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/shards.cpp)
 target_link_libraries(shards PRIVATE libraft::raft libraft_flags)
 target_compile_options(shards PRIVATE ${test_options})

@@ -69,6 +69,7 @@ struct HandDriver final : replica::Driver {
     if (std::exchange(next_wake_throws, false)) throw std::bad_alloc();
     ++wakes;
   }
+  replica::Budgets& budgets() override { return shared; }
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
@@ -78,6 +79,7 @@ struct HandDriver final : replica::Driver {
     return replica::LastHeartbeat{time.time_since_epoch(), time, time};
   }
 
+  replica::Budgets shared;
   bool lets_sleep = false;
   bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
@@ -127,11 +129,14 @@ struct HandStorage final : replica::Storage {
     return store.read(first, last, bytes_max);
   }
   std::optional<Error> shortage() const override {
-    return full ? std::optional(Error{Errc::storage_full, "no space"}) : std::nullopt;
+    if (!full && !disk.is_short()) return std::nullopt;
+    return Error{Errc::storage_full, "no space"};
   }
+  storage::Space space() const override { return disk; }
 
   storage::KvEngine& engine;
   storage::LogStore store;
+  storage::Space disk;
   bool full = false;
   bool is_stalled = false;
   bool is_slow = false;  ///< Writes are confirmed by confirm_all().

@@ -1,6 +1,7 @@
 // Moving a snapshot file: whatever gets lost, repeated or mixed up, the file is whole or not there.
 #include <algorithm>
 #include <catch2/catch.hpp>
+#include <deque>
 #include <memory>
 #include <optional>
 
@@ -110,6 +111,55 @@ TEST_CASE("a receiver asks several chunks ahead and ends with the whole file",
   target.check_whole(source);
   CHECK(target.ended_for.snapshot.meta.last == source.info.meta.last);
   CHECK(target.receiver.bytes_total() == 0);
+}
+
+// Catches windows of many groups that add up beyond the sender's queue, which closes the
+// connection.
+TEST_CASE("all groups share one window for each peer", "[replica][snapshot]") {
+  constexpr std::size_t groups = 150;
+  const Source source;
+  sim::Disk disk;
+  Target node(disk);
+  std::deque<SnapshotReceiver> receivers;
+  const auto ask = [&](NodeId peer) {
+    receivers.emplace_back(NodeId{2}, transfer_limits({}), node.outbox, history_group, node.queue,
+                           node.driver, node.files, [](const auto&, const auto&) {});
+    receivers.back().start({peer, Term{4}, PeerSession{1}, source.info});
+    node.worker.run_all();
+    std::uint64_t bytes = 0;
+    for (const ServiceMessage& message : std::exchange(node.outbox.bulk, {}))
+      bytes += std::get<ChunkRequest>(message.body).bytes_max;
+    return bytes;
+  };
+  std::uint64_t all = 0;
+  for (std::size_t group = 0; group < groups; ++group) all += ask(NodeId{1});
+  CHECK(all <= peer_window_bytes + groups * trickle_bytes);
+  CHECK(ask(NodeId{1}) == trickle_bytes);
+  CHECK(ask(NodeId{3}) == 4 * chunk_bytes);
+  receivers.clear();
+  CHECK(ask(NodeId{1}) == 4 * chunk_bytes);
+}
+
+TEST_CASE("a transfer goes on while the window is full, and its chunks may overlap",
+          "[replica][snapshot]") {
+  const Source source;
+  sim::Disk disk;
+  Target target(disk);
+  target.start(source);
+  const std::vector<ChunkRequest> late = target.take_requests();
+  Budget::Claim others;
+  others.set(target.driver.shared.chunks[NodeId{1}], peer_window_bytes);
+  target.driver.time += seconds(2);
+  target.receiver.tick();
+  const std::vector<ChunkRequest> again = target.take_requests();
+  REQUIRE(again.size() == 1);
+  target.give(source.answer(again.front()));
+  CHECK(target.receiver.bytes_received() == trickle_bytes);
+  target.give(source.answer(late.front()));
+  CHECK(target.receiver.bytes_received() == chunk_bytes);
+  target.serve(source);
+  target.check_whole(source);
+  CHECK(target.driver.shared.chunks[NodeId{1}].bytes() == peer_window_bytes);
 }
 
 // Chunks written in the order of their arrival would give a file that only its checksum refuses.

@@ -93,6 +93,30 @@ TEST_CASE_METHOD(BusyLog, "a few entries in each blob file do not keep them all"
   }
 }
 
+// A short disk refuses the writes that would start the usual collection.
+TEST_CASE_METHOD(BusyLog, "on a short disk a few entries keep no blob file, without further writes",
+                 "[storage][rocks][space]") {
+  constexpr std::size_t written = 100;
+  for (std::size_t number = 0; number < written; ++number) {
+    storage::KvBatch quiet;
+    quiet.put(key_of("quiet", number), record_of(number, 600));
+    append(number, written, quiet);
+  }
+  storage::KvBatch erasure;
+  erasure.erase_range(key_of("busy", 0), key_of("busy", written));
+  check_done(database.engine().write(erasure, true));
+  const bool copy_fits = GENERATE(true, false);
+  for (int look = 0; look < 3; ++look) {
+    database.engine().set_space({copy_fits ? storage::low_space_bytes / 2 : 1000});
+    database.env().wait_until_idle();
+  }
+  CHECK((blob_bytes(close()) < written * 1000) == copy_fits);
+  check_done(database.open());
+  for (std::size_t number = 0; number < written; ++number) {
+    CHECK(value_of(database.engine().get(key_of("quiet", number))) == record_of(number, 600));
+  }
+}
+
 // Would catch a scan that ends early and so makes the log look shorter than was promised.
 TEST_CASE_METHOD(BusyLog, "a blob file that is damaged or lost is reported",
                  "[storage][rocks][rot]") {

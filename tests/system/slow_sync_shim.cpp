@@ -4,10 +4,10 @@
 // file `fail` lies there they fail; while the file `full` lies there no file finds room to grow;
 // while the file `die` lies there, with a number N in it, the process kills itself in place of its
 // N-th sync; while the file `mute` lies there the name server does not answer; while the file
-// `small` or `tiny` lies there the node's disk seems to have a fixed size. To kill a process proves
-// nothing about syncs, because the kernel keeps what was written; this shows whether anything is
-// acknowledged before its sync is done, and what a start finds between any two steps of the one
-// before.
+// `small` or `tiny` lies there the node's disk seems to have a fixed size, and with `quota` it has
+// a limit that does not show. To kill a process proves nothing about syncs, because the kernel
+// keeps what was written; this shows whether anything is acknowledged before its sync is done, and
+// what a start finds between any two steps of the one before.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -74,17 +74,6 @@ bool is_without_room(int file) {
          S_ISREG(facts.st_mode);
 }
 
-// Calls the function of that name in the C library, unless there is no room.
-template <class Result, class... Args>
-Result write_through(const char* function, int file, Args... args) {
-  if (is_without_room(file)) {
-    errno = ENOSPC;
-    return -1;
-  }
-  using Write = Result (*)(int, Args...);
-  return reinterpret_cast<Write>(dlsym(RTLD_NEXT, function))(file, args...);
-}
-
 // The folder "switches-N" belongs to the node whose data is in "data/node-N".
 std::uintmax_t bytes_of_node() {
   const std::string switches = path_of("");
@@ -97,6 +86,30 @@ std::uintmax_t bytes_of_node() {
     if (!gone) bytes += size;
   }
   return bytes;
+}
+
+// While the file `quota` lies among the switches, the node's files may have 200 MiB together, and
+// statvfs does not show that. A negative `offset` stands for the file's position.
+bool exceeds_quota(int file, off64_t offset, std::uintmax_t bytes) {
+  constexpr std::uintmax_t quota = 200 << 20;
+  struct stat facts {};
+  if (file <= STDERR_FILENO || !is_switched_on("quota")) return false;
+  if (fstat(file, &facts) != 0 || !S_ISREG(facts.st_mode)) return false;
+  const auto size = static_cast<std::uintmax_t>(facts.st_size);
+  const auto begin = static_cast<std::uintmax_t>(offset < 0 ? lseek(file, 0, SEEK_CUR) : offset);
+  return begin + bytes > size && bytes_of_node() + begin + bytes - size > quota;
+}
+
+// Calls the function of that name in the C library, unless there is no room for the bytes.
+template <class Result, class Size, class... Args>
+Result write_through(const char* function, off64_t offset, Size bytes, int file, Args... args) {
+  const bool is_full = is_without_room(file);
+  if (is_full || exceeds_quota(file, offset, static_cast<std::uintmax_t>(bytes))) {
+    errno = is_full ? ENOSPC : EDQUOT;
+    return -1;
+  }
+  using Write = Result (*)(int, Args...);
+  return reinterpret_cast<Write>(dlsym(RTLD_NEXT, function))(file, args...);
 }
 
 // A node leaves 256 MiB free and has a reserve of 64 MiB. A small disk has 80 MiB more, a tiny one
@@ -142,17 +155,17 @@ extern "C" int fsync(int file) { return sync_through("fsync", file); }
 extern "C" int fdatasync(int file) { return sync_through("fdatasync", file); }
 
 extern "C" ssize_t write(int file, const void* bytes, size_t size) {
-  return write_through<ssize_t>("write", file, bytes, size);
+  return write_through<ssize_t>("write", -1, size, file, bytes, size);
 }
 extern "C" ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {
-  return write_through<ssize_t>("pwrite", file, bytes, size, offset);
+  return write_through<ssize_t>("pwrite", offset, size, file, bytes, size, offset);
 }
 extern "C" ssize_t pwrite64(int file, const void* bytes, size_t size, off64_t offset) {
-  return write_through<ssize_t>("pwrite64", file, bytes, size, offset);
+  return write_through<ssize_t>("pwrite64", offset, size, file, bytes, size, offset);
 }
 extern "C" int fallocate(int file, int mode, off_t offset, off_t size) {
-  return write_through<int>("fallocate", file, mode, offset, size);
+  return write_through<int>("fallocate", offset, size, file, mode, offset, size);
 }
 extern "C" int fallocate64(int file, int mode, off64_t offset, off64_t size) {
-  return write_through<int>("fallocate64", file, mode, offset, size);
+  return write_through<int>("fallocate64", offset, size, file, mode, offset, size);
 }

@@ -5,6 +5,7 @@
 
 #include "protocol/limits.hpp"
 #include "scenarios/scenarios.hpp"
+#include "storage/disk_space.hpp"
 
 namespace raft::sim::scenarios {
 namespace {
@@ -174,6 +175,32 @@ void fills_disks(Stage& stage) {
   for (const NodeId id : world.ids()) world.node(id).disk_weather->is_full = false;
   world.run_for(3 * (stage.timing.heartbeat + stage.timing.tick));
   stage.write(stage.anyone());
+}
+
+// Several times as much passes through the logs as the disks have room for.
+void outgrows_disks(Stage& stage) {
+  constexpr std::uint64_t room_bytes = 600;
+  constexpr int writes = 20;
+  World& world = stage.world;
+  for (const NodeId id : world.ids()) {
+    // An earlier error of the disk may make its snapshots fail.
+    if (!stage.take_snapshot(id).result) return;
+  }
+  for (const NodeId id : world.ids()) world.node(id).disk->leave_room(room_bytes);
+  Duration end = Duration::max();
+  for (int written = 0; written < writes && !stage.has_failed();) {
+    end = std::min(end, world.now() + 20 * stage.timeout + std::chrono::seconds(10));
+    if (stage.write(stage.anyone(), stage.inquiries.fresh_command()).result) {
+      ++written;
+      end = Duration::max();
+    } else {
+      stage.require(world.now() < end, "V29", "disks that are full of applied entries stay full");
+      world.run_for(stage.timeout);
+    }
+  }
+  for (const NodeId id : world.ids())
+    world.node(id).disk->faults().set_free_bytes(storage::plenty_bytes);
+  world.run_for(3 * (stage.timing.heartbeat + stage.timing.tick));
 }
 
 void raises_priority(Stage& stage) {

@@ -47,6 +47,7 @@ std::vector<Scenario> table(const Stage& stage) {
       {"all disks stall", stalls_disks, {stalled_disk}, keeps_leader},
       {"the leader's disk fills", fills_leader, {low_space}},
       {"disks fill", fills_disks, {low_space}},
+      {"the log outgrows the disks", outgrows_disks, {low_space}},
       {"a pause", pauses, {pause}},
       {"a group restarts", restarts_group, {group_stop}},
       {"links break", breaks_links, {reset}},

@@ -24,6 +24,7 @@ void compares(Stage& stage);
 void changes_members(Stage& stage);
 void transfers(Stage& stage);
 void fills_disks(Stage& stage);
+void outgrows_disks(Stage& stage);  ///< V29: disks that are full of log take writes again.
 void raises_priority(Stage& stage);
 
 // absences.cpp; all are V22 and A7

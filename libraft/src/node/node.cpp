@@ -144,6 +144,12 @@ bool Node::is_worker_thread() const {
 NodeIdentity Node::identity() const { return impl_->identity(); }
 std::string Node::address() const { return impl_->address(); }
 Result<void> Node::reload_tls() { return impl_->reload_tls(); }
+
+std::optional<std::uint64_t> Node::free_bytes() const {
+  const std::uint64_t bytes = impl_->storage_thread().space().free;
+  return bytes == storage::plenty_bytes ? std::nullopt : std::optional(bytes);
+}
+
 TransportStatus Node::transport_status() const { return impl_->transport_status(); }
 
 }  // namespace raft

@@ -12,6 +12,6 @@ raft_layer(replica TOGETHER SOURCES
   requests/callers.cpp requests/forwarded.cpp requests/forwarding.cpp requests/log_reading.cpp
   requests/overload.cpp requests/requests.cpp requests/results.cpp requests/waiting.cpp
   sleep/node_heartbeats.cpp sleep/sleep.cpp
-  snapshots/compaction.cpp snapshots/log_sizes.cpp snapshots/snapshot_receiver.cpp
-  snapshots/snapshot_sender.cpp snapshots/snapshots.cpp
+  snapshots/compaction.cpp snapshots/disk_share.cpp snapshots/log_sizes.cpp
+  snapshots/snapshot_receiver.cpp snapshots/snapshot_sender.cpp snapshots/snapshots.cpp
   USES raft_core raft_storage)

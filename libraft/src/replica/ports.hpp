@@ -12,6 +12,8 @@
 #include <libraft/types.hpp>
 #include "protocol/durable.hpp"
 #include "protocol/transport.hpp"
+#include "replica/budget.hpp"
+#include "storage/disk_space.hpp"
 #include "storage/identity.hpp"
 #include "util/log.hpp"
 #include "util/unique_function.hpp"
@@ -48,6 +50,8 @@ class Storage {
                                              std::size_t bytes_max) const = 0;
   /// What the disk lacks for writes, or soon will: space, descriptors. Absent: nothing.
   virtual std::optional<Error> shortage() const = 0;
+  /// Of the disk, which all groups of the node share. It may be a second old.
+  virtual storage::Space space() const { return {}; }
 };
 
 /// Runs work that may block.
@@ -88,6 +92,8 @@ class Driver {
   virtual Instant now() = 0;
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
+  /// The same for all groups of the node.
+  virtual Budgets& budgets() = 0;
   /// Whether a leader is to flush its messages before it writes, and not at the end of the turn.
   virtual bool flushes_early() { return true; }
   /// Whether several groups share the node's heartbeats, so that it pays to let them sleep.

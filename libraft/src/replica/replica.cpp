@@ -225,7 +225,7 @@ bool Replica::is_quiet(Instant now) const {
 /// The host asks a sleeping replica this once a second.
 bool Replica::needs_to_wake(Instant now) const {
   return context_.shortage() || context_.machine.has_trouble() ||
-         !repair_.comparisons().is_idle(now);
+         !repair_.comparisons().is_idle(now) || !snapshots_.compaction().share().is_idle();
 }
 
 // --- the turn ---

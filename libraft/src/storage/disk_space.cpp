@@ -1,7 +1,6 @@
 #include "storage/disk_space.hpp"
 
 #include <cerrno>
-#include <limits>
 #include <utility>
 
 #include <fcntl.h>
@@ -16,6 +15,15 @@ namespace {
 
 std::string reserve_in(const std::string& folder) { return folder + "/reserve"; }
 
+/// Opens a file with these further flags and allocates its bytes. Returns errno, or 0.
+int allocate(const std::string& path, int flags, std::uint64_t bytes) {
+  const FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600));
+  // Not posix_fallocate(): on file systems that cannot reserve space it writes the whole file.
+  return file && ::fallocate(file.get(), 0, 0, static_cast<off_t>(bytes)) == 0 ? 0 : errno;
+}
+
+bool means_no_space(int error) { return error == EDQUOT || error == ENOSPC; }
+
 }  // namespace
 
 DiskSpace::DiskSpace(std::string folder, std::uint64_t reserve_bytes)
@@ -29,23 +37,26 @@ DiskSpace::DiskSpace(std::string folder, std::uint64_t reserve_bytes)
 
 std::uint64_t free_bytes(const std::string& folder) {
   struct statvfs space {};
-  if (::statvfs(folder.c_str(), &space) != 0) return std::numeric_limits<std::uint64_t>::max();
+  if (::statvfs(folder.c_str(), &space) != 0) return plenty_bytes;
   return static_cast<std::uint64_t>(space.f_bavail) * static_cast<std::uint64_t>(space.f_frsize);
 }
 
+bool refuses_to_allocate(const std::string& folder, std::uint64_t bytes) {
+  return means_no_space(allocate(folder, O_TMPFILE, bytes));
+}
+
 void DiskSpace::restore_reserve() {
+  is_at_quota_ = false;
   if (held_ || !possible_ || reserve_bytes_ == 0) return;
   if (free_bytes() / 2 < reserve_bytes_) return;
-  const FileDescriptor file(
-      ::open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
-  if (!file) return;
-  // Not posix_fallocate(): on file systems that cannot reserve space it writes the whole file.
-  if (::fallocate(file.get(), 0, 0, static_cast<off_t>(reserve_bytes_)) == 0) {
-    held_ = true;
-    return;
-  }
-  possible_ = errno != EOPNOTSUPP && errno != ENOSYS;
-  ::unlink(path_.c_str());
+  // A reserve that took the last of a quota would leave a durable machine no room for deletes.
+  is_at_quota_ = refuses_to_allocate(folder_, 2 * reserve_bytes_);
+  if (is_at_quota_) return;
+  const int error = allocate(path_, O_CREAT | O_NOFOLLOW, reserve_bytes_);
+  held_ = error == 0;
+  possible_ = error != EOPNOTSUPP && error != ENOSYS;
+  is_at_quota_ = means_no_space(error);
+  if (!held_) ::unlink(path_.c_str());
 }
 
 bool DiskSpace::give_up_reserve() {

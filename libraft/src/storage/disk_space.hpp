@@ -13,8 +13,23 @@ inline constexpr std::uint64_t low_space_bytes = std::uint64_t{256} << 20;
 /// With less free space than this, RocksDB's files are deleted at once.
 inline constexpr std::uint64_t ample_space_bytes = std::uint64_t{2} << 30;
 
-/// Bytes that may still be written to the file system of a folder. Unknown counts as plenty.
+/// The free space of a disk that does not tell it.
+inline constexpr std::uint64_t plenty_bytes = ~std::uint64_t{0};
+
+/// The space on the disk of the log, in bytes.
+struct Space {
+  std::uint64_t free = plenty_bytes;
+  std::uint64_t needed = low_space_bytes;  ///< With less free, clients are refused.
+
+  bool is_short() const { return free < needed; }
+};
+
+/// Bytes that may still be written to the file system of a folder. Most quotas do not show in it.
 std::uint64_t free_bytes(const std::string& folder);
+
+/// Whether the disk refuses to allocate so many bytes in a folder, as it does at any quota. They
+/// are released at once.
+bool refuses_to_allocate(const std::string& folder, std::uint64_t bytes);
 
 /// The disk space for one folder. A reserve file in it is deleted when a write finds no space: that
 /// is enough for the database to complete its work and free space by compaction. One thread at a
@@ -28,6 +43,8 @@ class DiskSpace {
 
   /// Creates the reserve unless it exists or less than twice its size is free.
   void restore_reserve();
+  /// Whether the last restore_reserve() found no space although free_bytes() showed enough.
+  bool is_at_quota() const { return is_at_quota_; }
   /// Deletes the reserve. False: there was none.
   bool give_up_reserve();
   /// The same for a reserve of an earlier process, complete or not, before a DiskSpace exists.
@@ -39,6 +56,7 @@ class DiskSpace {
   const std::uint64_t reserve_bytes_;
   bool held_ = false;
   bool possible_ = true;  ///< The file system can reserve space.
+  bool is_at_quota_ = false;
 };
 
 }  // namespace raft::storage

@@ -64,6 +64,8 @@ class FileSystem {
   virtual Result<std::uint64_t> size(const std::string& name) const = 0;  ///< As read().
   /// Bytes that may still be written. Unknown counts as plenty.
   virtual std::uint64_t free_bytes() const = 0;
+  /// Whether so many more bytes would exceed a quota, which free_bytes() may not show.
+  virtual bool exceeds_quota(std::uint64_t /*bytes*/) const { return false; }
 
   /// The full path, for messages.
   virtual std::string path_of(const std::string& name) const = 0;

@@ -10,6 +10,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
+#include "storage/disk_space.hpp"
 
 namespace raft::storage {
 
@@ -80,7 +81,7 @@ class KvEngine {
 
   /// Told now and then by the thread that writes. While space is short, the engine frees that of
   /// erased keys without waiting for further writes.
-  virtual void set_space_short(bool is_short) { static_cast<void>(is_short); }
+  virtual void set_space(const Space& /*space*/) {}
 };
 
 }  // namespace raft::storage

@@ -259,6 +259,10 @@ Result<std::uint64_t> PosixFiles::size(const std::string& name) const {
 
 std::uint64_t PosixFiles::free_bytes() const { return storage::free_bytes(path_); }
 
+bool PosixFiles::exceeds_quota(std::uint64_t bytes) const {
+  return refuses_to_allocate(path_, bytes);
+}
+
 std::string PosixFiles::path_of(const std::string& name) const { return path_ + "/" + name; }
 
 }  // namespace raft::storage

@@ -38,6 +38,7 @@ class PosixFiles final : public FileSystem {
   Result<std::vector<std::string>> list() const override;
   Result<std::uint64_t> size(const std::string& name) const override;
   std::uint64_t free_bytes() const override;
+  bool exceeds_quota(std::uint64_t bytes) const override;
   std::string path_of(const std::string& name) const override;
 
  private:

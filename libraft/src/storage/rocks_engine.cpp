@@ -32,6 +32,7 @@ namespace {
 constexpr std::size_t own_cache_bytes = std::size_t{8} << 20;
 constexpr int write_buffers_max = 5;  ///< One is being flushed, and the others fill meanwhile.
 constexpr int files_merged = 8;
+constexpr double collected_share = 0.5;  ///< Of the blob files: see collect_garbage_if_due().
 constexpr int background_jobs = 2;
 constexpr int file_opening_threads = 1;  // There are few files; RocksDB would start 16 threads.
 /// Opening the database takes some descriptors more than closing it releases.
@@ -109,7 +110,7 @@ void set_table_options(const RocksOptions& from, rocksdb::Options& options) {
 void set_blob_options(rocksdb::Options& options) {
   options.enable_blob_files = true;
   options.min_blob_size = 512;
-  options.blob_garbage_collection_age_cutoff = 0.5;  // See collect_garbage_if_due().
+  options.blob_garbage_collection_age_cutoff = collected_share;
 }
 
 void set_durability_options(rocksdb::Options& options) {
@@ -195,7 +196,7 @@ class RocksEngine::Impl {
     if (!opened) return opened;
     if (!options_.read_only) syncs_->ends.opened();
     warnings->unmute();
-    compacts_at_once_ = false;
+    compacts_at_once_ = collects_all_ = false;
     return {};
   }
 
@@ -272,8 +273,11 @@ class RocksEngine::Impl {
   // The files of erased entries go when their tombstones are flushed and compacted. Further writes
   // usually cause both, but a short disk refuses those. Both run in the background, and the next
   // write reports a failure.
-  void set_space_short(bool is_short) {
-    if (failed_ || !db_ || (!is_short && !compacts_at_once_)) return;
+  void set_space(const Space& space) {
+    if (failed_ || !db_) return;
+    const bool is_short = space.is_short();
+    collect_all_garbage(is_short && is_worth_collecting(space));
+    if (!is_short && !compacts_at_once_) return;
     if (is_short && !has_space_to_flush()) return;
     if (std::exchange(compacts_at_once_, is_short) != is_short) {
       const std::string files = std::to_string(is_short ? 1 : files_merged);
@@ -314,7 +318,7 @@ class RocksEngine::Impl {
   /// erased.
   rocksdb::Status collect_garbage_if_due(std::size_t written) {
     since_garbage_check_ += written;
-    if (since_garbage_check_ < options_.write_buffer_bytes) return {};
+    if (collects_all_ || since_garbage_check_ < options_.write_buffer_bytes) return {};
     since_garbage_check_ = 0;
     const std::uint64_t all = number_of(rocksdb::DB::Properties::kLiveBlobFileSize);
     const std::uint64_t erased = number_of(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
@@ -322,6 +326,23 @@ class RocksEngine::Impl {
         erased > std::max<std::uint64_t>(all / 2, files_merged * options_.write_buffer_bytes);
     if (is_due == db_->GetOptions().enable_blob_garbage_collection) return {};
     return db_->SetOptions({{"enable_blob_garbage_collection", is_due ? "true" : "false"}});
+  }
+
+  /// Whether half of the blob files' bytes are erased, and a copy of the others fits.
+  bool is_worth_collecting(const Space& space) const {
+    const std::uint64_t all = number_of(rocksdb::DB::Properties::kLiveBlobFileSize);
+    const std::uint64_t erased = number_of(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
+    return erased > all / 2 && all - erased <= space.free / 2;
+  }
+
+  /// While it is on, RocksDB rewrites all blob files without waiting for a write.
+  void collect_all_garbage(bool is_on) {
+    if (std::exchange(collects_all_, is_on) == is_on) return;
+    db_->SetOptions(
+           {{"enable_blob_garbage_collection", is_on ? "true" : "false"},
+            {"blob_garbage_collection_age_cutoff", std::to_string(is_on ? 1 : collected_share)},
+            {"blob_garbage_collection_force_threshold", is_on ? "0.5" : "1"}})
+        .PermitUncheckedError();
   }
 
   // What the write-ahead log holds is written to a table while the database opens.
@@ -430,6 +451,7 @@ class RocksEngine::Impl {
   std::size_t since_garbage_check_ = 0;  ///< Bytes written.
   bool has_erased_ = true;               ///< Since the last flush for want of space.
   bool compacts_at_once_ = false;        ///< Each new table is compacted, for want of space.
+  bool collects_all_ = false;            ///< See collect_all_garbage().
   std::atomic<bool> failed_{false};
 };
 
@@ -453,6 +475,6 @@ Result<void> RocksEngine::scan(const KeyRange& range, const Visit& visit) const 
 
 Result<void> RocksEngine::resume() { return impl_->resume(); }
 
-void RocksEngine::set_space_short(bool is_short) { impl_->set_space_short(is_short); }
+void RocksEngine::set_space(const Space& space) { impl_->set_space(space); }
 
 }  // namespace raft::storage

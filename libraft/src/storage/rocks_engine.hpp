@@ -48,7 +48,7 @@ class RocksEngine final : public KvEngine {
   Result<std::optional<Bytes>> get(BytesView key) const override;
   Result<void> scan(const KeyRange& range, const Visit& visit) const override;
   Result<void> resume() override;
-  void set_space_short(bool is_short) override;
+  void set_space(const Space& space) override;
 
  private:
   class Impl;

@@ -61,6 +61,15 @@ Error no_space(const FileSystem& files, const std::string& name, std::uint64_t b
                                   std::to_string(low_space_bytes) + " of them are the log's"};
 }
 
+Result<void> check_room(const FileSystem& files, const std::string& name, std::uint64_t bytes) {
+  const std::uint64_t space = files.free_bytes();
+  if (space < low_space_bytes || space - low_space_bytes < bytes)
+    return no_space(files, name, bytes);
+  if (!files.exceeds_quota(bytes)) return {};
+  return Error{Errc::storage_full, "snapshot " + files.path_of(name) + ": it needs " +
+                                       std::to_string(bytes) + " bytes, which a quota refuses"};
+}
+
 }  // namespace
 
 bool is_same_file(const SnapshotInfo& a, const SnapshotInfo& b) {
@@ -166,9 +175,9 @@ Result<SnapshotMeta> SnapshotFiles::rewrite(const SnapshotMeta& meta,
   const SnapshotInfo file{meta};
   Result<Contents> contents = open(file);
   if (!contents) return contents.error();
-  if (files_.free_bytes() < contents->remaining() + low_space_bytes) {
-    return no_space(files_, begun_name(group_, meta.last), contents->remaining());
-  }
+  const Result<void> room =
+      check_room(files_, begun_name(group_, meta.last), contents->remaining());
+  if (!room) return room.error();
   return write(meta, contents->head_records(), [&](std::size_t max) -> Result<Bytes> {
     if (owner.expired()) return Errc::stopped;
     if (contents->remaining() > 0) return contents->read(max);
@@ -199,11 +208,12 @@ Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::receive(const Snap
     if (*size <= info.bytes) bytes = *size;
   }
   const std::uint64_t needed = info.bytes - bytes + (is_state_on_disk_ ? info.bytes : 0);
-  const std::uint64_t space = files_.free_bytes();
-  if (needed > 0 && (space < low_space_bytes || space - low_space_bytes < needed)) {
+  const Result<void> room =
+      needed > 0 ? check_room(files_, target.temporary, needed) : Result<void>{};
+  if (!room) {
     const std::string& part = is_complete ? target.name : target.temporary;
     if (const auto removed = files_.remove(part); !removed) return removed.error();
-    return no_space(files_, target.temporary, needed);
+    return room.error();
   }
   if (marks_copies_) {
     if (const auto marked = set_mark(StateMark::copy, true); !marked) return marked.error();

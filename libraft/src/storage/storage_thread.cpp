@@ -27,6 +27,7 @@ class StorageThread::Impl {
   void wait_no_more() RAFT_EXCLUDES(mutex_);
   void submit(KvBatch batch, bool sync, Done done) RAFT_EXCLUDES(mutex_);
   std::optional<Error> shortage() const RAFT_EXCLUDES(mutex_);
+  Space space() const RAFT_EXCLUDES(mutex_);
   bool waits_for_space() const { return waits_for_space_; }
 
  private:
@@ -43,7 +44,8 @@ class StorageThread::Impl {
   Result<void> write_when_there_is_space(const KvBatch& batch, bool sync) RAFT_EXCLUDES(mutex_);
   void wait_because(const Error& error) RAFT_EXCLUDES(mutex_);
   bool pause() RAFT_EXCLUDES(mutex_);
-  void look_at_space(Clock::time_point now);
+  void look_at_space(Clock::time_point now) RAFT_EXCLUDES(mutex_);
+  void measure_space() RAFT_EXCLUDES(mutex_);
 
   KvEngine& engine_;
   const StorageThreadOptions options_;
@@ -54,6 +56,8 @@ class StorageThread::Impl {
   bool stopping_ RAFT_GUARDED_BY(mutex_) = false;
   bool waits_ RAFT_GUARDED_BY(mutex_) = true;
   Error waits_because_ RAFT_GUARDED_BY(mutex_){Errc::storage_full, {}};
+  Space measured_ RAFT_GUARDED_BY(mutex_);
+  bool is_at_quota_ RAFT_GUARDED_BY(mutex_) = false;
 
   // Used by the thread only.
   std::optional<Error> final_error_;
@@ -165,6 +169,7 @@ Result<void> StorageThread::Impl::write_when_there_is_space(const KvBatch& batch
     wait_because(result.error());
     // Deleting the reserve frees space at once.
     if (!space_.give_up_reserve() && !pause()) break;
+    measure_space();
     looked_at_space_ = {};
     const Result<void> resumed = engine_.resume();
     if (resumed) {
@@ -184,13 +189,22 @@ void StorageThread::Impl::wait_because(const Error& error) {
 }
 
 std::optional<Error> StorageThread::Impl::shortage() const {
-  if (waits_for_space_) {
-    const util::MutexLock lock(mutex_);
-    return waits_because_;
-  }
+  if (!waits_for_space_ && !low_on_space_) return std::nullopt;
+  const util::MutexLock lock(mutex_);
+  if (waits_for_space_) return waits_because_;
   if (!low_on_space_) return std::nullopt;
+  if (is_at_quota_) {
+    return Error{Errc::storage_full, "the disk of the log refuses to allocate " +
+                                         std::to_string((2 * options_.reserve_bytes) >> 20) +
+                                         " MiB, as it does at a quota"};
+  }
   return Error{Errc::storage_full, "less than " + std::to_string(options_.low_bytes >> 20) +
                                        " MiB are free on the disk of the log"};
+}
+
+Space StorageThread::Impl::space() const {
+  const util::MutexLock lock(mutex_);
+  return measured_;
 }
 
 // False: no batch is to wait any more.
@@ -207,8 +221,20 @@ void StorageThread::Impl::look_at_space(Clock::time_point now) {
   }
   looked_at_space_ = now;
   space_.restore_reserve();
-  low_on_space_ = space_.free_bytes() < options_.low_bytes;
-  engine_.set_space_short(low_on_space_);
+  measure_space();
+  engine_.set_space(space());
+}
+
+// A node meets a quota only by a write that fails, and then gives up its reserve. So most of the
+// reserve is free, and it is kept for writes that free space.
+void StorageThread::Impl::measure_space() {
+  const Space space = space_.is_at_quota()
+                          ? Space{options_.reserve_bytes / 4 * 3, options_.reserve_bytes}
+                          : Space{space_.free_bytes(), options_.low_bytes};
+  const util::MutexLock lock(mutex_);
+  measured_ = space;
+  is_at_quota_ = space_.is_at_quota();
+  low_on_space_ = space.is_short();
 }
 
 StorageThread::StorageThread(KvEngine& engine, std::string folder, StorageThreadOptions options)
@@ -223,6 +249,8 @@ void StorageThread::submit(KvBatch batch, bool sync, Done done) {
 }
 
 std::optional<Error> StorageThread::shortage() const { return impl_->shortage(); }
+
+Space StorageThread::space() const { return impl_->space(); }
 
 bool StorageThread::waits_for_space() const { return impl_->waits_for_space(); }
 

@@ -53,9 +53,12 @@ class StorageThread {
   /// An empty batch without `sync` writes nothing, but `done` keeps its place in the order.
   void submit(KvBatch batch, bool sync, Done done);
 
-  /// Why writes wait, or that less than `low_bytes` are free. Absent: no shortage. Any
-  /// thread; cheap while it is absent.
+  /// Why writes wait, or that the space() is short. Absent: no shortage. Any thread;
+  /// cheap while it is absent.
   std::optional<Error> shortage() const;
+  /// As of about a second ago. At a quota, the space is short until twice the reserve fits. Any
+  /// thread.
+  Space space() const;
   /// A write has found no space, and later ones wait behind it. Any thread; cheap.
   bool waits_for_space() const;
 

@@ -137,6 +137,7 @@ class Host : public TransportHandler, public Driver {
   // --- Driver, for its groups ---
   Instant now() override { return driver_.now(); }
   void wake(GroupId group) override;
+  Budgets& budgets() override { return budgets_; }
   bool flushes_early() override;
   bool shares_heartbeats() const override { return groups_.size() > 1; }
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
@@ -187,6 +188,7 @@ class Host : public TransportHandler, public Driver {
   std::set<GroupId> failed_;
   std::set<GroupId> stopped_;  ///< Have run in this process before.
   FounderChoice founder_choice_;
+  Budgets budgets_;
   Gatekeeper gatekeeper_;
   NodeHeartbeats heartbeats_;
   Instant tick_sleepers_at_{};

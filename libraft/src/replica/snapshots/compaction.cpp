@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "replica/sleep/sleep.hpp"
 #include "replica/snapshots/snapshots.hpp"
 
 namespace raft::replica {
@@ -21,12 +22,14 @@ void Compaction::recovered(std::uint64_t bytes) {
 void Compaction::maintain(const Needs& needs, Instant now) {
   if (context_.machine.is_durable()) request_durable_if_due();
   const Index kept = snapshots_.take_if_due(sizes_, needs.snapshot);
-  if (!context_.machine.state().follows_log()) return;
+  if (!context_.machine.state().follows_log()) return share_.release();
   const Index base = core_.log().base().last.index;
+  share_.update(bytes_since(base), snapshots_.is_taking(), now);
   if (unreadable_ > base) drop_unreadable_entries(kept);
   const bool holds =
       needs.whole_log && !needs.space && sizes_.bytes_since(base) <= retention_.log_hold_bytes_max;
   if (kept > shortened_for_ && !compacting_ && !holds) shorten_log(kept, needs.space, now);
+  if (!holds) make_room(kept, now);
 }
 
 void Compaction::request_durable_if_due() {
@@ -98,6 +101,50 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
     shortened_for_ = upto;
   }
   if (base > log.base().last.index) compact_log(base);
+}
+
+/// Keeps the log within its share of the disk, whatever Retention allows.
+void Compaction::make_room(Index kept, Instant now) {
+  // The head and the sessions of a snapshot may grow by more than the entries suggest.
+  constexpr std::uint64_t block_bytes = 4096;
+  const std::optional<std::uint64_t> target = share_.log_target();
+  if (target && !compacting_) drop_tail(std::min(kept, sizes_.reaching_back(*target)), now);
+  const std::uint64_t unkept = bytes_since(kept);
+  const bool frees_log = target && unkept > *target;
+  if (context_.machine.is_durable()) {
+    if (frees_log && share_.begin_write(0, unkept, now)) request_durable(core_.applied_index());
+    return;
+  }
+  // On a short disk the state may have shrunk by deletions. Otherwise a snapshot must free more
+  // than it writes.
+  const std::uint64_t last = snapshots_.newest_bytes();
+  const bool is_short = share_.is_disk_short();
+  const bool helps =
+      is_short ? frees_log || (unkept > 0 && last > block_bytes) : frees_log && unkept > last;
+  if (!helps || !snapshots_.may_start_early()) return;
+  const std::uint64_t freed = last + (frees_log ? unkept : 0);
+  const std::uint64_t least = std::max(is_short ? 0 : last, snapshots_.bytes_exceeded());
+  if (const auto bytes_max = share_.begin_write(least, freed + block_bytes, now))
+    snapshots_.start(*bytes_max);
+}
+
+/// A leader keeps the entries that its live followers lack. Their disks are likely short too, and
+/// then they could not receive a snapshot.
+void Compaction::drop_tail(Index upto, Instant now) {
+  upto = std::min(upto, core_.compaction_limit());
+  if (const core::Leader* const leader = core_.leader_state()) {
+    for (const auto& [id, peer] : leader->peers) {
+      const bool needs_snapshot =
+          peer.state == core::Progress::State::snapshot || peer.snapshot_failures > 0;
+      if (!needs_snapshot && !is_gone(peer, context_.options.timing, now))
+        upto = std::min(upto, peer.match);
+    }
+  }
+  if (upto > core_.log().base().last.index) compact_log(upto);
+}
+
+std::uint64_t Compaction::bytes_since(Index from) const {
+  return from < core_.applied_index() ? sizes_.bytes_since(from) : 0;
 }
 
 void Compaction::compact_log(Index base) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "replica/context.hpp"
+#include "replica/snapshots/disk_share.hpp"
 #include "replica/snapshots/log_sizes.hpp"
 
 namespace raft::replica {
@@ -22,19 +23,26 @@ class Compaction {
   /// `bytes`: of the whole log at the start.
   void recovered(std::uint64_t bytes);
   void applied(const Entry& entry) { sizes_.applied(entry.index, size_of(entry)); }
-  /// Asks for a snapshot or a flush if the log is long, and shortens it behind the last one.
+  /// Asks for a snapshot or a flush if the log is long or exceeds its share of the disk, and
+  /// shortens it behind the last one.
   void maintain(const Needs& needs, Instant now);
   void request_durable(Index upto);
   /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
   void no_entries_to_send(NodeId peer, const Error& error, Instant now);
 
   bool is_idle() const { return !compacting_; }
+  DiskShare& share() { return share_; }
+  const DiskShare& share() const { return share_; }
 
  private:
   void request_durable_if_due();
   void drop_unreadable_entries(Index kept);
   void shorten_log(Index upto, bool is_disk_short, Instant now);
+  void make_room(Index kept, Instant now);
+  void drop_tail(Index upto, Instant now);
   void compact_log(Index base);
+  /// Of the applied entries after `from`.
+  std::uint64_t bytes_since(Index from) const;
 
   Context& context_;
   core::Core& core_ = context_.core;
@@ -42,6 +50,7 @@ class Compaction {
   Snapshots& snapshots_;
 
   LogSizes sizes_{retention_.snapshot_log_bytes};
+  DiskShare share_{context_.ports.storage, context_.ports.driver};
   bool compacting_ = false;
   Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
   Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.

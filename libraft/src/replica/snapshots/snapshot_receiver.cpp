@@ -29,6 +29,7 @@ void SnapshotReceiver::start(const core::SnapshotWanted& wanted) {
     current_->wanted = wanted;  // The last sender gets the answer.
     return;
   }
+  asked_.release();
   auto transfer = std::make_shared<Transfer>();
   transfer->wanted = wanted;
   transfer->last_progress = driver_.now();
@@ -60,10 +61,17 @@ TransferId SnapshotReceiver::id_of(const Transfer& transfer) const {
 
 void SnapshotReceiver::ask(const TransferPtr& transfer) {
   const std::uint64_t total = transfer->wanted.snapshot.bytes;
+  Budget& window = driver_.budgets().chunks[transfer->wanted.from];
+  asked_.set(window, transfer->requested - transfer->written);
   while (transfer->requested < std::min(total, transfer->written + limits_.window_bytes)) {
-    const ChunkRequest request{id_of(*transfer), transfer->requested, limits_.chunk_bytes};
+    const bool has_room = window.bytes() + limits_.chunk_bytes <= peer_window_bytes;
+    if (!has_room && asked_.bytes() > 0) break;
+    const std::uint32_t bytes =
+        has_room ? limits_.chunk_bytes : std::min(limits_.chunk_bytes, trickle_bytes);
+    const ChunkRequest request{id_of(*transfer), transfer->requested, bytes};
     transport_.send_bulk(group_, ServiceMessage{own_, transfer->wanted.from, request});
-    transfer->requested = std::min<std::uint64_t>(total, transfer->requested + limits_.chunk_bytes);
+    transfer->requested = std::min<std::uint64_t>(total, transfer->requested + bytes);
+    asked_.set(window, transfer->requested - transfer->written);
     transfer->last_asked = driver_.now();
   }
   driver_.wake(group_);
@@ -76,9 +84,9 @@ void SnapshotReceiver::received(NodeId from, Chunk chunk) {
   if (from != transfer->wanted.from) return;
   if (transfer->finishing) return;  // Nothing is missing any more.
   if (chunk.bytes.empty()) return end(transfer, no_longer_there);
-  if (chunk.offset < transfer->queued || chunk.offset >= transfer->requested) return;
-  if (chunk.bytes.size() > limits_.chunk_bytes) return;
-  transfer->early.insert_or_assign(chunk.offset, std::move(chunk.bytes));
+  if (chunk.offset >= transfer->requested || chunk.bytes.size() > limits_.chunk_bytes) return;
+  Bytes& known = transfer->early[chunk.offset];
+  if (chunk.bytes.size() > known.size()) known = std::move(chunk.bytes);
   write_next(transfer);
 }
 
@@ -88,12 +96,16 @@ void SnapshotReceiver::bytes_arrived(NodeId from, Instant at) {
   current_->last_progress = std::max(current_->last_progress, at);
 }
 
+// Chunks may overlap, because a request that is repeated may have another size.
 void SnapshotReceiver::write_next(const TransferPtr& transfer) {
-  const auto next = transfer->early.find(transfer->queued);
-  if (next == transfer->early.end()) return;
+  const auto next = transfer->early.begin();
+  if (next == transfer->early.end() || next->first > transfer->queued) return;
   auto bytes = std::make_shared<Bytes>(std::move(next->second));
+  bytes->erase(0, transfer->queued - next->first);
   transfer->early.erase(next);
+  if (bytes->empty()) return write_next(transfer);
   transfer->queued += bytes->size();
+  transfer->requested = std::max(transfer->requested, transfer->queued);
   transfer->last_progress = driver_.now();
   files_queue_.run(
       [transfer, bytes] {
@@ -112,6 +124,7 @@ void SnapshotReceiver::write_next(const TransferPtr& transfer) {
 
 void SnapshotReceiver::finish(const TransferPtr& transfer) {
   transfer->finishing = true;
+  asked_.release();
   files_queue_.run(
       [transfer] {
         if (const auto finished = transfer->writer->finish(); !finished) {
@@ -123,8 +136,13 @@ void SnapshotReceiver::finish(const TransferPtr& transfer) {
       });
 }
 
-void SnapshotReceiver::end(const TransferPtr& transfer, Result<void> result) {
+void SnapshotReceiver::cancel() {
   current_.reset();
+  asked_.release();
+}
+
+void SnapshotReceiver::end(const TransferPtr& transfer, Result<void> result) {
+  cancel();
   ended_(transfer->wanted, std::move(result));
   driver_.wake(group_);
 }

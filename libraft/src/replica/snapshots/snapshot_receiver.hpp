@@ -31,6 +31,8 @@ class SnapshotReceiver {
   void bytes_arrived(NodeId from, Instant at);
   /// Requests missing chunks again, and ends the transfer if the sender stays silent.
   void tick();
+  /// Ends the transfer without a result.
+  void cancel();
 
   bool is_idle() const { return current_ == nullptr; }
   /// Bytes written and in total; zero while nothing is received.
@@ -70,6 +72,7 @@ class SnapshotReceiver {
   storage::SnapshotFiles& files_;
   Ended ended_;
   TransferPtr current_;
+  Budget::Claim asked_;  ///< The part that `current_` has of its sender's window.
 };
 
 }  // namespace raft::replica

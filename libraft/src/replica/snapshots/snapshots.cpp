@@ -19,15 +19,17 @@ struct Snapshots::OwnSnapshot {
   std::unique_ptr<Capture> capture;
   std::unique_ptr<storage::SnapshotFiles::Writer> writer;
 
-  /// The finished file; absent: there is more to write.
+  bool exceeds(std::uint64_t bytes) const { return writer && writer->bytes_written() > bytes; }
+
+  /// The finished file; absent: there is more to write. Pauses once the file exceeds `bytes_max`.
   Result<std::optional<SnapshotInfo>> write_some(storage::SnapshotFiles& files,
-                                                 std::size_t slice_bytes) {
+                                                 std::size_t slice_bytes, std::uint64_t bytes_max) {
     if (!writer) {
       auto begun = files.begin(capture->meta, capture->records);
       if (!begun) return begun.error();
       writer = *std::move(begun);
     }
-    for (int slices = 0; slices < slices_at_once; ++slices) {
+    for (int slices = 0; slices < slices_at_once && !exceeds(bytes_max); ++slices) {
       const Result<Bytes> slice = capture->read(slice_bytes);
       if (!slice) return slice.error();
       if (slice->empty()) {
@@ -109,13 +111,15 @@ bool Snapshots::is_idle() const {
 
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
-void Snapshots::start() {
+void Snapshots::start(std::uint64_t bytes_max) {
+  bytes_max_ = bytes_max;
   if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
 
 void Snapshots::captured(Capture capture) {
   const EntryId last = capture.meta.last;
   if (last.index.value == 0) {
+    bytes_max_.reset();
     sender_.have_none();
     return tell_callers(Error{Errc::conflict, "nothing is applied yet"}, Index{});
   }
@@ -126,20 +130,35 @@ void Snapshots::captured(Capture capture) {
 }
 
 void Snapshots::abandon() {
-  // To remove the file may take long.
-  if (writing_)
-    context_.files_queue.run([own = std::exchange(writing_, nullptr)] { *own = {}; }, [] {});
+  stop_writing();
   newest_.reset();
   sender_.forget();
   sender_.have_none();
+  compaction_.share().release();
+  if (context_.has_failed()) receiver_.cancel();
+}
+
+void Snapshots::stop_writing() {
+  bytes_max_.reset();
+  // To remove the file may take long.
+  if (writing_)
+    context_.files_queue.run([own = std::exchange(writing_, nullptr)] { *own = {}; }, [] {});
 }
 
 void Snapshots::write_on() {
+  const std::uint64_t bytes_max = bytes_max_.value_or(storage::plenty_bytes);
+  if (writing_->exceeds(bytes_max)) {
+    RAFT_LOG(context_.ports.log, info,
+             "gave up a snapshot that was to free space: it has more than " +
+                 std::to_string(bytes_max) + " bytes");
+    given_up_ = {writing_->capture->meta.last.index, writing_->writer->bytes_written()};
+    return stop_writing();
+  }
   auto written = std::make_shared<Result<std::optional<SnapshotInfo>>>(Errc::stopped);
   context_.files_queue.run(
-      [this, own = writing_, written] {
-        *written =
-            own->write_some(context_.ports.files, core_.options().limits.snapshot_chunk_bytes);
+      [this, own = writing_, written, bytes_max] {
+        *written = own->write_some(context_.ports.files,
+                                   core_.options().limits.snapshot_chunk_bytes, bytes_max);
         if (!*written || **written) *own = {};
       },
       [this, own = writing_, written] {
@@ -149,6 +168,7 @@ void Snapshots::write_on() {
         if (!*written) return no_snapshot(written->error());
         const SnapshotInfo& file = ***written;
         ++context_.counters.snapshots_taken;
+        compaction_.share().wrote(file.bytes);
         RAFT_LOG(context_.ports.log, info,
                  "snapshot at " + to_string(file.meta.last) + ", " + std::to_string(file.bytes) +
                      " bytes");
@@ -167,6 +187,7 @@ void Snapshots::snapshot_is_there(const SnapshotInfo& file) {
 /// A failed snapshot is not final: the log stays longer until one succeeds. The pause grows, since
 /// each attempt may fill the disk before it fails.
 void Snapshots::no_snapshot(const Error& error) {
+  bytes_max_.reset();
   pause_ = lifecycle::longer(pause_);
   no_start_before_ = context_.ports.driver.now() + pause_;
   RAFT_LOG(context_.ports.log, error, "cannot write a snapshot: " + error.detail);
@@ -213,6 +234,7 @@ SnapshotInfo Snapshots::take_received(Index last) {
 }
 
 void Snapshots::file_is_there(const SnapshotInfo& file) {
+  if (!writing_) bytes_max_.reset();
   if (newest_ && newest_->meta.last.index > file.meta.last.index) return;
   newest_ = file;
   // A waiting peer may need a newer snapshot than this one.

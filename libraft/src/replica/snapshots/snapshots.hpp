@@ -23,8 +23,9 @@ class Snapshots {
   Ticket take(Done done);
   /// To be called now and then. `keeps_log`: see Compaction::Needs::whole_log.
   void maintain(bool keeps_log, Instant now);
-  /// Asks for a capture, unless a snapshot is being written.
-  void start();
+  /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
+  /// the `bytes_max` of the last call.
+  void start(std::uint64_t bytes_max = storage::plenty_bytes);
   void captured(Capture capture);
   /// The state is lost: its snapshots are neither finished nor offered.
   void abandon();
@@ -44,20 +45,35 @@ class Snapshots {
   bool is_idle() const;
   /// False during the pause after a failed attempt.
   bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
+  /// From start() until the file is finished or given up.
+  bool is_taking() const { return bytes_max_.has_value(); }
+  /// Whether a snapshot that is not due would get in the way of none that is needed. The file of a
+  /// transfer stays, so that a new one would free nothing.
+  bool may_start_early() const { return !is_taking() && may_start() && sender_.is_idle(); }
+  /// What a snapshot of the present state is known to exceed, because one was given up.
+  std::uint64_t bytes_exceeded() const {
+    return given_up_.index == core_.applied_index() ? given_up_.bytes : 0;
+  }
   std::uint64_t newest_bytes() const { return newest_ ? newest_->bytes : 0; }
   SnapshotSender& sender() { return sender_; }
   const SnapshotSender& sender() const { return sender_; }
   SnapshotReceiver& receiver() { return receiver_; }
   const SnapshotReceiver& receiver() const { return receiver_; }
   Compaction& compaction() { return compaction_; }
+  const Compaction& compaction() const { return compaction_; }
 
  private:
   struct OwnSnapshot;
+  struct GivenUp {
+    Index index;
+    std::uint64_t bytes = 0;  ///< Written by then.
+  };
 
   /// An attempt has ended, for the callers that asked when at most `upto` was applied.
   void tell_callers(const Result<void>& result, Index upto);
   void tell_durable_callers();
   void write_on();
+  void stop_writing();
   void snapshot_is_there(const SnapshotInfo& file);
   void no_snapshot(const Error& error);
   bool is_due(const LogSizes& sizes) const;
@@ -72,7 +88,9 @@ class Snapshots {
   std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
   std::shared_ptr<OwnSnapshot> writing_;
-  Duration pause_{};  ///< Grows while own snapshots fail.
+  std::optional<std::uint64_t> bytes_max_;  ///< Of the snapshot that is being taken.
+  GivenUp given_up_;                        ///< The last snapshot that exceeded its limit.
+  Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
 };

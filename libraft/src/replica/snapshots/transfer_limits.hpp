@@ -5,11 +5,20 @@
 #include <cstdint>
 
 #include <libraft/options.hpp>
+#include "protocol/limits.hpp"
 
 namespace raft::replica {
 
 /// The largest chunk that a leader sends, whatever the request asks for.
 inline constexpr std::uint32_t chunk_bytes_max = std::uint32_t{1} << 20;
+
+/// What all groups together may have asked of one peer and not written yet. The answers wait in the
+/// peer's send queue, and the connection closes if that overflows.
+inline constexpr std::uint64_t peer_window_bytes = send_queue_bytes_max / 2;
+
+/// What a transfer asks for at a time while others fill that window. So it never waits for another
+/// group, and its sender keeps the file.
+inline constexpr std::uint32_t trickle_bytes = std::uint32_t{8} << 10;
 
 struct TransferLimits {
   std::uint32_t chunk_bytes;

@@ -24,6 +24,9 @@ class Disk {
   /// The data directory itself, with the identity.
   SimulatedFiles& root() { return root_; }
 
+  /// Makes the disk so small that it is short once the log has grown by more than `bytes`.
+  void leave_room(std::uint64_t bytes);
+
   /// Begins a life of the node as a real start does. `fresh`: the instance of a new directory.
   Result<storage::IdentityFile> open_directory(NodeId node, InstanceId fresh);
 

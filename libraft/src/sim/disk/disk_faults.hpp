@@ -1,6 +1,7 @@
 // The faults of one simulated disk, shared by all that is stored on it.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -40,7 +41,16 @@ class DiskFaults {
   /// While full, writes answer storage_full. Renames, syncs and reads go on.
   void set_full(bool full) { full_ = full; }
   /// The free space that the disk reports unless it is full. Plenty, if never set.
-  void set_free_bytes(std::uint64_t bytes) { free_bytes_ = bytes; }
+  void set_free_bytes(std::uint64_t bytes) {
+    free_bytes_ = bytes;
+    size_.reset();
+  }
+  /// Until set_free_bytes(), the free space is what the log leaves of `size`.
+  void set_size(std::uint64_t size) { size_ = size; }
+  bool has_size() const { return size_.has_value(); }
+  void set_log_bytes(std::uint64_t bytes) {
+    if (size_) free_bytes_ = *size_ - std::min(*size_, bytes);
+  }
   std::uint64_t free_bytes() const { return full_ ? 0 : free_bytes_; }
   /// The operation of this kind after so many successful ones fails, once.
   void fail_write_after(std::uint64_t writes) { writes_left_ = writes; }
@@ -80,6 +90,7 @@ class DiskFaults {
   bool powered_ = true;
   bool full_ = false;
   std::uint64_t free_bytes_ = ~std::uint64_t{0};
+  std::optional<std::uint64_t> size_;
   bool reads_fail_ = false;
   bool is_observed_ = false;
   std::optional<std::uint64_t> changes_left_;

@@ -25,6 +25,7 @@ Result<void> SimulatedEngine::write(const storage::KvBatch& batch, bool sync) {
     }
     apply(batch, visible_);
     unsynced_.push_back(batch);
+    if (faults_.has_size()) faults_.set_log_bytes(bytes());
   }
   if (!sync) return {};
   // After an error here the batch is neither certainly there nor certainly not.
@@ -36,6 +37,12 @@ Result<void> SimulatedEngine::write(const storage::KvBatch& batch, bool sync) {
   for (const storage::KvBatch& written : unsynced_) apply(written, durable_);
   unsynced_.clear();
   return {};
+}
+
+std::uint64_t SimulatedEngine::bytes() const {
+  std::uint64_t sum = 0;
+  for (const auto& [key, value] : visible_) sum += key.size() + value.size();
+  return sum;
 }
 
 Result<void> SimulatedEngine::fail(const Error& error) {

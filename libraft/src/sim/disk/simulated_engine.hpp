@@ -37,6 +37,9 @@ class SimulatedEngine final : public storage::KvEngine {
   /// Batches that a power cut may take.
   std::size_t unsynced() const { return unsynced_.size(); }
 
+  /// Of all keys and values.
+  std::uint64_t bytes() const;
+
   /// A copy of the synced data.
   using Backup = std::map<Bytes, Bytes, std::less<>>;
   const Backup& backup() const { return durable_; }

@@ -149,7 +149,8 @@ void SimulatedStorageThread::confirm_next() {
 }
 
 std::optional<Error> SimulatedStorageThread::shortage() const {
-  if (!ports_.weather->is_full && !waits_for_space_) return std::nullopt;
+  const bool is_full_of_log = ports_.disk.faults().has_size() && space().is_short();
+  if (!ports_.weather->is_full && !is_full_of_log && !waits_for_space_) return std::nullopt;
   return Error{Errc::storage_full, "the simulated disk is full"};
 }
 

@@ -245,8 +245,14 @@ void Nemesis::damage(NodeId id, GroupId group, bool is_unreadable) {
 
 void Nemesis::squeeze_disk(NodeId id, Duration duration) {
   world_.effects().hit(Fault::low_space);
-  world_.node(id).disk->faults().set_free_bytes(little_space_bytes);
-  world_.node(id).disk_weather->is_full = true;
+  // Half of the disks fill up with the log itself, and the others with data that stays.
+  const auto millis = static_cast<std::uint64_t>(duration / std::chrono::milliseconds(1));
+  if (millis % 2 == 1) {
+    world_.node(id).disk->leave_room(millis);
+  } else {
+    world_.node(id).disk->faults().set_free_bytes(little_space_bytes);
+    world_.node(id).disk_weather->is_full = true;
+  }
   world_.later(duration, [this, id] {
     world_.node(id).disk->faults().set_free_bytes(~std::uint64_t{0});
     if (!has_stopped_) world_.node(id).disk_weather->is_full = false;
