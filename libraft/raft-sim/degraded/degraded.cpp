@@ -312,6 +312,13 @@ void Run::check_leadership(std::uint64_t terms) {
       (moves > 0 && (!is_even || drawn_.has_slow_followers || drawn_.is_slow(Kind::links)));
   if (drawn_.loses_replica() || is_uncertain) return;
   if (!is_even && drawn_.where != Where::follower && hands_over()) ++moves;
+  // In a flood, a machine that is a little quicker keeps up where the leader's falls behind.
+  if (is_even && drawn_.demand == Demand::flood && hands_over() && world_.leader()) {
+    const auto cost_on = [&](NodeId id) { return world_.node(id).machine_faults.costs.command; };
+    for (const NodeId id : founders_) {
+      if (cost_on(world_.leader()) <= cost_on(id) && cost_on(id) < cost_on(first_leader_)) ++moves;
+    }
+  }
   require(terms <= moves, "V35", "there are " + std::to_string(terms) + " new terms");
 }
 
