@@ -51,7 +51,9 @@ struct Filled {
   explicit Filled(std::size_t state_bytes = 1)
       : group(3, {}, [this, state_bytes](NodeId) {
           return std::make_unique<Ballast>(state_bytes, captures);
-        }) {}
+        }) {
+    group.connect();
+  }
 
   /// Adds a MiB to the logs.
   void write() {
@@ -173,6 +175,22 @@ TEST_CASE("a leader keeps the entries that a live follower lacks", "[replica][sp
   nodes.group.node(nodes.follower).storage.confirm_all();
   nodes.group.run_for(std::chrono::milliseconds(300));
   CHECK(nodes.status(nodes.leader).first_index > had.next());
+}
+
+// Catches a restart that strands a member whose disk has no room for a snapshot.
+TEST_CASE("the entries that an absent member lacks stay for five minutes", "[replica][space]") {
+  Filled nodes;
+  const Index had = nodes.status(nodes.follower).last_index;
+  std::vector<NodeId> others = nodes.group.ids();
+  std::erase(others, nodes.follower);
+  nodes.group.isolate(nodes.follower);
+  for (const NodeId id : others) nodes.group.replica(id).peer_lost(nodes.follower);
+  nodes.write();
+  for (const NodeId id : others) nodes.set_free(id, needed + mib / 2);
+  nodes.group.run_for(seconds(290));
+  for (const NodeId id : others) CHECK(nodes.status(id).first_index <= had.next());
+  nodes.group.run_for(seconds(20));
+  for (const NodeId id : others) CHECK(nodes.status(id).first_index > had.next());
 }
 
 TEST_CASE("a snapshot that would take more space than it frees is given up", "[replica][space]") {

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "replica/sleep/sleep.hpp"
 #include "replica/snapshots/snapshots.hpp"
 
 namespace raft::replica {
@@ -29,6 +28,7 @@ void Compaction::maintain(const Needs& needs, Instant now) {
   const bool holds =
       needs.whole_log && !needs.space && sizes_.bytes_since(base) <= retention_.log_hold_bytes_max;
   if (kept > shortened_for_ && !compacting_ && !holds) shorten_log(kept, needs.space, now);
+  note_absence(now);
   if (!holds) make_room(kept, now);
 }
 
@@ -128,19 +128,33 @@ void Compaction::make_room(Index kept, Instant now) {
     snapshots_.start(*bytes_max);
 }
 
-/// A leader keeps the entries that its live followers lack. Their disks are likely short too, and
-/// then they could not receive a snapshot.
+/// The entries stay that a member lacks which is here or may soon be back. Its disk is likely short
+/// too, and then it could not receive a snapshot. Only a leader knows which ones it lacks.
 void Compaction::drop_tail(Index upto, Instant now) {
+  constexpr int absence_max = 600;  // In election timeouts.
+  const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;
   upto = std::min(upto, core_.compaction_limit());
   if (const core::Leader* const leader = core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {
       const bool needs_snapshot =
           peer.state == core::Progress::State::snapshot || peer.snapshot_failures > 0;
-      if (!needs_snapshot && !is_gone(peer, context_.options.timing, now))
-        upto = std::min(upto, peer.match);
+      if (!needs_snapshot && peer.last_heard > gone_before) upto = std::min(upto, peer.match);
     }
+  } else if (member_away_since_ && *member_away_since_ > gone_before) {
+    return;
   }
   if (upto > core_.log().base().last.index) compact_log(upto);
+}
+
+void Compaction::note_absence(Instant now) {
+  const auto is_here = [&](const Member& member) {
+    return member.id == core_.id() || context_.connected.contains(member.id);
+  };
+  if (std::ranges::all_of(core_.membership().membership->members, is_here)) {
+    member_away_since_.reset();
+  } else if (!member_away_since_) {
+    member_away_since_ = now;
+  }
 }
 
 std::uint64_t Compaction::bytes_since(Index from) const {

@@ -42,6 +42,7 @@ class Compaction {
   void drop_tail(Index upto, Instant now);
   void compact_log(Index base);
   /// Of the applied entries after `from`.
+  void note_absence(Instant now);
   std::uint64_t bytes_since(Index from) const;
 
   Context& context_;
@@ -57,6 +58,7 @@ class Compaction {
   /// No read error is logged before then: a peer's heartbeats make the leader read again and again.
   Instant no_read_error_before_{};
   Index durable_requested_;
+  std::optional<Instant> member_away_since_;
 };
 
 }  // namespace raft::replica
