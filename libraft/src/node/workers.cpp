@@ -10,8 +10,11 @@ void Workers::tick(Instant now, std::size_t groups) {
   // Shorter jobs wait only if there are very many, and then they lack cores and not threads.
   constexpr Duration long_job = std::chrono::milliseconds(2);
   constexpr auto long_jobs = static_cast<std::uint64_t>(patience / long_job);
+  // Jobs also look long if they share few cores, so beyond this only a standstill adds threads.
+  constexpr std::size_t many_threads = 32;
+  const std::uint64_t slow_count = threads() < many_threads ? threads() * long_jobs : 0;
   const std::uint64_t finished = finished_;
-  if (given_ - finished <= threads() || finished - finished_before_ > threads() * long_jobs) {
+  if (given_ - finished <= threads() || finished - finished_before_ > slow_count) {
     waiting_since_ = now;
     finished_before_ = finished;
     return;
