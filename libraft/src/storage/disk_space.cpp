@@ -50,7 +50,7 @@ void DiskSpace::restore_reserve() {
   if (held_ || !possible_ || reserve_bytes_ == 0) return;
   if (free_bytes() / 2 < reserve_bytes_) return;
   // A reserve that took the last of a quota would leave a durable machine no room for deletes.
-  is_at_quota_ = refuses_to_allocate(folder_, 2 * reserve_bytes_);
+  is_at_quota_ = was_full_ && refuses_to_allocate(folder_, 2 * reserve_bytes_);
   if (is_at_quota_) return;
   const int error = allocate(path_, O_CREAT | O_NOFOLLOW, reserve_bytes_);
   held_ = error == 0;
@@ -60,6 +60,7 @@ void DiskSpace::restore_reserve() {
 }
 
 bool DiskSpace::give_up_reserve() {
+  was_full_ = true;
   return std::exchange(held_, false) && ::unlink(path_.c_str()) == 0;
 }
 

@@ -43,9 +43,10 @@ class DiskSpace {
 
   /// Creates the reserve unless it exists or less than twice its size is free.
   void restore_reserve();
-  /// Whether the last restore_reserve() found no space although free_bytes() showed enough.
-  bool is_at_quota() const { return is_at_quota_; }
-  /// Deletes the reserve. False: there was none.
+  /// Whether the last restore_reserve() found no space although free_bytes() showed enough. A quota
+  /// that is merely small does not count before a write has reached it.
+  bool is_at_quota() const { return is_at_quota_ && was_full_; }
+  /// Deletes the reserve, since a write has found no space. False: there was none.
   bool give_up_reserve();
   /// The same for a reserve of an earlier process, complete or not, before a DiskSpace exists.
   static bool give_up_reserve_of(const std::string& folder);
@@ -57,6 +58,7 @@ class DiskSpace {
   bool held_ = false;
   bool possible_ = true;  ///< The file system can reserve space.
   bool is_at_quota_ = false;
+  bool was_full_ = false;
 };
 
 }  // namespace raft::storage
