@@ -128,7 +128,9 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   const Founding& founding = options_.founding;
   is_outside_ = true;
   // This directory may replace a lost one. Then members that know its address call meanwhile.
-  if (!ports_.identity.identity()->cluster) no_founding_before_ = ports_.driver.now() + home_.quiet;
+  // The wait begins with the first tick, since no call is heard before.
+  if (!ports_.identity.identity()->cluster && home_.quiet > Duration{0})
+    no_founding_before_ = never;
   std::vector<std::string> seeds = founding.join;
   if (founding.wait_to_be_added) seeds = {waits_to_be_added};
   const bool founds = founding.bootstrap || !founding.initial_members.empty();
@@ -327,6 +329,7 @@ void Beginning::tick(const core::Core* core, const Directories& connected) {
       ask(*address, std::nullopt, [](const Result<Introduction>&) {});
     }
   }
+  if (no_founding_before_ == never) no_founding_before_ = ports_.driver.now() + home_.quiet;
   check_claim(core);
   go_on_joining();
   go_on_gathering();
@@ -503,7 +506,9 @@ void Beginning::check_claim(const core::Core* core) {
       [this](const Result<Introduction>& introduction) {
         is_asking_claimant_ = false;
         claimant_.reset();
-        if (introduction && introduction->reply) answered_claim(*introduction);
+        if (introduction && introduction->reply) return answered_claim(*introduction);
+        // A member will call again, and may be reached then.
+        if (gathering_) no_founding_before_ = ports_.driver.now() + home_.quiet;
       });
 }
 
@@ -613,10 +618,10 @@ Result<void> Beginning::answer_founder(const FoundingRequest& request, NodeId fo
 }
 
 /// Whether this node has its cluster only from a caller. A founder would adopt that id, and found a
-/// second cluster under it. It is different if the list names the id, or other groups have data.
+/// second cluster under it. It is different if the options name the id, or other groups have data.
 bool Beginning::awaits_first_data() const {
   if (!is_on_its_way(*ports_.identity.identity(), options_.group)) return false;
-  if (options_.founding.cluster && !options_.founding.initial_members.empty()) return false;
+  if (options_.founding.cluster && options_.founding.join.empty()) return false;
   const Result<std::vector<GroupId>> stored = storage::find_groups(ports_.engine);
   return stored && std::ranges::all_of(*stored, [&](GroupId id) { return id == options_.group; });
 }
