@@ -65,7 +65,8 @@ struct Read {
 
 struct Change {
   MembershipChange what;
-  Term term{};  ///< Of the entry that begins it.
+  Term term{};         ///< Of the entry that begins it.
+  Instant again_at{};  ///< The leader has refused it, as another change is under way.
 };
 
 struct Transfer {

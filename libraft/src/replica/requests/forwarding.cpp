@@ -35,6 +35,11 @@ bool is_outdated(const Caller& caller, const core::Core& core) {
   return term != Term{} && (!core.is_leader() || term != core.term());
 }
 
+bool rests(const Caller& caller, const core::Core& core, Instant now) {
+  const auto* change = std::get_if<Change>(&caller.request);
+  return change != nullptr && now < change->again_at && caller.asked_in == core.term();
+}
+
 /// Whether the transfer has reached its aim: `leader` is the one that it asked for.
 bool is_handed_over(const Caller& caller, NodeId leader) {
   const auto* transfer = std::get_if<Transfer>(&caller.request);
@@ -67,7 +72,8 @@ void Requests::ask_leader() {
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
       readers.push_back(ticket);
       question.lease = question.lease && read->lease;
-    } else if (context_.ports.transport.has_room(leader)) {
+    } else if (!rests(caller, core_, sleep_.last_look()) &&
+               context_.ports.transport.has_room(leader)) {
       pass_on(ticket, leader);
     }
   }
@@ -172,14 +178,17 @@ void Requests::received(NodeId from, ServiceReply reply) {
 /// The request was refused without being carried out. It waits for a leader again if another
 /// attempt can succeed. If another node refused it, the next attempt is a heartbeat later.
 void Requests::refused(Ticket ticket, Error error) {
-  const Caller& caller = callers_.at(ticket);
+  Caller& caller = callers_.at(ticket);
   if (caller.from || !says_ask_again(error.code)) return answer(ticket, std::move(error));
   if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
   if (caller.event.what == Awaited::answer) {
     if (caller.chain == 0 && std::holds_alternative<Proposal>(caller.request)) {
       return answer(ticket, Error{Errc::dropped, "later commands may have passed it"});
     }
-    ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
+    // A change may wait for long, and holds up no other request.
+    auto* const change = std::get_if<Change>(&caller.request);
+    (change != nullptr ? change->again_at : ask_again_at_) =
+        sleep_.now() + context_.options.timing.heartbeat;
   }
   wait_for_leader(ticket);
 }
