@@ -298,6 +298,25 @@ TEST_CASE("a restart does not put a replica that differs back into service", "[h
   CHECK_THAT(opened.error().detail, Contains(".differs"));
 }
 
+TEST_CASE("a replica that differs and may not heal fails once its disk has room to note that",
+          "[healing]") {
+  GroupOptions options = checked();
+  options.integrity.heal = false;
+  Texts t(true, options);
+  t.text[t.follower].content[3] = '?';
+  t.group.hold_jobs(t.third);  // The verdict waits for this digest.
+  t.group.replica(t.leader).compare([](const Result<void>&) {});
+  t.group.run_for(500ms);
+  t.group.node(t.follower).disk.faults().set_full(true);
+  t.group.release_jobs();
+  t.group.run_for(1s);
+  CHECK(t.read(t.follower, ReadLevel::stale).code() == Errc::corrupt);
+  t.group.node(t.follower).disk.faults().set_full(false);
+  t.group.run_for(5s);
+  CHECK(t.status(t.follower).failure);
+  CHECK(t.files(t.follower, ".differs").size() == 1);
+}
+
 TEST_CASE("a state in memory that healing replaces is kept as a backup", "[healing]") {
   Texts t(false);
   t.text[t.follower].content[3] = '?';

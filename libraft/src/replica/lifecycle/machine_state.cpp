@@ -182,10 +182,10 @@ bool MachineState::restore_ended(const Job& job, const Result<void>& result, Ins
 
 void MachineState::step_ended(Healing& lost, const Job& job, const Result<void>& result,
                               Instant now) {
-  if (lost.is_final) {
-    condition_ = Failed{Error(lost.why)};
-  } else if (lacks_space(result)) {
+  if (lacks_space(result)) {
     wait_longer(lost.shortage, result.error(), now);
+  } else if (lost.is_final) {
+    condition_ = Failed{Error(lost.why)};
   } else if (!result) {
     condition_ = Failed{result.error()};
   } else {
