@@ -38,7 +38,7 @@ class Histogram {
 struct MemberHealth {
   Index applied{};
   /// How long its writes of the log have taken lately, or the present one takes. 0: it has written
-  /// nothing yet.
+  /// nothing lately.
   Duration sync_time{0};
   /// The same for committed entries, from their turn until the state machine has applied them. On
   /// a leader, the first seconds of a read or a capture do not count.

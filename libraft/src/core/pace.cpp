@@ -5,6 +5,9 @@
 namespace raft::core {
 namespace {
 
+/// In election timeouts without work. An idle member does not count as slow for ever.
+constexpr int median_counts_for = 60;
+
 /// The share of `value` that `time` has of the span of the mean.
 Duration weighed(Duration value, Duration time, Duration election_timeout) {
   const Duration span = 2 * election_timeout;
@@ -30,7 +33,8 @@ Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election
   const Duration median = std::clamp(last_[2], shorter, longer);
   // The time of a pending piece is not idle, and takes nothing from the mean.
   const Duration idle = std::max(pending.value_or(now), ended_) - ended_;
-  return std::max({std::min(median, election_timeout),
+  const bool is_recent = idle < median_counts_for * election_timeout;
+  return std::max({is_recent ? std::min(median, election_timeout) : Duration{0},
                    mean_ - weighed(mean_, idle, election_timeout), now - pending.value_or(now)});
 }
 
