@@ -317,7 +317,13 @@ void GroupLife::check_removal() {
     if (!logged.membership || !logged.membership->names(node_.id, node_.instance)) return;
     if (logged.index <= committed_when_empty_) break;
   }
-  if (!has(replica()->core().membership().membership->version, Feature::erasure)) return;
+  // Under cluster version 1 it cannot note that it has begun empty.
+  for (LoggedMembership logged = log.membership(); logged.membership;
+       logged = log.membership_at(logged.index.prev())) {
+    const Membership& members = *logged.membership;
+    if (members.names(node_.id, node_.instance) && !has(members.version, Feature::erasure)) return;
+    if (logged.index == Index{}) break;
+  }
   world_.violated(id_, "M10", node_name(node_.id) + " obeys a removal from before it joined");
 }
 
