@@ -559,6 +559,8 @@ TEST_CASE("who founds alone waits for a call, and asks the caller", "[replica][f
     nodes.one.beginning->claimed(hello);
     nodes.one.tick(founding_quiet);
     CHECK(nodes.one.asked == std::vector<std::string>{"nowhere"});
+    CHECK_FALSE(nodes.one.beginning->take_founded());  // A member would call again.
+    nodes.one.tick(founding_quiet);
     CHECK(nodes.one.beginning->take_founded());
     CHECK(nodes.one.driver.failures.empty());
   }

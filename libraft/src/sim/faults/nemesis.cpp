@@ -150,7 +150,11 @@ void Nemesis::perform(const Action& action, GroupId group) {
     default:
       break;
   }
-  if (!world_.is_up(node)) return;
+  if (world_.is_up(node)) strike_process(action, node, group);
+}
+
+void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
+  const auto millis = milliseconds(action.amount);
   switch (action.kind) {
     case ActionKind::crash:
     case ActionKind::restart:
