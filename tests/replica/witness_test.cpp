@@ -393,4 +393,15 @@ TEST_CASE("a replica that starts without space for its restore votes and waits",
   CHECK_FALSE(t.status(t.third).storage_full);
 }
 
+TEST_CASE("a state in dispute can be trusted after its start has waited for space", "[healing]") {
+  Texts t(false);
+  spread_wrong_state(t);
+  t.text[t.follower].is_full = true;
+  t.restart(t.follower);
+  REQUIRE(t.status(t.follower).storage_full);
+  t.text[t.follower].is_full = false;
+  t.group.run_for(5s);
+  CHECK(trust(t, t.leader, t.follower));
+}
+
 }  // namespace raft::test::witness_cases

@@ -137,11 +137,12 @@ void Repair::replace_state(const SnapshotInfo& file) {
   comparisons_.abandon();
   context_.machine.look();
   withdraw_if_disputed();
+  restores_peers_file_ = true;
   context_.machine.handle(lifecycle::SnapshotArrived{file});
 }
 
 void Repair::state_replaced() {
-  comparisons_.handle(StandingEvent::restored);
+  if (restores_peers_file_) comparisons_.handle(StandingEvent::restored);
   comparisons_.seek_confirmation();
 }
 

@@ -61,6 +61,8 @@ class Repair {
   Comparisons comparisons_;
   Healer healer_{context_};
   std::optional<core::SnapshotWanted> received_;  ///< From the leader; the core does not know yet.
+  /// False for the restore of a start, which has only waited for space and replaces nothing.
+  bool restores_peers_file_ = false;
   /// Peers that heal: HealRequest::confirmed_after, and this log's end when they first asked so.
   std::map<NodeId, std::pair<Index, Index>> borrowers_;
 };
