@@ -290,6 +290,7 @@ int Joining::exit_code_for(raft::Errc error) const {
 std::string Joining::advice(raft::Errc error) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
+    const std::string node = raft::to_string(options_.node);
     // Once the member is removed, only --join keeps this node from founding a second cluster.
     const bool lacks_join = is_founding_ || options_.bootstrap;
     const std::string where =
@@ -297,8 +298,8 @@ std::string Joining::advice(raft::Errc error) const {
     const std::string flag = options_.bootstrap      ? "replace --bootstrap by --join=HOST:PORT"
                              : options_.join.empty() ? "add --join=HOST:PORT"
                                                      : "add HOST:PORT to --join";
-    return "; to give the id to this directory, remove that member first: curl -X DELETE " +
-           scheme + where + "/v1/cluster/members/" + raft::to_string(options_.node) +
+    return "; to give the id to this directory, remove that member first: kvctl members remove " +
+           node + ", or curl -X DELETE " + scheme + where + "/v1/cluster/members/" + node +
            (lacks_join ? ", and " + flag + ", with the --http address of a running member" : "");
   }
   if (error == raft::Errc::conflict && options_.bootstrap) {
