@@ -207,7 +207,7 @@ Facts Catalog::facts_of(const NodeModel& node) {
   facts.id = node.id();
   facts.term = core.term();
   facts.leads = core.is_leader();
-  facts.campaigns = core.role() == RoleNow::candidate;
+  facts.campaigns = core.candidacy() != nullptr;
   facts.may_speak_first = core.role() != RoleNow::follower;
   facts.hears_leader = node.hears_leader();
   facts.leader = core.leader();

@@ -63,6 +63,11 @@ void NodeModel::remember(const Witnessed& known) {
 }
 
 void NodeModel::follow_election() {
+  if (core_->role() != RoleNow::pre_candidate) {
+    mirror_.asking_since.reset();
+  } else if (!mirror_.asking_since) {
+    mirror_.asking_since = now_;
+  }
   if (!core_->is_leader() || (!led_.empty() && led_.back().term == core_->term())) return;
   std::vector<EntryPtr> elected_with = whole_log();
   elected_with.resize(core_->leader_state()->term_start.prev().value);

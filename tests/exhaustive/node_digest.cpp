@@ -168,6 +168,7 @@ Bytes NodeModel::digest() const {
   digest.add(mirror_.handed_out);
   digest.add(mirror_.last_session);
   digest.add(mirror_.removed_by);
+  digest.add(now_ - mirror_.asking_since.value_or(now_));
   digest.add(std::uint64_t{mirror_.votes.size()});
   for (const auto& [id, granted] : mirror_.votes) {
     digest.add(id);

@@ -95,10 +95,11 @@ class NodeModel {
 
   /// Private fields of the core, followed from outside for the digest.
   struct Mirror {
-    HardState handed_out;             ///< In the last batch that held one.
-    std::uint64_t last_session = 0;   ///< The highest number given to a peer.
-    std::optional<Index> removed_by;  ///< The membership that does not name it any more.
-    std::map<NodeId, bool> votes;     ///< Answers to the present campaign.
+    HardState handed_out;                 ///< In the last batch that held one.
+    std::uint64_t last_session = 0;       ///< The highest number given to a peer.
+    std::optional<Index> removed_by;      ///< The membership that does not name it any more.
+    std::map<NodeId, bool> votes;         ///< Answers to the present campaign.
+    std::optional<Instant> asking_since;  ///< For pre-votes.
     /// The ends of the appends under way, and when they left.
     std::map<NodeId, std::deque<std::pair<Index, Instant>>> inflight;
   };

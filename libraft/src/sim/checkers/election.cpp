@@ -122,8 +122,9 @@ void check_is_heard(Ghost& ghost, WatchedNode& node, const Sight& now) {
     return now.clock < item.second.first_answer_due &&
            now.clock - item.second.bytes_arrived < timeout;
   };
+  const core::Leader* const leader = node.core->leader_state();
   if (!node.core->options().check_quorum || is_answered(node, now) ||
-      std::ranges::any_of(node.core->leader_state()->peers, is_awaited)) {
+      (leader != nullptr && std::ranges::any_of(leader->peers, is_awaited))) {
     node.unheard_since.reset();
     return;
   }
