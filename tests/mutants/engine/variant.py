@@ -137,7 +137,8 @@ class Variant:
         output = f"{self.work}/{target}"
         command = [*compiler, "-O1", "-w", "-MD", "-MT", target, "-MF", f"{output}.d", "-o", output,
                    "-c", str(self.work / source)]
-        return self.step(target, [str(source)], command) + "  depfile = $out.d\n  deps = gcc\n"
+        dependencies = f"  depfile = {target}.d\n  deps = gcc\n"
+        return self.step(target, [str(source)], command) + dependencies
 
     def step(self, target: str, inputs: list[str], command: list[str]) -> str:
         line = f"cd {shlex.quote(str(self.build))} && {shlex.join(command)}".replace("$", "$$")
