@@ -396,8 +396,9 @@ TEST_CASE("a replica that starts without space for its restore votes and waits",
 TEST_CASE("a state in dispute can be trusted after its start has waited for space", "[healing]") {
   Texts t(false);
   spread_wrong_state(t);
+  std::unique_ptr<StateMachine> machine = t.machine(t.follower);
   t.text[t.follower].is_full = true;
-  t.restart(t.follower);
+  t.group.restart(t.follower, t.options, std::move(machine));
   REQUIRE(t.status(t.follower).storage_full);
   t.text[t.follower].is_full = false;
   t.group.run_for(5s);
