@@ -187,9 +187,13 @@ void outgrows_disks(Stage& stage) {
     if (!stage.take_snapshot(id).result) return;
   }
   for (const NodeId id : world.ids()) world.node(id).disk->leave_room(room_bytes);
+  // A node takes no early snapshot while it keeps one for a peer that heals.
+  const bool may_lend = world.profile().group.integrity.heal;
+  const Duration lent_until = world.now() + (may_lend ? 2 : 0) * stage.timing.snapshot_patience;
   Duration end = Duration::max();
   for (int written = 0; written < writes && !stage.has_failed();) {
-    end = std::min(end, world.now() + 20 * stage.timeout + std::chrono::seconds(10));
+    const Duration from = std::max(world.now(), lent_until);
+    end = std::min(end, from + 20 * stage.timeout + std::chrono::seconds(10));
     if (stage.write(stage.anyone(), stage.inquiries.fresh_command()).result) {
       ++written;
       end = Duration::max();
