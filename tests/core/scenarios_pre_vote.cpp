@@ -382,4 +382,34 @@ TEST_CASE("PV-20 one node that lost the leader's connection does not replace it"
   CHECK(cluster.core(n1).term() == term(1));
 }
 
+// Would catch a group that elects nobody while a round trip outlasts the election timeout.
+TEST_CASE("a vote counts although its candidate asks for pre-votes again", "[election]") {
+  Cluster cluster;
+  cluster.campaign(n1);
+  exchange(cluster, n1, {n2});
+  cluster.deliver(n1, n2);
+  cluster.campaign(n1);
+  REQUIRE(cluster.core(n1).role() == RoleNow::pre_candidate);
+  cluster.deliver(n2, n1);
+  CHECK(cluster.core(n1).is_leader());
+}
+
+// Would catch two candidates that split the votes in every term.
+TEST_CASE("of two candidates on slow links the smaller id goes first", "[election]") {
+  Cluster cluster;
+  for (const NodeId id : {n1, n2}) {
+    cluster.campaign(id);
+    cluster.deliver(id, n3);
+  }
+  cluster.pass(600ms);
+  for (const NodeId id : {n1, n2}) cluster.deliver(n3, id);
+  cluster.drop_all();
+  REQUIRE(cluster.core(n1).role() == RoleNow::candidate);
+  REQUIRE(cluster.core(n2).role() == RoleNow::candidate);
+  cluster.inject(pre_vote_request(cluster, n2, n1));
+  CHECK_FALSE(pre_vote_granted(cluster, n1, n2));
+  cluster.inject(pre_vote_request(cluster, n1, n2));
+  CHECK(pre_vote_granted(cluster, n2, n1));
+}
+
 }  // namespace raft::test
