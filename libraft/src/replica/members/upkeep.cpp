@@ -16,9 +16,11 @@ void Upkeep::tell_address() {
   const Member* own = current.membership->find(core_.id());
   if (own == nullptr || own->instance != context_.self.instance || current.index > core_.commit())
     return;
-  is_address_told_ =
+  const bool is_same =
       own->address == context_.self.address && own->attributes == context_.options.attributes;
-  if (is_address_told_ || context_.self.address.empty()) return;
+  // A log of an earlier term may lack the address that this node has told in between.
+  is_address_told_ = is_same && core_.log().term_at(core_.commit()) == core_.term();
+  if (is_same || context_.self.address.empty()) return;
   no_address_before_ = now + std::chrono::seconds(1);
   RAFT_LOG(context_.ports.log, info,
            "telling the cluster that this node is now at " + context_.self.address);
