@@ -42,8 +42,9 @@ if(LIBRAFT_SANITIZE)  # Catch itself is not checked, but would be the slowest fi
   set_source_files_properties(support/catch_main.cpp PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
 endif()
 
-# A test is in the quick tier if it says QUICK, and else in the long one: see docs/testing.md. These
-# targets build what ctest runs and nothing else: for all tests, and for the quick ones.
+# A test is in the quick tier if it says QUICK, and else in the long one: see
+# docs/internals/testing.md. These targets build what ctest runs and nothing else: for all tests,
+# and for the quick ones.
 add_custom_target(raft_tests)
 add_custom_target(raft_quick_tests)
 add_dependencies(raft_tests raft_quick_tests)

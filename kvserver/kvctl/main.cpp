@@ -88,7 +88,9 @@ void print_help(const std::vector<Command>& commands, const Command* chosen) {
   print_table(rows);
   if (chosen != nullptr) print_options("Options", chosen->options);
   print_options("Options of all commands", common_options());
-  print("\nSee kvctl COMMAND --help, and /usr/share/doc/kvserver/kvctl.md for the exit codes.\n");
+  print(
+      "\nSee kvctl COMMAND --help, and /usr/share/doc/kvserver/server/kvctl.md for the exit "
+      "codes.\n");
 }
 
 // Takes the command's name, of one or two words, out of the arguments.

@@ -1,6 +1,6 @@
 # Three nodes for Kubernetes 1.31 or newer: kubectl apply -f kvserver/ops/kubernetes.yaml
-# It needs the image of the Dockerfile, and the Secret kvserver. docs/operations.md shows how to make
-# that, and gives the reason for each setting. This file has not been run on Kubernetes.
+# It needs the image of the Dockerfile, and the Secret kvserver. docs/server/operations.md shows how
+# to make that, and gives the reason for each setting. This file has not been run on Kubernetes.
 apiVersion: v1
 kind: Service
 metadata:

@@ -62,7 +62,7 @@ __attribute__((constructor)) static void begin(void) {
   pthread_atfork(NULL, NULL, map_file);
 }
 
-// --- frames: see docs/wire-format.md ---
+// --- frames: see docs/internals/wire-format.md ---
 
 enum { MAGIC = 0xb5, TYPE_AT = 3, LENGTH_AT = 12, HEADER_BYTES = 24, KIND_AT = 48, MESSAGE = 3 };
 

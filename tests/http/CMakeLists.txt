@@ -29,4 +29,4 @@ raft_test(http_test QUICK
     watch_test.cpp
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
   USES kvserver_http libraft::raft)
-target_compile_definitions(http_test PRIVATE HTTP_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/http-api.md")
+target_compile_definitions(http_test PRIVATE HTTP_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/server/http-api.md")

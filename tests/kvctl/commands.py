@@ -303,7 +303,7 @@ def bash_completes_commands_options_and_files(kvctl: Kvctl, cluster: Cluster) ->
 
 
 def the_manual_has_what_was_run(kvctl: Kvctl, cluster: Cluster) -> None:
-    manual = (ROOT / "docs/kvctl.md").read_text()
+    manual = (ROOT / "docs/server/kvctl.md").read_text()
     same(kvctl.codes, set(map(int, re.findall(r"^\| (\d+) \|", manual, re.M))))
     usages = re.findall(r"^  kvctl (.*?)  ", kvctl("help").decode(), re.M)
     same(re.findall(r"^\| `([a-z][^`]*)` \|", manual, re.M), usages)

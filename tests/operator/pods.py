@@ -24,7 +24,7 @@ from rig.process import environment
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 MANIFEST = (REPOSITORY / "kvserver/ops/kubernetes.yaml").read_text()
-MANUAL = (REPOSITORY / "docs/operations.md").read_text()
+MANUAL = (REPOSITORY / "docs/server/operations.md").read_text()
 SERVICE, NAME_SERVER = "127.0.1.1", "127.0.0.53"
 DOMAIN = "default.svc.cluster.local"
 

@@ -1,4 +1,4 @@
-# The promises of docs/guarantees.md, checked on real processes.
+# The promises of docs/server/guarantees.md, checked on real processes.
 find_program(python python3 REQUIRED)
 set(run ${python} -B ${CMAKE_CURRENT_SOURCE_DIR})
 

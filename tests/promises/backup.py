@@ -1,4 +1,4 @@
-"""Reads the keys out of a backup (docs/storage-format.md)."""
+"""Reads the keys out of a backup (docs/internals/storage-format.md)."""
 import io
 import struct
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Checks the promises of docs/guarantees.md on three real nodes, under faults and against a model.
+"""Checks the promises of docs/server/guarantees.md on three real nodes, against a model.
 
 Every fault and trial runs once, and then they repeat in random order until the time is over.
 """

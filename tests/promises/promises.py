@@ -1,4 +1,4 @@
-"""The rows of docs/guarantees.md, in their order, each named by words that only it contains.
+"""The rows of docs/server/guarantees.md, in their order, each named by words that only it contains.
 
 Only a promise that is marked `OfTime` can be excused. Every other failed check ends the run.
 """

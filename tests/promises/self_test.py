@@ -38,7 +38,7 @@ def timeline_of(*states):
 
 class ListOfPromises(unittest.TestCase):
     def test_it_has_the_rows_of_the_page(self):
-        lines = (HERE.parents[1] / "docs/guarantees.md").read_text().splitlines()
+        lines = (HERE.parents[1] / "docs/server/guarantees.md").read_text().splitlines()
         rows = [line.split(" | ")[0][2:] for line in lines if line.startswith("| ")]
         rows = [row for row in rows if row != "promise"]
         known = [promise.words for promise in promises.ALL]

@@ -7,7 +7,7 @@ from promises import Inconclusive
 from trial import STALL, OneLeader, attempt, checks, need, stall_of
 
 IDLE = 0.6  # Before each handover. A cluster that loses the time since its last entry loses this.
-LATE_MAX = 0.5  # As docs/guarantees.md allows with slow disks.
+LATE_MAX = 0.5  # As docs/server/guarantees.md allows with slow disks.
 
 
 def sleep_until(moment):

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from .ports import HOST, take_ports
 
 LINKS = list(itertools.permutations((1, 2, 3), 2))  # Those of three nodes.
-# The start of a hello frame, up to the dialler's id (docs/wire-format.md).
+# The start of a hello frame, up to the dialler's id (docs/internals/wire-format.md).
 HELLO = struct.Struct("<45xQ")
 
 

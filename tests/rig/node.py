@@ -128,7 +128,7 @@ class Node(Process):
 
 
 def masked_crc(data):
-    """The checksum at the end of a snapshot (docs/storage-format.md)."""
+    """The checksum at the end of a snapshot (docs/internals/storage-format.md)."""
     table = list(range(256))
     for _ in range(8):
         table = [value >> 1 ^ (0x82F63B78 if value & 1 else 0) for value in table]

@@ -54,8 +54,8 @@ target_link_libraries(three_nodes PRIVATE libraft::raft libraft_flags)
 target_compile_options(three_nodes PRIVATE ${test_options})
 add_dependencies(raft_tests three_nodes)
 
-# The client in C++, with the example of docs/clients.md as it stands there.
-set(document ${PROJECT_SOURCE_DIR}/docs/clients.md)
+# The client in C++, with the example of docs/server/clients.md as it stands there.
+set(document ${PROJECT_SOURCE_DIR}/docs/server/clients.md)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${document})
 file(READ ${document} text)
 string(REGEX MATCHALL "```cpp\n[^`]*" blocks "${text}")

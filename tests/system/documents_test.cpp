@@ -27,9 +27,9 @@ kvserver --http=127.0.0.1:6002 --raft=127.0.0.1:7002 --node=3 --join=127.0.0.1:6
 // The README and every page of the manual but clients.md, which clients_test.cpp runs.
 std::set<fs::path> pages() {
   std::set<fs::path> found{"README.md"};
-  for (const auto& entry : fs::directory_iterator(fs::path(repository()) / "docs")) {
-    const fs::path name = entry.path().filename();
-    if (name.extension() == ".md" && name != "clients.md") found.insert("docs" / name);
+  for (const auto& entry : fs::recursive_directory_iterator(fs::path(repository()) / "docs")) {
+    const fs::path page = entry.path().lexically_relative(repository());
+    if (page.extension() == ".md" && page.filename() != "clients.md") found.insert(page);
   }
   return found;
 }
@@ -64,7 +64,7 @@ std::string with_checks(const std::string& commands) {
 
 // The commands that install the machines, from which other pages continue.
 std::string deployment() {
-  const std::string text = read_all(fs::path(repository()) / "docs/first-cluster.md");
+  const std::string text = read_all(fs::path(repository()) / "docs/server/first-cluster.md");
   const auto end = text.find("\n## Use it from programs");
   REQUIRE(end != std::string::npos);
   std::string commands;

@@ -1,6 +1,6 @@
-# The three machines of docs/first-cluster.md, with systemd and ssh, are folders and functions here:
-# documents_test.cpp runs this behind documents.sh, and puts the test's folder before /etc, /usr/local
-# and /var.
+# The three machines of docs/server/first-cluster.md, with systemd and ssh, are folders and
+# functions here: documents_test.cpp runs this behind documents.sh, and puts the test's folder before
+# /etc, /usr/local and /var.
 mkdir -p var/lib/kvserver
 [ -d packages ] || install -D /dev/null packages/kvserver_0_all.deb
 

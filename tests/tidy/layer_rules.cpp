@@ -13,7 +13,8 @@ namespace {
 
 using Names = std::set<std::string, std::less<>>;
 
-// Each layer with those whose headers it may use besides its own. docs/architecture.md draws it.
+// Each layer with those whose headers it may use besides its own. docs/internals/architecture.md
+// draws it.
 const std::map<std::string, Names, std::less<>>& layers() {
   static const std::map<std::string, Names, std::less<>> table = {
       {"util", {}},

@@ -47,23 +47,23 @@ void expect_rows(const fs::path& page, const char* row, const Rows& in_code) {
 }  // namespace
 
 TEST_CASE("the manual lists every flag with its default", "[tidy][tables]") {
-  expect_rows("docs/configuration.md", R"(\n\| `--([a-z-]+)` \| (?:`([^`]*)` )?\|)",
+  expect_rows("docs/server/configuration.md", R"(\n\| `--([a-z-]+)` \| (?:`([^`]*)` )?\|)",
               matches_in(text_of("kvserver/process/options.cpp"),
                          R"re(\n    \{"([a-z-]+)(?:,\w)?",\s+"([^"]*)",)re"));
 }
 
 TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
-  expect_rows("docs/configuration.md", R"(\n\| (\d+) \|)",
+  expect_rows("docs/server/configuration.md", R"(\n\| (\d+) \|)",
               matches_in(text_of("kvserver/process/exit_code.hpp"), R"(int \w+ = (\d+);)"));
 }
 
 TEST_CASE("the manual lists every metric", "[tidy][tables]") {
-  expect_rows("docs/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
+  expect_rows("docs/server/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
               matches_in(sources_below("kvserver/api"), R"re("((?:kv|raft|process)_\w+)",\s+")re"));
 }
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
-  expect_rows("docs/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
+  expect_rows("docs/internals/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
               matches_in(sources_below("libraft/src") + sources_below("libraft/raft-sim"),
                          R"re("([A-Z]\d+)[":])re"));
 }
@@ -82,10 +82,11 @@ TEST_CASE("the tests that the guarantees cite exist", "[tidy][tables]") {
       tests.insert(joined.substr(begin, joined.find('"', begin) - begin));
     }
   }
-  const Rows cited = matches_in(text_of("docs/guarantees.md"), R"re("([^"]+)")re");
+  const Rows cited = matches_in(text_of("docs/server/guarantees.md"), R"re("([^"]+)")re");
   REQUIRE_FALSE(cited.empty());
   for (const std::string& name : cited) {
-    if (!tests.contains(name)) FAIL_CHECK("docs/guarantees.md cites no existing test: " << name);
+    if (!tests.contains(name))
+      FAIL_CHECK("docs/server/guarantees.md cites no existing test: " << name);
   }
 }
 

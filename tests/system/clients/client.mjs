@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { Cache } from "./cache.mjs";
-import "./show.mjs";  // The example of docs/clients.md.
+import "./show.mjs";  // The example of docs/server/clients.md.
 
 const [name, ...nodes] = process.argv.slice(2);
 const cache = new Cache(...nodes);

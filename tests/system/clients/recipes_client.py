@@ -4,7 +4,7 @@ import importlib.util, os, sys, time
 package = importlib.util.spec_from_file_location("kvserver_client", os.path.abspath("__init__.py"))
 sys.modules[package.name] = importlib.util.module_from_spec(package)  # As if pip had installed it.
 package.loader.exec_module(sys.modules[package.name])
-import show  # The examples of docs/clients.md.
+import show  # The examples of docs/server/clients.md.
 from cache import Cache
 from recipes import Lock, NearCache, is_allowed
 
