@@ -4,6 +4,7 @@ import contextlib
 import io
 import itertools
 import pathlib
+import re
 import random
 import shutil
 import threading
@@ -36,15 +37,26 @@ def timeline_of(*states):
     return timeline
 
 
+def promises_of_the_page() -> list[str]:
+    """The items of its lists after the fault model, without the targets of their links."""
+    page = (HERE.parents[1] / "docs/server/guarantees.md").read_text()
+    text = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", page[page.index("## Writes"):].replace("\n  ", " "))
+    return re.findall(r"^\* (.*)", text, re.M)
+
+
 class ListOfPromises(unittest.TestCase):
     def test_it_has_the_rows_of_the_page(self):
-        lines = (HERE.parents[1] / "docs/server/guarantees.md").read_text().splitlines()
-        rows = [line.split(" | ")[0][2:] for line in lines if line.startswith("| ")]
-        rows = [row for row in rows if row != "promise"]
+        rows = promises_of_the_page()
         known = [promise.words for promise in promises.ALL]
         named = [next((words for words in known if words in row), row) for row in rows]
         self.maxDiff = None
         self.assertEqual(named, known, "promises.py needs one line for each row")
+
+    def test_each_names_its_tests(self) -> None:
+        cited = re.findall(r"^\| (.*\.) \| \S", (HERE / "evidence.md").read_text(), re.M)
+        first_sentences = [re.split(r"(?<=\.) ", row)[0] for row in promises_of_the_page()]
+        self.maxDiff = None
+        self.assertEqual(cited, first_sentences, "evidence.md needs one row for each promise")
 
     def test_each_is_checked_somewhere(self):
         sources = "".join(path.read_text() for path in HERE.glob("*.py"))

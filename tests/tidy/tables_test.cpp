@@ -82,11 +82,11 @@ TEST_CASE("the tests that the guarantees cite exist", "[tidy][tables]") {
       tests.insert(joined.substr(begin, joined.find('"', begin) - begin));
     }
   }
-  const Rows cited = matches_in(text_of("docs/server/guarantees.md"), R"re("([^"]+)")re");
+  const Rows cited = matches_in(text_of("tests/promises/evidence.md"), R"re("([^"]+)")re");
   REQUIRE_FALSE(cited.empty());
   for (const std::string& name : cited) {
     if (!tests.contains(name))
-      FAIL_CHECK("docs/server/guarantees.md cites no existing test: " << name);
+      FAIL_CHECK("tests/promises/evidence.md cites no existing test: " << name);
   }
 }
 
