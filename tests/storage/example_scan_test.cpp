@@ -16,6 +16,8 @@ TEST_CASE("the example reports a table that it cannot read", "[storage][rocks][e
   std::vector<rocksdb::LiveFileMetaData> tables;
   {
     const auto db = ::Counters::open(folder / "db");
+    // Compressed, the keys fit into one table in some releases of RocksDB.
+    REQUIRE(db->SetOptions({{"compression", "kNoCompression"}}).ok());
     REQUIRE(db->SetOptions({{"target_file_size_base", "4000"}}).ok());
     rocksdb::WriteBatch batch;
     for (int name = 10'000; name < 13'000; ++name) {
