@@ -11,10 +11,8 @@ add_executable(counter ${EXAMPLES}/counter.cpp)
 target_link_libraries(counter PRIVATE libraft::raft)
 
 # The bare algorithm has headers of its own and needs nothing but the standard library.
-file(WRITE ${CMAKE_BINARY_DIR}/bare.cpp
-     "#include <core/core.hpp>\nint main() { return static_cast<int>(raft::Term{0}.value); }\n")
-add_executable(bare ${CMAKE_BINARY_DIR}/bare.cpp)
-target_link_libraries(bare PRIVATE libraft::core)
+add_executable(drive_the_core ${EXAMPLES}/drive_the_core.cpp)
+target_link_libraries(drive_the_core PRIVATE libraft::core)
 
 # So does the simulator.
 add_executable(simulate_my_machine ${EXAMPLES}/simulate_my_machine.cpp)
