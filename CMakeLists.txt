@@ -12,10 +12,13 @@ option(LIBRAFT_BUILD_KVSERVER "Build the key-value server" ${all_by_default})
 option(LIBRAFT_BUILD_RAFT_SIM "Build the simulator's command" ${all_by_default})
 option(LIBRAFT_BUILD_TESTS "Build the tests" ${all_by_default})
 option(LIBRAFT_INSTALL "Make the install rules" ${PROJECT_IS_TOP_LEVEL})
+option(LIBRAFT_STATIC_ROCKSDB "Link the static RocksDB even if there is a shared one" OFF)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/libraft/cmake)
 include(toolchain)
 include(packages)
+include(libraft-rocksdb)
+libraft_choose_rocksdb(GLOBAL)
 
 add_subdirectory(libraft)
 if(LIBRAFT_BUILD_KVSERVER)

@@ -60,7 +60,7 @@ raft_archive(sim raft-cpp-sim LAYERS util protocol core wire storage replica san
 # The whole library. Debian has a C library named libraft, hence the name of the file.
 raft_archive(raft raft-cpp LAYERS util protocol core wire storage rocks legacy replica net node)
 target_link_libraries(libraft_raft INTERFACE
-  Boost::headers OpenSSL::SSL RocksDB::rocksdb-shared Threads::Threads)
+  Boost::headers OpenSSL::SSL libraft::rocksdb Threads::Threads)
 
 if(LIBRAFT_BUILD_RAFT_SIM)
   add_subdirectory(raft-sim)

@@ -23,6 +23,7 @@ write_basic_package_version_file(
   ${PROJECT_BINARY_DIR}/libraft-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/libraft-config.cmake
               ${PROJECT_BINARY_DIR}/libraft-config-version.cmake
+              ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-rocksdb.cmake
         DESTINATION ${package_dir} COMPONENT libraft)
 
 # A pkg-config file finds its prefix from where it lies, so that the tree can be moved.

@@ -1,5 +1,5 @@
 add_executable(cache-bench EXCLUDE_FROM_ALL cache_bench.cpp)
-target_link_libraries(cache-bench PRIVATE kvserver_store RocksDB::rocksdb-shared libraft::raft libraft_flags)
+target_link_libraries(cache-bench PRIVATE kvserver_store libraft::rocksdb libraft::raft libraft_flags)
 
 add_executable(raft-bench EXCLUDE_FROM_ALL raft_bench.cpp)
 target_link_libraries(raft-bench PRIVATE libraft::raft Boost::program_options libraft_flags)

@@ -38,7 +38,6 @@ raft_test(compat_test USES libraft::raft
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp)
 raft_test(compat_core_test SOURCES core_9ee54bd_test.cpp USES libraft::core)
 
-find_package(RocksDB REQUIRED)
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
 compat_program(aa8bf2e_counter examples/aa8bf2e/counter.cpp libraft::raft)
@@ -53,10 +52,10 @@ compat_program(b8cf9d4_rocksdb_node examples/b8cf9d4/rocksdb_node.cpp libraft::r
 compat_program(b8cf9d4_shards examples/b8cf9d4/shards.cpp libraft::raft)
 compat_program(b8cf9d4_simulate_an_upgrade examples/b8cf9d4/simulate_an_upgrade.cpp libraft::sim)
 compat_program(b8cf9d4_simulate_rocksdb examples/b8cf9d4/simulate_rocksdb.cpp
-  libraft::sim RocksDB::rocksdb-shared)
+  libraft::sim libraft::rocksdb)
 compat_program(9ee54bd_change_feed examples/9ee54bd/change_feed.cpp libraft::raft)
 compat_program(9ee54bd_simulate_rocksdb examples/9ee54bd/simulate_rocksdb.cpp
-  libraft::sim RocksDB::rocksdb-shared)
+  libraft::sim libraft::rocksdb)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}

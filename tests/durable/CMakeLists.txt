@@ -13,12 +13,11 @@ if(LIBRAFT_SANITIZE)
   return()
 endif()
 
-find_package(RocksDB REQUIRED)
 add_executable(rocksdb_node EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/rocksdb_node.cpp)
 target_link_libraries(rocksdb_node PRIVATE libraft::raft libraft_flags)
 add_executable(simulate_rocksdb EXCLUDE_FROM_ALL
   ${PROJECT_SOURCE_DIR}/libraft/examples/simulate_rocksdb.cpp)
-target_link_libraries(simulate_rocksdb PRIVATE libraft::sim RocksDB::rocksdb-shared libraft_flags)
+target_link_libraries(simulate_rocksdb PRIVATE libraft::sim libraft::rocksdb libraft_flags)
 add_dependencies(raft_tests rocksdb_node simulate_rocksdb)
 
 find_program(python python3 REQUIRED)

@@ -26,6 +26,11 @@ set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pk
                      ${test_prefix}package.readme ${test_prefix}package.abi
                      PROPERTIES FIXTURES_REQUIRED installed)
 
+raft_register(package.static_rocksdb
+  COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}
+          -P ${CMAKE_CURRENT_SOURCE_DIR}/static_rocksdb.cmake
+  PROPERTIES FIXTURES_REQUIRED installed)
+
 if(TARGET kvserver)
   add_dependencies(raft_tests kvserver kvctl)
   raft_register(package.debs

@@ -31,7 +31,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       ordered_map_test.cpp
       rocks_errors_test.cpp
       rocks_power_cut_test.cpp
-    USES raft_rocks raft_sim raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
+    USES raft_rocks raft_sim raft_storage raft_protocol raft_util libraft::rocksdb)
   target_include_directories(storage_disk_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 endif()
 
@@ -51,7 +51,7 @@ if(NOT LIBRAFT_SANITIZE)
       rocks_rot_test.cpp
       rocks_workload.cpp
       watched_env.cpp
-    USES raft_rocks raft_sim raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
+    USES raft_rocks raft_sim raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(storage_crash_test COMMAND storage_crash_test PROPERTIES COST 1 TIMEOUT 900)
   # Apart, because it defines pread() for the whole program.
   raft_test(storage_damage_test QUICK
@@ -60,7 +60,7 @@ if(NOT LIBRAFT_SANITIZE)
       damaged_erasure_test.cpp
       lost_end_test.cpp
       map_folder_test.cpp
-    USES raft_rocks raft_replica raft_storage raft_protocol raft_util RocksDB::rocksdb-shared)
+    USES raft_rocks raft_replica raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(rocksdb_versions
     COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
 endif()

@@ -18,7 +18,6 @@ raft_layer(storage TOGETHER
 set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_format.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-find_package(RocksDB REQUIRED)
 find_package(Threads REQUIRED)
 raft_layer(rocks TOGETHER
   SOURCES
@@ -35,6 +34,26 @@ raft_layer(rocks TOGETHER
     synced_ends.cpp
     wal_files.cpp
     wal_tail.cpp
-  USES raft_storage raft_util RocksDB::rocksdb-shared Threads::Threads)
+  USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
 set_source_files_properties(rocks_engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
+# RocksDB's own release build has no RTTI, and a class with RTTI cannot derive from one without.
+include(CheckCXXSourceCompiles)
+block()
+  set(CMAKE_REQUIRED_LIBRARIES libraft::rocksdb Threads::Threads)
+  check_cxx_source_compiles([[
+    #include <typeinfo>
+    namespace rocksdb { class Logger { public: virtual ~Logger(); }; }
+    int main() { return *typeid(rocksdb::Logger).name(); }]] LIBRAFT_ROCKSDB_HAS_RTTI)
+endblock()
+if(NOT LIBRAFT_ROCKSDB_HAS_RTTI)
+  get_target_property(sources raft_rocks SOURCES)
+  foreach(source ${sources})
+    file(STRINGS ${source} derived REGEX "public rocksdb::")
+    if(derived)
+      set_source_files_properties(${source} PROPERTIES
+        COMPILE_OPTIONS -fno-rtti SKIP_PRECOMPILE_HEADERS ON)
+    endif()
+  endforeach()
+endif()
