@@ -26,6 +26,12 @@ set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pk
                      ${test_prefix}package.readme ${test_prefix}package.abi
                      PROPERTIES FIXTURES_REQUIRED installed)
 
+# For our warnings and linters; package.find_package runs it.
+add_executable(drive_the_core EXCLUDE_FROM_ALL
+  ${PROJECT_SOURCE_DIR}/libraft/examples/drive_the_core.cpp)
+target_link_libraries(drive_the_core PRIVATE libraft::core libraft_flags test_flags)
+add_dependencies(raft_tests drive_the_core)
+
 raft_register(package.static_rocksdb
   COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}
           -P ${CMAKE_CURRENT_SOURCE_DIR}/static_rocksdb.cmake
