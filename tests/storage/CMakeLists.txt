@@ -71,3 +71,14 @@ raft_test(storage_thread_test QUICK
     storage_thread_test.cpp
     storage_thread_space_test.cpp
   USES raft_rocks raft_storage raft_protocol raft_util)
+
+# Apart, because it replaces operator new. It runs under both sanitizers.
+raft_test_program(storage_memory_map_test
+  SOURCES
+    counted_heap.cpp
+    memory_map_test.cpp
+  USES raft_storage raft_protocol raft_util Threads::Threads)
+if(LIBRAFT_SANITIZE MATCHES thread)
+  set(cases "~[every-size]")  # That case has one thread, and copies gigabytes.
+endif()
+raft_register(storage_memory_map_test QUICK COMMAND storage_memory_map_test ${cases})

@@ -2,6 +2,10 @@
 raft_layer(storage TOGETHER
   SOURCES
     boot_mark.cpp
+    btree/page.cpp
+    btree/reading.cpp
+    btree/rebuild.cpp
+    btree/tree.cpp
     file_snapshot.cpp
     identity.cpp
     keys.cpp

@@ -16,8 +16,7 @@ namespace {
 
 constexpr BytesView magic = "raftmap\x01";
 
-// What is encoded, or asked of a source, at a time. With a view of a map in memory it also bounds
-// how long the writer waits.
+// What is encoded, or asked of a source, at a time.
 constexpr std::size_t slice_bytes = std::size_t{256} << 10;
 
 // Counts the records of a stream, and what the machine's own records say that there should be.

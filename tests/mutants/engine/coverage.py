@@ -15,7 +15,8 @@ from .variant import Variant
 
 LAYERS = ["core", "replica", "wire", "storage"]
 # Text for people, and the maps and files that only users' state machines call.
-LEFT_OUT = {"describe", "memory_map", "map_snapshot", "file_snapshot", "posix"}
+LEFT_OUT = {"describe", "memory_map", "map_snapshot", "file_snapshot", "posix",
+            "page", "reading", "rebuild", "tree"}
 RARE = 10  # A branch is rare if all seeds together take it less often.
 
 

@@ -1,0 +1,72 @@
+#include "storage/btree/rebuild.hpp"
+
+#include <algorithm>
+
+namespace raft::btree {
+
+void Rebuild::add(const Page& page, const Edit& edit) {
+  page.prefetch_referenced();
+  cells_.reserve(cells_.size() + page.size() + edit.added.size());
+  add_cells(page, 0, edit.at);
+  cells_.insert(cells_.end(), edit.added.begin(), edit.added.end());
+  if (edit.added.size() > edit.removed) {
+    run_end_ = cells_.size();
+    is_ascending_ = page.continues_run(edit);
+  }
+  add_cells(page, edit.at + edit.removed, page.size());
+}
+
+void Rebuild::add_cells(const Page& page, std::size_t begin, std::size_t end) {
+  if (begin == end) return;
+  std::size_t key_bytes = (end - begin) * page.prefix().size();
+  for (std::size_t at = begin; at < end; ++at) key_bytes += page.suffix(at).size();
+  char* next = keys_.emplace_front(key_bytes, '\0').data();
+  for (std::size_t at = begin; at < end; ++at) {
+    char* const key = next;
+    next = std::ranges::copy(page.prefix(), next).out;
+    next = std::ranges::copy(page.suffix(at), next).out;
+    cells_.emplace_back(page.content(at)).key = {key, next};
+  }
+}
+
+std::span<const Cell> Rebuild::make_pages(BytesView lower_bound) {
+  make_pages(0, cells_.size());
+  links_.front().key = lower_bound;
+  return links_;
+}
+
+PagePtr Rebuild::make_root() {
+  if (height_ > 0 && cells_.size() == 1) return cells_.front().child;
+  const std::span<const Cell> links = make_pages({});
+  Rebuild above(height_ + 1);
+  above.cells_.assign(links.begin(), links.end());
+  return above.make_root();
+}
+
+void Rebuild::make_pages(std::size_t begin, std::size_t end) {
+  const auto cells = std::span(cells_).subspan(begin, end - begin);
+  if (Page::can_hold(cells)) {
+    Page& page = *pages_.emplace_back(Page::make(height_, cells));
+    if (begin < run_end_ && run_end_ <= end) page.set_run_end(run_end_ - begin);
+    links_.push_back({.key = separator_before(begin), .child = &page});
+    return;
+  }
+  // Ascending keys are cut at the newest one, so that they leave full pages and not half ones.
+  const bool cuts_run = is_ascending_ && cells.size() == cells_.size();
+  const std::size_t fewest = height_ == 0 ? 1 : Page::cells_min;
+  const std::size_t cut =
+      std::clamp(cuts_run ? run_end_ : (begin + end) / 2, begin + fewest, end - fewest);
+  make_pages(begin, cut);
+  make_pages(cut, end);
+}
+
+/// The parent's key for a page that begins with this cell. For a leaf it is the shortest key that
+/// is greater than the cell before, so long keys seldom reach the inner pages.
+BytesView Rebuild::separator_before(std::size_t at) const {
+  if (at == 0) return {};
+  const BytesView key = cells_[at].key;
+  if (height_ > 0) return key;
+  return key.substr(0, common_length(key, cells_[at - 1].key) + 1);
+}
+
+}  // namespace raft::btree

@@ -1,0 +1,92 @@
+#include "storage/btree/tree.hpp"
+
+#include "storage/btree/rebuild.hpp"
+#include "util/assert.hpp"
+
+namespace raft::btree {
+
+std::optional<BytesView> Tree::find(BytesView key) {
+  Page* page = root_.get();
+  while (!page->is_leaf()) {
+    const std::size_t at = page->route(key);
+    path_[page->height()] = {page, at};
+    page = page->child(at);
+    page->prefetch();
+  }
+  const auto [at, is_equal] = page->search(key);
+  path_[0] = {page, at};
+  key_ = key;
+  is_found_ = is_equal;
+  if (!is_found_) return std::nullopt;
+  return page->value(at);
+}
+
+void Tree::put(BytesView value) {
+  RAFT_ASSERT(key_.size() <= UINT16_MAX, "a key of the map has more than 65,535 bytes");
+  RAFT_ASSERT(value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
+  if (is_found_ && owns_path() && path_[0].page->try_overwrite(path_[0].at, value)) return;
+
+  // The value is copied first: it may be a part of the old one, which is about to move or go.
+  std::array<char, inline_value_bytes_max> copy;
+  const BlobPtr blob = value.size() > copy.size() ? Blob::make(value) : nullptr;
+  if (!blob) value.copy(copy.data(), value.size());
+  const Cell cell{key_, {blob ? blob->bytes() : copy.data(), value.size()}, blob.get()};
+  own_path();
+  apply(0, {.at = path_[0].at, .removed = is_found_ ? 1U : 0U, .added = {&cell, 1}});
+}
+
+void Tree::erase() {
+  RAFT_ASSERT(is_found_, "the key to erase is not in the map");
+  own_path();
+  apply(0, {.at = path_[0].at, .removed = 1});
+}
+
+// Both of these go from the root down. A page with one reference is still shared if its parent is,
+// and a reader takes its references to the children before it releases their parent.
+
+bool Tree::owns_path() const {
+  for (std::size_t height = root_->height() + 1; height-- > 0;) {
+    if (path_[height].page->is_shared()) return false;
+  }
+  return true;
+}
+
+void Tree::own_path() {
+  const std::size_t top = root_->height();
+  for (std::size_t height = top + 1; height-- > 0;) {
+    if (!path_[height].page->is_shared()) continue;
+    const PagePtr copy = path_[height].page->copy();
+    path_[height].page = copy.get();
+    if (height == top) {
+      root_ = copy;
+    } else {
+      path_[height + 1].page->set_child(path_[height + 1].at, copy);
+    }
+  }
+}
+
+/// An edit that does not fit its page becomes new pages, and an edit of the parent that links them.
+/// Only the last step changes the tree, after all allocations.
+void Tree::apply(std::size_t height, const Edit& edit) {
+  Page& page = *path_[height].page;
+  const Page::Fit fit = page.fit(edit);
+  if (fit == Page::Fit::fits) return page.apply(edit);
+
+  Rebuild rebuild(height);
+  if (&page == root_.get()) {
+    rebuild.add(page, edit);
+    root_ = rebuild.make_root();
+    return;
+  }
+  // A page that underflows is joined with a sibling, and split again if that is too much.
+  const auto [parent, at] = path_[height + 1];
+  const std::size_t count = fit == Page::Fit::underflows ? 2 : 1;
+  const std::size_t first = count == 2 && at > 0 ? at - 1 : at;
+  for (std::size_t each = first; each < first + count; ++each) {
+    rebuild.add(*parent->child(each), each == at ? edit : Edit{});
+  }
+  const Bytes lower_bound = Bytes(parent->prefix()).append(parent->suffix(first));
+  apply(height + 1, {.at = first, .removed = count, .added = rebuild.make_pages(lower_bound)});
+}
+
+}  // namespace raft::btree

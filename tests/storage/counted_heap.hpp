@@ -1,0 +1,15 @@
+// Replaces operator new for a whole program, to count its memory and to make allocations fail.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+
+namespace raft {
+
+/// The bytes that all threads have allocated and not freed.
+std::ptrdiff_t heap_bytes();
+
+/// Calls `work`, in which this thread's allocations fail after so many. False if it threw.
+bool succeeds_with(std::size_t allocations, const std::function<void()>& work);
+
+}  // namespace raft
