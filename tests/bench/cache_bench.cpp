@@ -1,9 +1,14 @@
 // The store in memory as a cache: how often it hits, and what expiry and eviction cost.
+//
+//     cache-bench                        hit ratios, and writes among 100,000 keys
+//     cache-bench plain|ttl|full KEYS    costs among many keys, for write_cost.py
 #include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
+#include <ctime>
 #include <random>
 #include <string>
 #include <vector>
@@ -118,9 +123,93 @@ void print_costs() {
   std::printf(" %.0f\n", cost_of_writes(expiring, hour));
 }
 
+// A store with keys of 11 bytes, which come in random order. With `full` half of the writes evict.
+class ManyKeys {
+ public:
+  ManyKeys(const std::string& kind, std::uint64_t count)
+      : count_(count), is_full_(kind == "full"), ttl_(kind == "plain" ? 0 * hour : hour) {}
+
+  /// Processor time in nanoseconds per key, and a hash of the snapshot.
+  void print_costs() {
+    constexpr std::uint64_t samples = 200'000;
+    const Bytes limit = std::to_string(count_ * kv::State::cost_of(name(0), value_bytes, true));
+    if (is_full_) apply({kv::encode({{Kind::set_limit, {}, limit}})});
+    print_time("fill", count_, [&] { write(count_, 100); });
+    if (is_full_) write(count_ * 6 / 10, 100);  // Until all keys are in the eviction order.
+    print_time("write", samples, [&] { write(samples, is_full_ ? 50 : 0); });
+    std::uint64_t hash = 0;
+    print_time("read", samples, [&] {
+      for (std::uint64_t i = 0; i < samples; ++i) hash += store_->get(known())->has_value();
+    });
+    print_time("snapshot", count_, [&] { read_snapshot([](const Bytes&) {}); });
+    read_snapshot([&](const Bytes& part) {
+      for (const char byte : part) hash = hash * 31 + static_cast<unsigned char>(byte);
+    });
+    std::printf("hash %s\n", std::to_string(hash).c_str());
+  }
+
+ private:
+  static Bytes name(std::uint64_t number) {
+    return "k" + std::to_string(1'000'000'000 + number * 2'654'435'761 % 8'999'999'999);
+  }
+  Bytes known() { return name(written_ - 1 - random_() % count_); }
+
+  static void print_time(const char* what, std::uint64_t count, const auto& work) {
+    const std::clock_t begun = std::clock();
+    work();
+    const double seconds = static_cast<double>(std::clock() - begun) / CLOCKS_PER_SEC;
+    std::printf("%s %.0f ", what, 1e9 * seconds / static_cast<double>(count));
+  }
+
+  /// In runs of 32 entries, as a busy node applies them.
+  void write(std::uint64_t writes, std::uint64_t new_percent) {
+    const Bytes value(value_bytes, 'v');
+    std::vector<Bytes> commands(32);
+    for (std::uint64_t done = 0; done < writes; done += commands.size()) {
+      for (Bytes& command : commands) {
+        const Bytes key = random_() % 100 < new_percent ? name(written_++) : known();
+        command = kv::encode({{Kind::put, key, value, kv::Always{}, ttl_}});
+      }
+      apply(commands);
+    }
+  }
+
+  void apply(const std::vector<Bytes>& commands) {
+    store_->machine().expect(std::vector<raft::BytesView>(commands.begin(), commands.end()));
+    for (const Bytes& command : commands) {
+      index_ = index_.next();
+      const raft::LogTime time{std::chrono::microseconds(index_.value)};
+      store_->machine().apply({index_, {1}, time, command, {3, 3}});
+    }
+  }
+
+  void read_snapshot(const auto& take) {
+    const auto snapshot = store_->machine().capture();
+    for (Bytes part; !(part = *snapshot->read(1 << 20)).empty();) take(part);
+  }
+
+  const std::uint64_t count_;
+  const bool is_full_;
+  const raft::Duration ttl_;
+  const std::unique_ptr<kv::Store> store_ = kv::Store::in_memory(1 << 20);
+  raft::Index index_;
+  std::uint64_t written_ = 0;
+  std::mt19937_64 random_{1};
+};
+
 }  // namespace
 
-int main() {
+int main(int count, char** words) {
+  if (count > 1) {
+    const std::string kind = words[1];
+    const long many = count == 3 ? std::atol(words[2]) : 0;
+    if (many <= 0 || (kind != "plain" && kind != "ttl" && kind != "full")) {
+      std::fputs("usage: cache-bench [plain|ttl|full KEYS]\n", stderr);
+      return 2;
+    }
+    ManyKeys(kind, static_cast<std::uint64_t>(many)).print_costs();
+    return 0;
+  }
   std::printf("hits with room for a tenth of the keys: %.1f %%, renewed on a hit %.1f %%",
               100 * hit_ratio(false), 100 * hit_ratio(true));
   std::printf(" (%.1f %% if it knew the future)\n", 100 * Skewed().best(keys / 10));
