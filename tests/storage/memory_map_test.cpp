@@ -264,6 +264,28 @@ TEST_CASE("a new value may be a part of the old one", "[storage][map]") {
   }
 }
 
+TEST_CASE("a new key may be a value of the map", "[storage][map]") {
+  const auto map = make_memory_map();
+  Model expected{{"a", Bytes(60, 'x')}, {"m", Bytes(60, 'x')}, {"n", Bytes(60, 'x')}, {"z", "key"}};
+  for (const auto& [key, value] : expected) put(*map, key, value);
+  map->select(map->find("z").value());
+  map->put("value");
+  expected["key"] = "value";
+  CHECK(holds(*map, expected));
+}
+
+TEST_CASE("a replacement does not wait for a visitor", "[storage][map]") {
+  const auto map = make_memory_map();
+  for (const char* key : {"a", "b"}) put(*map, key, "old");
+  Model seen;
+  REQUIRE(map->scan({}, [&](BytesView key, BytesView value) {
+    std::async(std::launch::async, [&] { map->replace()->finish({}, {}).value(); }).get();
+    return seen.emplace(key, value).second;
+  }));
+  CHECK(seen == Model{{"a", "old"}, {"b", "old"}});
+  CHECK(holds(*map, {}));
+}
+
 TEST_CASE("a walk sees its own moment while its visitor writes", "[storage][map]") {
   const auto map = make_memory_map();
   for (std::uint64_t number = 0; number < 500; ++number) put(*map, numbered(number), "old");

@@ -1,13 +1,11 @@
 // The ordered map in memory: the public interface over the B+ tree of btree/.
 #include <memory>
-#include <mutex>
 #include <optional>
-#include <shared_mutex>
 
 #include <libraft/ordered_map.hpp>
 #include "storage/btree/reading.hpp"
 #include "storage/btree/tree.hpp"
-#include "util/shared_mutex.hpp"
+#include "util/mutex.hpp"
 
 namespace raft {
 namespace {
@@ -36,8 +34,7 @@ class MemoryMap final : public OrderedMap {
   // Both take a reference to the root, so that their visitor may write.
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
-    const std::shared_lock lock(replacing_);
-    const btree::PagePtr root = tree_.root();
+    const btree::PagePtr root = present_root();
     btree::prefetch(*root, keys);
     for (const Bytes& key : keys) {
       const std::optional<BytesView> value = btree::lookup(*root, key);
@@ -47,8 +44,7 @@ class MemoryMap final : public OrderedMap {
   }
 
   Result<void> scan(const Range& range, const Visitor& visit) const override {
-    const std::shared_lock lock(replacing_);
-    const btree::PagePtr root = tree_.root();
+    const btree::PagePtr root = present_root();
     if (!range.before.empty()) {
       const std::optional<BytesView> value = btree::lookup(*root, range.before);
       if (value && !visit(range.before, *value)) return {};
@@ -78,7 +74,7 @@ class MemoryMap final : public OrderedMap {
     }
 
     Result<void> finish(Index, std::span<const MetaRecord>) override {
-      const std::lock_guard lock(map_.replacing_);
+      const util::MutexLock lock(map_.replacing_);
       tree_.swap(map_.tree_);
       return {};
     }
@@ -88,10 +84,13 @@ class MemoryMap final : public OrderedMap {
     btree::Tree tree_;  // After finish() the old content, which is freed with this object.
   };
 
+  btree::PagePtr present_root() const {
+    const util::MutexLock lock(replacing_);
+    return tree_.root();
+  }
+
   btree::Tree tree_;
-  // A replacement waits for the reads of the old content. Otherwise one of them could hold its last
-  // reference, and would free all of it on the writer's thread.
-  mutable util::SharedMutex replacing_;
+  mutable util::Mutex replacing_;  // Orders a replacement on another thread with the reads.
 };
 
 }  // namespace

@@ -26,11 +26,12 @@ void Tree::put(BytesView value) {
   RAFT_ASSERT(value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
   if (is_found_ && owns_path() && path_[0].page->try_overwrite(path_[0].at, value)) return;
 
-  // The value is copied first: it may be a part of the old one, which is about to move or go.
+  // Key and value are copied first: they may lie in the leaf, whose cells are about to move or go.
+  key_copy_ = key_;
   std::array<char, inline_value_bytes_max> copy;
   const BlobPtr blob = value.size() > copy.size() ? Blob::make(value) : nullptr;
   if (!blob) value.copy(copy.data(), value.size());
-  const Cell cell{key_, {blob ? blob->bytes() : copy.data(), value.size()}, blob.get()};
+  const Cell cell{key_copy_, {blob ? blob->bytes() : copy.data(), value.size()}, blob.get()};
   own_path();
   apply(0, {.at = path_[0].at, .removed = is_found_ ? 1U : 0U, .added = {&cell, 1}});
 }

@@ -37,6 +37,7 @@ class Tree {
   BytesView key_;
   bool is_found_ = false;
   std::array<Step, 64> path_;  // By height.
+  Bytes key_copy_;             // For put(), which reuses its memory.
 };
 
 }  // namespace raft::btree
