@@ -1,6 +1,8 @@
 // Exactly-once execution: a table that every replica must keep alike.
 #include "replica/machine/sessions.hpp"
 
+#include <malloc.h>
+
 #include <catch2/catch.hpp>
 #include <limits>
 #include <string>
@@ -293,6 +295,43 @@ TEST_CASE("a write stores its own reply, not the client's whole window", "[repli
   for (const MetaRecord& change : changes)
     bytes += change.key.size() + change.value.value_or("").size();
   CHECK(bytes < 100);
+}
+
+// The figures of the manual's sizing. A sanitizer has its own allocator, which this does not see.
+TEST_CASE("a client takes 4 KiB with a full window, and 400 bytes with one reply",
+          "[replica][sessions]") {
+  constexpr std::size_t clients = 500;
+  const auto [requests, bytes_max] =
+      GENERATE(table<std::uint64_t, std::size_t>({{1, 400}, {2 * session_window, 4096}}));
+  const Bytes reply(18, 'r');  // As kvserver's to a put.
+  Sessions sessions(false);
+  sessions.raise();
+  const std::size_t before = ::mallinfo2().uordblks;
+  for (std::uint64_t sequence = 1; sequence <= requests; ++sequence) {
+    for (std::size_t client = 0; client < clients; ++client) {
+      sessions.remember(command(Bytes(29, 'c') + std::to_string(client), sequence), at(0), reply);
+    }
+  }
+  CHECK(::mallinfo2().uordblks <= before + clients * bytes_max);
+}
+
+// Small replies share one buffer: catches a reply that gets the bytes of its neighbour.
+TEST_CASE("replies of any size and in any order keep their bytes", "[replica][sessions]") {
+  Sessions sessions(false);
+  sessions.raise();
+  execute(sessions, "a", 1);
+  std::map<std::uint64_t, Bytes> replies{{1, "reply 1"}};
+  core::Random random(3);
+  for (std::uint64_t step = 0; step < 500; ++step) {
+    const Command next = command("a", step + random.between(1, 40));
+    if (sessions.judge(next, at(0)) != Verdict::fresh) continue;
+    replies[next.sequence] = Bytes(random.between(0, 70), static_cast<char>(step));
+    sessions.remember(next, at(0), replies[next.sequence]);
+    for (const auto& [sequence, reply] : replies) {
+      if (sequence + session_window <= replies.rbegin()->first) continue;
+      REQUIRE(sessions.reply(command("a", sequence)) == reply);
+    }
+  }
 }
 
 // Catches replicas that differ because one was restarted or restored around the raise.

@@ -6,6 +6,7 @@
 #include "replica/machine/sessions.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include <libraft/bytes.hpp>
 
@@ -24,6 +25,15 @@ static_assert(sessions_max * (client_bytes + client_bytes_max +
                               session_window * (reply_bytes + tiny_reply_bytes)) <=
               sessions_bytes_max);
 
+bool is_tiny(std::size_t size) { return size <= tiny_reply_bytes; }
+
+/// Grows by an eighth where a vector would double, since a full window stops growing.
+template <class Item>
+void reserve_more(std::vector<Item>& items, std::size_t more) {
+  const std::size_t needed = items.size() + more;
+  if (needed > items.capacity()) items.reserve(needed + needed / 8);
+}
+
 /// Written without `sequence + session_window`, which could overflow: clients choose any number.
 bool is_below_window(std::uint64_t sequence, std::uint64_t highest) {
   return highest >= session_window && sequence <= highest - session_window;
@@ -36,7 +46,7 @@ void write_time(util::Writer& out, LogTime time) {
 LogTime read_time(util::Reader& in) { return {Duration(static_cast<std::int64_t>(in.u64()))}; }
 
 void write_reply(util::Writer& out, std::uint64_t sequence, LogTime time,
-                 const std::optional<Bytes>& bytes) {
+                 std::optional<BytesView> bytes) {
   out.u64(sequence);
   write_time(out, time);
   out.boolean(bytes.has_value());
@@ -55,13 +65,34 @@ std::optional<Bytes> client_in(BytesView key) {
 
 }  // namespace
 
+std::size_t Sessions::Client::position_of(std::uint64_t sequence) const {
+  const auto found = std::partition_point(replies.begin(), replies.end(), [&](const Reply& reply) {
+    return reply.sequence < sequence;
+  });
+  return static_cast<std::size_t>(found - replies.begin());
+}
+
+bool Sessions::Client::has(std::uint64_t sequence) const {
+  const std::size_t position = position_of(sequence);
+  return position < replies.size() && replies[position].sequence == sequence;
+}
+
+std::ptrdiff_t Sessions::Client::offset_of(std::size_t position) const {
+  if (position == replies.size()) return std::ssize(tiny);
+  std::ptrdiff_t offset = 0;
+  for (const Reply& reply : std::span(replies).first(position)) {
+    if (is_tiny(reply.size)) offset += static_cast<std::ptrdiff_t>(reply.size);
+  }
+  return offset;
+}
+
 // A replica that has loaded records of version 1 knows one time for each client, so all use that.
 void Sessions::raise() {
   if (is_raised_) return;
   change_all();  // Erases the records of version 1.
   is_raised_ = true;
   for (auto& [name, client] : clients_) {
-    for (auto& [sequence, reply] : client.replies) reply.time = client.last_heard;
+    for (Reply& reply : client.replies) reply.time = client.last_heard;
   }
   change_all();
 }
@@ -71,42 +102,60 @@ Sessions::Verdict Sessions::judge(const Command& command, LogTime time) {
   const auto found = clients_.find(command.client);
   if (found == clients_.end()) return command.sequence == 1 ? Verdict::fresh : Verdict::expired;
   const Client& client = found->second;
-  if (const auto reply = client.replies.find(command.sequence); reply != client.replies.end()) {
-    return reply->second.bytes ? Verdict::repeated : Verdict::repeated_without_reply;
+  if (client.has(command.sequence)) {
+    const Reply& reply = client.replies[client.position_of(command.sequence)];
+    return reply.size != Reply::dropped ? Verdict::repeated : Verdict::repeated_without_reply;
   }
   // Within the window requests may arrive in any order; below it, replies are forgotten.
   const bool is_known_no_more =
-      command.sequence == 0 || is_below_window(command.sequence, client.highest);
+      command.sequence == 0 || is_below_window(command.sequence, client.highest());
   return is_known_no_more ? Verdict::expired : Verdict::fresh;
 }
 
-const Bytes& Sessions::reply(const Command& command) const {
-  return clients_.at(command.client).replies.at(command.sequence).bytes.value();
+Bytes Sessions::reply(const Command& command) const {
+  const Client& client = clients_.at(command.client);
+  return Bytes(bytes_of(command.client, client, client.position_of(command.sequence)).value());
+}
+
+std::optional<BytesView> Sessions::bytes_of(BytesView name, const Client& client,
+                                            std::size_t position) const {
+  const Reply& reply = client.replies.at(position);
+  if (reply.size == Reply::dropped) return std::nullopt;
+  if (!is_tiny(reply.size)) return droppable_.at({reply.size, name, reply.sequence});
+  return BytesView(client.tiny.data() + client.offset_of(position), reply.size);
 }
 
 void Sessions::remember(const Command& command, LogTime time, const Bytes& reply) {
-  const Request request{command.client, command.sequence};
-  Client& client = add(request, {time, reply});
-  changed(request);
-  while (is_below_window(client.replies.begin()->first, client.highest)) {
-    forget_first(command.client, client);
+  Client& client = add(command.client, command.sequence, time, reply);
+  changed(command.client, command.sequence);
+  while (is_below_window(client.replies.front().sequence, client.highest())) {
+    forget(command.client, client, 0);
   }
   make_room();
 }
 
-Sessions::Client& Sessions::add(const Request& request, Reply reply) {
-  const auto& [name, sequence] = request;
-  const auto [found, is_new] = clients_.try_emplace(name);
-  if (is_new) bytes_ += client_bytes + name.size();
+Sessions::Client& Sessions::add(const Bytes& client_name, std::uint64_t sequence, LogTime time,
+                                std::optional<BytesView> bytes) {
+  const auto [found, is_new] = clients_.try_emplace(client_name);
+  const BytesView name = found->first;
   Client& client = found->second;
+  if (is_new) bytes_ += client_bytes + name.size();
   peers_of(client).erase({client.last_heard, name});
-  client.last_heard = std::max(client.last_heard, reply.time);
-  client.highest = std::max(client.highest, sequence);
+  const std::size_t position = client.position_of(sequence);
+  if (client.has(sequence)) forget(name, client, position);
+  const BytesView kept = bytes.value_or(BytesView());
+  bytes_ += reply_bytes + kept.size();
+  if (is_tiny(kept.size())) {
+    reserve_more(client.tiny, kept.size());
+    client.tiny.insert(client.tiny.begin() + client.offset_of(position), kept.begin(), kept.end());
+  } else {
+    droppable_.try_emplace({kept.size(), name, sequence}, kept);
+  }
+  reserve_more(client.replies, 1);
+  client.replies.insert(client.replies.begin() + static_cast<std::ptrdiff_t>(position),
+                        {sequence, time, bytes ? kept.size() : Reply::dropped});
+  client.last_heard = std::max(client.last_heard, time);
   peers_of(client).insert({client.last_heard, name});
-  const std::size_t size = reply.bytes ? reply.bytes->size() : 0;
-  bytes_ += reply_bytes + size;
-  if (size > tiny_reply_bytes) droppable_.emplace(size, request);
-  client.replies[sequence] = std::move(reply);
   return client;
 }
 
@@ -130,53 +179,59 @@ void Sessions::make_room() {
     while (kind->size() > sessions_max) end(kind->begin()->second);
   }
   while (bytes_ > sessions_bytes_max && !droppable_.empty()) {
-    const Request largest = droppable_.rbegin()->second;
-    drop(largest, clients_.at(largest.first).replies.at(largest.second));
+    const auto [size, name, sequence] = droppable_.rbegin()->first;
+    Client& client = clients_.find(name)->second;
+    drop(name, client, client.position_of(sequence));
   }
 }
 
-void Sessions::drop(const Request& request, Reply& reply) {
-  const std::size_t size = reply.bytes ? reply.bytes->size() : 0;
-  bytes_ -= size;
-  if (size > tiny_reply_bytes) droppable_.erase({size, request});
-  reply.bytes.reset();
-  changed(request);
+void Sessions::drop(BytesView name, Client& client, std::size_t position) {
+  Reply& reply = client.replies[position];
+  changed(name, reply.sequence);
+  if (reply.size == Reply::dropped) return;
+  bytes_ -= reply.size;
+  if (is_tiny(reply.size)) {
+    const auto first = client.tiny.begin() + client.offset_of(position);
+    client.tiny.erase(first, first + static_cast<std::ptrdiff_t>(reply.size));
+  } else {
+    droppable_.erase({reply.size, name, reply.sequence});
+  }
+  reply.size = Reply::dropped;
 }
 
-void Sessions::forget_first(const Bytes& name, Client& client) {
-  const auto first = client.replies.begin();
-  drop({name, first->first}, first->second);
+void Sessions::forget(BytesView name, Client& client, std::size_t position) {
+  drop(name, client, position);
   bytes_ -= reply_bytes;
-  client.replies.erase(first);
+  client.replies.erase(client.replies.begin() + static_cast<std::ptrdiff_t>(position));
 }
 
 void Sessions::expire(LogTime time) {
   while (longest_silence(time) > session_lifetime) end(quietest().second);
 }
 
-void Sessions::end(const Bytes& client) {
-  const Bytes name = client;  // The argument may live in what is erased.
+void Sessions::end(BytesView name) {
   const auto found = clients_.find(name);
-  peers_of(found->second).erase({found->second.last_heard, name});
-  while (!found->second.replies.empty()) forget_first(name, found->second);
+  Client& client = found->second;
+  peers_of(client).erase({client.last_heard, name});
+  while (!client.replies.empty()) forget(name, client, 0);
   bytes_ -= client_bytes + name.size();
   clients_.erase(found);
 }
 
 // --- records ---
 
-void Sessions::changed(const Request& request) {
+void Sessions::changed(BytesView name, std::uint64_t sequence) {
   if (!tracks_changes_) return;
   if (is_raised_) {
-    changed_replies_.insert(request);
+    changed_replies_.emplace(name, sequence);
   } else {
-    changed_clients_.insert(request.first);
+    changed_clients_.emplace(name);
   }
 }
 
 void Sessions::change_all() {
   for (const auto& [name, client] : clients_) {
-    for (const auto& [sequence, reply] : client.replies) changed({name, sequence});
+    for (const Reply& reply : client.replies) changed(name, reply.sequence);
   }
 }
 
@@ -185,15 +240,17 @@ MetaRecord Sessions::record_of(const Bytes& name, const Client& client) const {
   util::Writer out(value);
   if (!is_raised_) {
     write_time(out, client.last_heard);
-    out.u64(client.highest);
+    out.u64(client.highest());
   }
   out.u32(static_cast<std::uint32_t>(client.replies.size()));
-  for (const auto& [sequence, reply] : client.replies) {
+  for (std::size_t position = 0; position < client.replies.size(); ++position) {
+    const Reply& reply = client.replies[position];
+    const std::optional<BytesView> bytes = bytes_of(name, client, position);
     if (is_raised_) {
-      write_reply(out, sequence, reply.time, reply.bytes);
+      write_reply(out, reply.sequence, reply.time, bytes);
     } else {
-      out.u64(sequence);
-      out.bytes(reply.bytes.value());
+      out.u64(reply.sequence);
+      out.bytes(bytes.value());
     }
   }
   return {Bytes(is_raised_ ? client_prefix : prefix) + name, std::move(value)};
@@ -202,13 +259,13 @@ MetaRecord Sessions::record_of(const Bytes& name, const Client& client) const {
 MetaRecord Sessions::record_of(const Request& request) const {
   const auto& [name, sequence] = request;
   MetaRecord record{Bytes(reply_prefix) + std::to_string(sequence) + '/' + name};
-  const auto client = clients_.find(name);
-  if (client == clients_.end()) return record;
-  const auto reply = client->second.replies.find(sequence);
-  if (reply == client->second.replies.end()) return record;
+  const auto found = clients_.find(name);
+  if (found == clients_.end() || !found->second.has(sequence)) return record;
+  const Client& client = found->second;
+  const std::size_t position = client.position_of(sequence);
   util::Writer out(record.value.emplace());
   out.u32(1);
-  write_reply(out, sequence, reply->second.time, reply->second.bytes);
+  write_reply(out, sequence, client.replies[position].time, bytes_of(name, client, position));
   return record;
 }
 
@@ -240,15 +297,15 @@ bool Sessions::load(const MetaRecord& record) {
     last_heard = read_time(in);
     in.u64();  // The highest sequence, which is that of the last reply.
   }
-  std::map<std::uint64_t, Reply> replies;
+  std::map<std::uint64_t, std::pair<LogTime, std::optional<BytesView>>> replies;
   for (std::size_t left = in.count(12); left > 0; --left) {
-    Reply& reply = replies[in.u64()];
-    reply.time = is_of_version_1 ? last_heard : read_time(in);
-    if (is_of_version_1 || in.boolean()) reply.bytes = Bytes(in.bytes());
+    auto& [time, bytes] = replies[in.u64()];
+    time = is_of_version_1 ? last_heard : read_time(in);
+    if (is_of_version_1 || in.boolean()) bytes = in.bytes();
   }
   if (!in.done()) return false;
   is_raised_ = is_raised_ || !is_of_version_1;
-  for (auto& [sequence, reply] : replies) add({*name, sequence}, std::move(reply));
+  for (const auto& [sequence, reply] : replies) add(*name, sequence, reply.first, reply.second);
   return true;
 }
 

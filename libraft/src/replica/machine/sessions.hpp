@@ -4,9 +4,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -37,6 +39,9 @@ class Sessions {
 
   /// `tracks_changes`: take_changes() will be called, for a durable machine.
   explicit Sessions(bool tracks_changes) : tracks_changes_(tracks_changes) {}
+  // A copy would hold views of the original's names.
+  Sessions(Sessions&&) = default;
+  Sessions& operator=(Sessions&&) = default;
 
   /// From now on the rules and records of libraft's version 2 apply.
   void raise();
@@ -47,7 +52,7 @@ class Sessions {
   /// Judges a command with a client; also ends sessions that were silent too long.
   Verdict judge(const Command& command, LogTime time);
   /// The reply to a repeated command.
-  const Bytes& reply(const Command& command) const;
+  Bytes reply(const Command& command) const;
   void remember(const Command& command, LogTime time, const Bytes& reply);
 
   std::size_t size() const { return clients_.size(); }
@@ -65,36 +70,55 @@ class Sessions {
   bool load(const MetaRecord& record);
 
  private:
+  /// There may be millions, so a reply has no allocation of its own unless it is large.
   struct Reply {
+    static constexpr std::size_t dropped = ~std::size_t{0};
+
+    std::uint64_t sequence = 0;
     LogTime time;                ///< Of the request. Version 1 stores only the client's last one.
-    std::optional<Bytes> bytes;  ///< Absent: dropped.
+    std::size_t size = dropped;  ///< Of its bytes, which are in Client::tiny or in `droppable_`.
   };
   struct Client {
     LogTime last_heard;
-    std::uint64_t highest = 0;               ///< Sequence.
-    std::map<std::uint64_t, Reply> replies;  ///< The newest `session_window`.
-  };
-  using Request = std::pair<Bytes, std::uint64_t>;        ///< Client and sequence.
-  using BySilence = std::set<std::pair<LogTime, Bytes>>;  ///< The longest silent first.
+    std::vector<Reply> replies;  ///< The newest `session_window`, by ascending sequence.
+    std::vector<char> tiny;      ///< The bytes of those that are tiny, in the same order.
 
-  BySilence& peers_of(const Client& client) { return client.highest > 1 ? regulars_ : newcomers_; }
+    std::uint64_t highest() const { return replies.empty() ? 0 : replies.back().sequence; }
+    /// The position that the reply with this sequence has, or would get.
+    std::size_t position_of(std::uint64_t sequence) const;
+    bool has(std::uint64_t sequence) const;
+    /// Where in `tiny` the reply at this position begins.
+    std::ptrdiff_t offset_of(std::size_t position) const;
+  };
+  using Request = std::pair<Bytes, std::uint64_t>;  ///< Client and sequence.
+  // Names that are views point to the keys of `clients_`.
+  using BySilence = std::set<std::pair<LogTime, BytesView>>;  ///< The longest silent first.
+  using BySize = std::map<std::tuple<std::size_t, BytesView, std::uint64_t>, Bytes>;
+
+  BySilence& peers_of(const Client& client) {
+    return client.highest() > 1 ? regulars_ : newcomers_;
+  }
   /// Of all clients; there is one.
   const BySilence::value_type& quietest() const;
-  Client& add(const Request& request, Reply reply);
-  void forget_first(const Bytes& name, Client& client);
-  void drop(const Request& request, Reply& reply);
+  /// Absent: the reply at this position was dropped.
+  std::optional<BytesView> bytes_of(BytesView name, const Client& client,
+                                    std::size_t position) const;
+  Client& add(const Bytes& client_name, std::uint64_t sequence, LogTime time,
+              std::optional<BytesView> bytes);
+  void forget(BytesView name, Client& client, std::size_t position);
+  void drop(BytesView name, Client& client, std::size_t position);
   void make_room();
-  void end(const Bytes& client);
+  void end(BytesView name);
   void expire(LogTime time);
-  void changed(const Request& request);
+  void changed(BytesView name, std::uint64_t sequence);
   MetaRecord record_of(const Bytes& name, const Client& client) const;
   MetaRecord record_of(const Request& request) const;
 
-  std::map<Bytes, Client> clients_;
+  std::map<Bytes, Client, std::less<>> clients_;
   std::size_t bytes_ = 0;  ///< Depends on the clients alone, so that all replicas agree.
   BySilence newcomers_;    ///< Have only sent number 1.
   BySilence regulars_;
-  std::set<std::pair<std::size_t, Request>> droppable_;  ///< Replies by size, but for tiny ones.
+  BySize droppable_;  ///< The replies that are not tiny, by size, client and sequence.
   bool is_raised_ = false;
   bool counts_apart_ = false;
   bool tracks_changes_;
