@@ -21,6 +21,7 @@
 #include "kvserver/cache/facts.hpp"
 #include "kvserver/cache/read_marks.hpp"
 #include "kvserver/cache/turnstile.hpp"
+#include "kvserver/cache/unapplied.hpp"
 #include "kvserver/cache/watchers.hpp"
 #include "kvserver/kv/features.hpp"
 
@@ -118,7 +119,7 @@ class Cache {
   Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
   Awaitable<Backup> back_up(Access& access);
 
-  // Writes: writes.cpp, and proposals.cpp for their order.
+  // Writes: writes.cpp, admission.cpp for the limit on data, and proposals.cpp for their order.
 
   /// The time to live for a put or an increment. An explicit 0 stays: it means for ever.
   raft::Duration ttl_of(std::optional<raft::Duration> asked) const {
@@ -175,6 +176,8 @@ class Cache {
     std::bitset<operations_max> increments;
     std::vector<std::pair<std::size_t, Bytes>> reads;  ///< Place and key of each get and touch.
     bool is_evictable = false;                         ///< It writes a key that may be evicted.
+    /// The most that it adds to the data that may not be evicted. 0 if that is not counted.
+    std::uint64_t pinned_bytes = 0;
     bool frees_space = false;
     bool lets_next_begin = true;  ///< It takes one entry, and its reply is small.
     Fingerprint fingerprint;      ///< If the client has named a session.
@@ -211,11 +214,16 @@ class Cache {
                              std::span<const Index> any_of);
   Awaitable<> choose_condition(Access& access, Bytes& command, Fingerprint fingerprint,
                                std::span<const Index> any_of);
-  bool is_known_to_fit(std::uint64_t growth, const State& state) const;
-  Awaitable<> refuse_if_growing(Access& access, BytesView command, const Shape& shape);
   Awaitable<> read_values_again(Access& access, const Shape& shape, Replies& replies);
   void count_reads(const Shape& shape, const Replies& replies, Index entry);
   Awaitable<> mark_read_keys();
+
+  // The limit on data: admission.cpp.
+  bool is_admitted_at_once(BytesView command, const Shape& shape, const State& state);
+  Awaitable<> admit(Access& access, BytesView command, const Shape& shape);
+  std::uint64_t bytes_ahead_of(const Shape& shape, Index applied);
+  bool fits_into(const Room& room, std::uint64_t bytes) const;
+  Awaitable<> wait_for_own_writes(Access& access);
 
   Backend::Task<bool> keeps_former_name(Access& access, const Shape& shape);
   Backend::Task<raft::Applied> submit(Access& access, Bytes command, const Shape& shape);
@@ -243,6 +251,7 @@ class Cache {
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Access::Clock::time_point next_scan_;
   Room room_;
+  const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
   mutable std::optional<Index> first_commit_;  // That facts() has seen with a leader.
 };

@@ -1,25 +1,35 @@
-// Writes of the cache: what is admitted, and what their replies mean.
+// Writes of the cache: what is proposed, and what their replies mean.
 #include <openssl/sha.h>
 
 #include <algorithm>
-#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include <libraft/settings.hpp>
 #include "kvserver/cache/cache.hpp"
 #include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
 
-// A measurement of the room covers so much more than its write, for the writes after it. It ages,
-// since keys come into their last minute.
-constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
-constexpr auto room_lifetime = std::chrono::milliseconds(100);
-// Longer than the usual interval of scrapes, and too short for one refusal to raise the alert.
-constexpr auto shortfall_shown = std::chrono::seconds(45);
+// The machine's refusal may come from a state that this node has yet to reach.
+Refusal no_room(bool has_session) {
+  Refusal refusal(Refusal::Cause::full,
+                  "the data has reached --max-data, and too little of it can be evicted; delete "
+                  "keys, give them a ttl, or raise the limit");
+  refusal.is_remembered = has_session;
+  if (has_session) refusal.detail += "; then send the write with a new Idempotency-Key";
+  return refusal;
+}
+
+// An increment may meet a key that is not evictable, whatever time to live it names.
+std::uint64_t pinned_bytes_of(const Operation& operation) {
+  const bool stores = operation.kind == Kind::put || operation.kind == Kind::touch;
+  const bool pins =
+      operation.kind == Kind::increment || (stores && operation.ttl <= protected_time);
+  return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
+}
 
 // The last reply says why nothing has changed.
 Refusal refusal_of(const Replies& replies) {
@@ -39,43 +49,6 @@ Refusal refusal_of(const Replies& replies) {
     refusal.detail = "the key was last changed at index " + raft::to_string(reply.change_index);
   }
   return refusal;
-}
-
-// What a command would add to State::bytes; 0 if it would not grow.
-raft::Result<std::uint64_t> growth_of(const Command& command, const Store& store) {
-  std::uint64_t added = 0;
-  std::uint64_t removed = 0;
-  for (const Operation& operation : command) {
-    const bool puts = operation.kind == Kind::put;
-    const bool erases = operation.kind == Kind::erase;
-    if (!puts && !erases && operation.kind != Kind::increment) continue;
-    const auto found = store.get(operation.key);
-    if (!found) return found.error();
-    const std::optional<Item>& old = *found;
-    const std::uint64_t key_bytes = State::key_overhead + operation.key.size();
-    if (puts) added += operation.value.size();
-    if (!old && !erases) added += key_bytes * (operation.ttl.count() != 0 ? 2 : 1);
-    if (old && erases) removed += key_bytes * (old->expires != LogTime{} ? 2 : 1);
-    if (old && (puts || erases)) removed += old->value.size();
-  }
-  return added - std::min(added, removed);
-}
-
-// The same at most, from the size of the encoded command.
-std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
-  return 2 * (command.size() + operations * State::key_overhead);
-}
-
-// How much may be added to the data if every key that may be evicted goes, but for those of the
-// command. It stops counting at `wanted`.
-raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
-                                     const Store& store, const State& state) {
-  const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
-  // Far above a limit that was lowered, a count of all that has to go would take too long.
-  const std::uint64_t needed = std::min(minus(state.bytes + wanted, state.limit), 2 * wanted);
-  const auto evictable = store.evictable_bytes(needed, command);
-  if (!evictable) return evictable.error();
-  return *evictable >= needed ? wanted : minus(state.limit + *evictable, state.bytes);
 }
 
 // Of what the client has asked for, so that it is the same on every node and in every attempt.
@@ -140,6 +113,7 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
     const Operation& operation = command[at];
     shape.increments[at] = operation.kind == Kind::increment;
     shape.is_evictable = shape.is_evictable || operation.ttl > protected_time;
+    shape.pinned_bytes += pinned_bytes_of(operation);
     if (operation.kind == Kind::get || operation.kind == Kind::touch) {
       shape.reads.emplace_back(at, operation.key);
     }
@@ -170,9 +144,11 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
     co_await choose_condition(access, command, sent, any_of);
   }
   const State state = store_.state();
-  if (state.full != 0 ||
-      (shape.is_evictable && !is_known_to_fit(growth_max_of(command, shape.operations), state))) {
-    co_await refuse_if_growing(access, command, shape);
+  if (has(state.version, Feature::refused_growth) || state.limit == 0) shape.pinned_bytes = 0;
+  if (!is_admitted_at_once(command, shape, state)) co_await admit(access, command, shape);
+  std::optional<Unapplied::Write> counted;
+  if (shape.pinned_bytes != 0) {
+    counted.emplace(unapplied_, shape.pinned_bytes, store_.applied().next());
   }
   if (!access.former_client.empty()) {
     const auto keeps = co_await keeps_former_name(access, shape);
@@ -182,6 +158,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
+  if (counted) counted->answered(applied->id.index);
+  counted.reset();
   if (const Fingerprint first = fingerprint_in(applied->reply);
       first && first != shape.fingerprint) {
     throw Refusal(Refusal::Cause::reused,
@@ -193,6 +171,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   // See keeps_former_name(): the key has been used under another name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
+  }
+  if (!replies->empty() && replies->back().outcome == Outcome::full) {
+    throw no_room(!access.session.client.empty());
   }
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
@@ -227,53 +208,6 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, Finge
   };
   co_await read_after_earlier_writes(access, look);
   command = encode(decoded, fingerprint);
-}
-
-bool Cache::is_known_to_fit(std::uint64_t growth, const State& state) const {
-  if (state.limit == 0 || state.bytes + growth <= state.limit) return true;
-  return state.limit == room_.limit && Access::Clock::now() < room_.valid_until &&
-         growth + (store_.pinned_growth() - room_.pinned_growth) <= room_.bytes;
-}
-
-// Above the limit, what adds data is refused before it costs an entry. So is an evictable key that
-// does not fit beside the keys that may not be evicted: the next entry would evict it.
-Cache::Awaitable<> Cache::refuse_if_growing(Access& access, BytesView command, const Shape& shape) {
-  const Command decoded = decode_command(command).value();
-  const std::uint64_t wanted = growth_max_of(command, shape.operations) + room_margin;
-  State state;
-  Room room;
-  bool fits = true;
-  const Look look = [&](const Store& store) -> raft::Result<void> {
-    room = {0, 0, store.pinned_growth(), Access::Clock::now() + room_lifetime};
-    state = store.state();
-    const auto growth = growth_of(decoded, store);
-    if (!growth) return growth.error();
-    fits = *growth == 0 || state.full == 0;
-    if (state.full != 0 || state.limit == 0 || !shape.is_evictable) return {};
-    const auto bytes = room_for(decoded, wanted, store, state);
-    if (!bytes) return bytes.error();
-    room.bytes = *bytes;
-    room.limit = state.limit;
-    fits = *growth <= room.bytes;
-    return {};
-  };
-  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-  // A node that lags must not refuse what an earlier deletion has made room for.
-  if (!fits) co_await read_after_earlier_writes(access, look);
-  room_ = room;
-  if (fits) co_return;
-  if (state.full == 0)
-    shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
-  Refusal refusal(Refusal::Cause::full, why_full(state));
-  // Only the log knows whether an earlier attempt with this number was applied.
-  refusal.may_have_written = !access.session.client.empty();
-  throw std::move(refusal);
-}
-
-bool Cache::lacks_room() const {
-  const State state = store_.state();
-  return Access::Clock::now() < shortfall_.shown_until && state.limit == shortfall_.limit &&
-         state.bytes >= shortfall_.bytes;
 }
 
 // Sessions remember no values that were read, but the index of each names it.
@@ -317,19 +251,6 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, BytesView pre
     throw;
   }
   co_return count;
-}
-
-std::string why_full(const State& state) {
-  const std::string full =
-      std::to_string(state.bytes) +
-      " bytes of data leave no room below --max-data=" + raft::format_size(state.limit) + ", and ";
-  if (state.keys == state.expiring) {
-    return full +
-           "keys in their last minute are not evicted; wait until they expire, or raise the limit";
-  }
-  return full + std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
-         " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
-         "--default-ttl";
 }
 
 }  // namespace kv

@@ -63,7 +63,7 @@ std::string problem_body(const Problem& problem, unsigned status) {
   body["status"] = status;
   body["detail"] = problem.detail;
   body["code"] = kind.code;
-  body["retryable"] = kind.retryable;
+  body["retryable"] = is_retryable(problem);
   body["applied"] = to_string(problem.applied);
   if (problem.leader) {
     body["leader"] = {{"id", problem.leader->id.value}, {"http", problem.leader->http}};
@@ -71,14 +71,16 @@ std::string problem_body(const Problem& problem, unsigned status) {
   if (problem.current_index) body["current_index"] = problem.current_index->value;
   if (problem.operation) body["operation"] = *problem.operation;
   if (problem.oldest_index) body["oldest_index"] = problem.oldest_index->value;
-  if (kind.retry_after_ms != 0) body["retry_after_ms"] = kind.retry_after_ms;
+  if (kind.retry_after_ms != 0 && !problem.is_final) body["retry_after_ms"] = kind.retry_after_ms;
   return boost::json::serialize(body) + "\n";
 }
 
 }  // namespace
 
 std::string_view to_string(ProblemCode code) { return row(code).code; }
-bool is_retryable(const Problem& problem) { return row(problem.code).retryable; }
+bool is_retryable(const Problem& problem) {
+  return row(problem.code).retryable && !problem.is_final;
+}
 
 Problem bad_request(std::string detail) { return {ProblemCode::bad_request, std::move(detail)}; }
 

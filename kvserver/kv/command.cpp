@@ -194,7 +194,7 @@ raft::Result<Replies> decode_replies(BytesView bytes) {
     Reply reply{Outcome{in.u8()}, {in.u64()}};
     reply.lacks_value = reply.outcome == Outcome{found_without_value};
     if (reply.lacks_value) reply.outcome = Outcome::found;
-    if (reply.outcome < Outcome::created || reply.outcome > Outcome::malformed) in.fail();
+    if (reply.outcome < Outcome::created || reply.outcome > Outcome::full) in.fail();
     if (reply.outcome == Outcome::found) {
       reply.ttl = raft::Duration(static_cast<std::int64_t>(in.u64()));
       if (!reply.lacks_value) reply.value = in.bytes();

@@ -18,7 +18,7 @@ using raft::BytesView;
 using raft::Index;
 
 /// The newest version of the state machine that this program runs. It runs all earlier ones too.
-inline constexpr std::uint32_t machine_version = 3;
+inline constexpr std::uint32_t machine_version = 4;
 
 // Parts of the format: every replica must refuse the same commands.
 
@@ -115,6 +115,7 @@ enum class Outcome : std::uint8_t {
   not_a_number,  ///< The value, or what it would become, is no whole number of 64 bits.
   too_large,     ///< The replies would have more than `values_read_max`.
   malformed,     ///< The command breaks the rules of its format.
+  full,          ///< Version 4. There is no room for what the command adds. Its only reply.
 };
 inline bool has_failed(Outcome outcome) { return outcome >= Outcome::precondition_failed; }
 

@@ -16,6 +16,7 @@ enum class Feature : std::uint8_t {
   certain_room = 3,      ///< A write makes room even if the search finds no good victim.
   renamed_sessions = 3,  ///< Sessions have their present names.
   ordered_writes = 3,    ///< The writes of one connection keep their order without waiting.
+  refused_growth = 4,    ///< The machine refuses a command for whose data it has no room.
 };
 
 constexpr bool has(std::uint64_t version, Feature feature) {

@@ -62,7 +62,39 @@ bool is_blind_write(const Operation& operation) {
   return only_writes && std::holds_alternative<Always>(operation.condition);
 }
 
+bool names(std::span<const Operation> command, BytesView key) {
+  return std::ranges::find(command, key, &Operation::key) != command.end();
+}
+
 }  // namespace
+
+std::int64_t growth_of(const Operation& operation, const std::optional<ItemView>& old) {
+  const auto cost = [&](std::size_t value_bytes, bool expires) {
+    return static_cast<std::int64_t>(State::cost_of(operation.key, value_bytes, expires));
+  };
+  const bool had_ttl = old && old->expires != LogTime{};
+  const std::int64_t before = old ? cost(old->value.size(), had_ttl) : 0;
+  const bool is_released = old && !had_ttl && operation.ttl >= releasing_ttl;
+  const bool has_ttl = operation.ttl.count() != 0 && !is_released;
+  switch (operation.kind) {
+    case Kind::put:
+      return cost(operation.value.size(), has_ttl) - before;
+    case Kind::increment: {
+      const std::size_t digits = std::to_string(sum_of(operation, old).value_or(0)).size();
+      return cost(digits, old ? had_ttl : has_ttl) - before;
+    }
+    case Kind::touch:
+      return old ? cost(old->value.size(), has_ttl) - before : 0;
+    case Kind::erase:
+      return -before;
+    case Kind::get:
+    case Kind::erase_prefix:
+    case Kind::set_limit:
+    case Kind::mark_read:
+      break;
+  }
+  return 0;
+}
 
 Result<void> Machine::load(std::optional<Index> applied) {
   Result<State> state = raft::Error{raft::Errc::corrupt, "the state record is missing"};
@@ -127,16 +159,20 @@ Bytes Machine::apply(const raft::AppliedEntry& entry) {
   return encode(replies);
 }
 
-// First all conditions, then all changes. A key that is due is gone before its condition is looked
-// at: a lock can be taken as soon as it has lapsed.
+// First all conditions and the room, then all changes. A key that is due is gone before its
+// condition is looked at: a lock can be taken as soon as it has lapsed.
 Replies Machine::execute(const Command& command) {
   Replies replies;
   Found item;
   std::size_t read = 0;
   const bool is_nothing_due = state_.time < state_.next_deadline;
+  const bool checks_room = is_short_of_room();
+  const std::uint64_t bytes_before = state_.bytes;
+  std::int64_t growth = 0;
   for (const Operation& operation : command) {
     // The second loop looks each key up again. Here it matters only for checks and expiry.
-    const bool is_found_later = command.size() > 1 && is_nothing_due && is_blind_write(operation);
+    const bool is_found_later =
+        command.size() > 1 && is_nothing_due && !checks_room && is_blind_write(operation);
     item = is_found_later ? std::nullopt : find(operation.key);
     if (item && state_.is_over(item->expires)) {
       remove(operation.key, *item, Event::expire);
@@ -147,13 +183,47 @@ Replies Machine::execute(const Command& command) {
     if (is_read && item) read += item->value.size();
     if (read > values_read_max) replies.back() = {Outcome::too_large};
     if (has_failed(replies.back().outcome)) return replies;
+    if (checks_room) growth += growth_of(operation, item);
   }
+  if (checks_room && !has_room(bytes_before, growth, command)) return {Reply{Outcome::full}};
   for (std::size_t at = 0; at < command.size(); ++at) {
-    // The item of a single operation has just been found.
-    if (command.size() > 1) item = find(command[at].key);
+    // The item of a single operation has just been found, unless has_room() has found others.
+    if (command.size() > 1 || checks_room) item = find(command[at].key);
     replies[at] = carry_out(command[at], item);
   }
   return replies;
+}
+
+// Version 4. `full` alone is not enough: it is 0 as long as a single key is left to evict.
+bool Machine::is_short_of_room() const {
+  return has(state_.version, Feature::refused_growth) && is_above_limit() &&
+         (state_.full != 0 || state_.bytes - state_.limit >= growth_step);
+}
+
+// Whether the data would not grow, or make_room() could evict as much as the command adds. The
+// command's own keys that were due have been removed since `bytes_before`.
+bool Machine::has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command) {
+  if (growth <= static_cast<std::int64_t>(bytes_before - state_.bytes)) return true;
+  if (state_.full != 0) return false;
+  const std::uint64_t bytes = state_.bytes + static_cast<std::uint64_t>(growth);
+  return bytes / growth_step == bytes_before / growth_step ||
+         can_evict(bytes - bytes_before, command);
+}
+
+// Without the command's keys. Values are read only if the keys alone are not enough.
+bool Machine::can_evict(std::uint64_t bytes, const Command& command) {
+  const Bytes from = deadline_key(first_evictable_deadline(), {});
+  std::uint64_t found = 0;
+  std::vector<Bytes> keys;
+  map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
+    const BytesView key = read_deadline(record).key;
+    if (!names(command, key)) found += cost_min_of(keys.emplace_back(key));
+    return found < bytes;
+  });
+  for (auto key = keys.begin(); key != keys.end() && found < bytes; ++key) {
+    found += find(*key).value_or(ItemView()).value.size();
+  }
+  return found >= bytes;
 }
 
 Reply Machine::check(const Operation& operation, const Found& item) const {
@@ -297,7 +367,7 @@ void Machine::evict_by_deadline() {
   if (state_.limit == 0 || state_.bytes <= state_.limit) return;
   if (state_.next_deadline <= state_.time) return;
   std::uint64_t excess = state_.bytes - state_.limit;
-  const Bytes from = deadline_key(later(state_.time, protected_time + raft::Duration(1)), {});
+  const Bytes from = deadline_key(first_evictable_deadline(), {});
   std::vector<Bytes> victims;
   bool are_all = true;
   map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
@@ -321,8 +391,7 @@ void Machine::evict_by_deadline() {
 void Machine::evict_by_use(std::span<const Operation> command) {
   if (is_above_limit() && state_.next_deadline <= state_.time) return;
   state_.full = 0;
-  EvictionOrder::Candidates candidates(order_,
-                                       later(state_.time, protected_time + raft::Duration(1)));
+  EvictionOrder::Candidates candidates(order_, first_evictable_deadline());
   if (evict_from(candidates) || !has(state_.version, Feature::certain_room)) return;
   // The search is bounded, but from version 3 on a write makes room anyway, with worse victims.
   if (bytes_owed_ != 0) {
@@ -359,14 +428,14 @@ bool Machine::evict_from(EvictionOrder::Candidates& candidates) {
 // Version 3. Pays what the entry still owes with the keys that would expire next, which take no
 // search. If only the command's keys are left, the store is full unless it fits without them.
 void Machine::evict_any_but(std::span<const Operation> command) {
-  const Bytes from = deadline_key(later(state_.time, protected_time + raft::Duration(1)), {});
+  const Bytes from = deadline_key(first_evictable_deadline(), {});
   std::uint64_t wanted = std::min(bytes_owed_, state_.bytes - state_.limit);
   std::vector<Bytes> victims;
   std::vector<Bytes> named;
   bool are_all = true;
   map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
     const BytesView key = read_deadline(record).key;
-    if (std::ranges::find(command, key, &Operation::key) != command.end()) {
+    if (names(command, key)) {
       named.emplace_back(key);
     } else if (wanted != 0) {
       victims.emplace_back(key);
@@ -408,6 +477,10 @@ bool Machine::spare(const EvictionOrder::Candidate& candidate, const ItemView& i
 
 bool Machine::is_evictable(LogTime expires) const {
   return expires > later(state_.time, protected_time);
+}
+
+LogTime Machine::first_evictable_deadline() const {
+  return later(state_.time, protected_time + raft::Duration(1));
 }
 
 Machine::Found Machine::find(BytesView key) {

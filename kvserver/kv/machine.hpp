@@ -24,9 +24,16 @@ inline constexpr std::uint64_t growth_step = std::uint64_t{4} << 10;
 /// Keys with so long to live or less are never evicted, so that a short lock is a promise. A part
 /// of the format.
 inline constexpr raft::Duration protected_time = std::chrono::minutes(1);
+/// A full store lets a key get so long a time to live, although its deadline adds a record: the key
+/// is evicted before it becomes protected. A part of the format.
+inline constexpr raft::Duration releasing_ttl = 2 * protected_time;
 
 /// One search for keys to evict passes over so many others at most. A part of the format.
 inline constexpr std::size_t spared_at_once = 1024;
+
+/// What an operation adds to State::bytes, as far as a full store has to refuse that; negative if
+/// it shrinks the data. `old`: its key's item. A part of the format.
+std::int64_t growth_of(const Operation& operation, const std::optional<ItemView>& old);
 
 /// The map's writer. One thread at a time but for what says "any thread".
 class Machine {
@@ -72,6 +79,9 @@ class Machine {
 
   void publish_state();
   Replies execute(const Command& command);
+  bool is_short_of_room() const;
+  bool has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command);
+  bool can_evict(std::uint64_t bytes, const Command& command);
   Reply check(const Operation& operation, const Found& item) const;
   Reply carry_out(const Operation& operation, const Found& item);
   Reply erase_prefix(BytesView prefix);
@@ -92,6 +102,7 @@ class Machine {
   void remove(BytesView key, const ItemView& item, Event event);
   void move_deadline(BytesView key, LogTime from, LogTime to, Use use, std::uint64_t cost);
   bool is_evictable(LogTime expires) const;
+  LogTime first_evictable_deadline() const;
   LogTime later_or_never(raft::Duration ttl) const;
   raft::Duration left_until(LogTime deadline) const;
 

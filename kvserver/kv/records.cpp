@@ -1,7 +1,7 @@
 // record   := "d" key -> item | "e" deadline:u64 key -> "" | "s" -> state
 // item     := create_index:u64 change_index:u64 version:u64 expires:u64 value
 // state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18} founded_at:u64?
-//           | format:u8=3 number:u64{20} founded_at:u64?
+//           | format:u8=3..4 number:u64{20} founded_at:u64?
 //                                              (see for_each_number; founded_at unless it is 0)
 //
 // The state's format is the version of the machine. Version 2 has further records, and gives a

@@ -212,7 +212,9 @@ class Rolling:
         restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
         if self.new_version > self.old_version:
             code = spare.exit_code_of_start(*restore, seconds=PATIENCE)
-            expect(code != 0 and "newer version" in spare.last_words(), spare.last_words())
+            # It meets a newer format first, or else the newer version of the cluster.
+            said = spare.last_words()
+            expect(code != 0 and re.search("newer (version|release)", said), said)
             spare.binary = self.new
         wait_ready([spare.start(*restore)], PATIENCE)
         version = spare.status()["cluster_version"]

@@ -113,6 +113,64 @@ TEST_CASE("room that was measured is not counted on once permanent keys have tak
   CHECK(f.put("second", 20'000) == 507);
 }
 
+TEST_CASE("a full node refuses a deadline that keeps a key, and takes one that releases it",
+          "[http][cache][evict]") {
+  Limited f;
+  f.store("pinned", 1'100'000);
+  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=60").status == 507);
+  CHECK(f.backend.commands.empty());
+  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=120").status == 200);
+}
+
+TEST_CASE("below version 4 a write waits while those under way may fill the store",
+          "[http][cache][evict]") {
+  Limited f;
+  const std::uint32_t version = GENERATE(3U, 4U);
+  f.backend.state.version = {3, version};
+  f.backend.apply({});
+  const bool are_overwrites = GENERATE(false, true);
+  f.backend.holding = true;
+  std::vector<std::shared_ptr<PatientClient>> clients;
+  for (const std::string_view target : {"/v1/kv/a", "/v1/kv/b", "/v1/kv/c", "/v1/kv/d"}) {
+    clients.push_back(
+        f.begin({Method::put, are_overwrites ? "/v1/kv/a" : target, {}, Bytes(600'000, 'v')}));
+  }
+  CHECK(f.backend.commands.size() == (version == 3 ? 2 : 4));
+  f.backend.holding = false;
+  while (f.backend.held() != 0) f.backend.release_one();
+  std::string statuses;
+  for (const auto& client : clients) {
+    statuses += std::to_string(f.finish(client)->response->status) + " ";
+  }
+  CHECK(statuses == (are_overwrites ? "201 200 200 200 " : "201 201 507 507 "));
+}
+
+TEST_CASE("a session remembers the machine's refusal, and the answer says so",
+          "[http][cache][evict]") {
+  Limited f;
+  f.backend.state.version = {3, 4};
+  f.backend.remembers_sessions = true;
+  f.backend.apply({});
+  const auto write = [&](std::string_view key) {
+    Request request{Method::put, "/v1/kv/k", {}, "v"};
+    request.headers.idempotency_key = key;
+    return f.begin(std::move(request));
+  };
+  f.backend.holding = true;
+  const auto first = write("client:1");
+  f.store("pinned", 1'100'000);
+  f.backend.holding = false;
+  f.backend.release_one();
+  const Response refused = *f.finish(first)->response;
+  CHECK(code(refused) == "memory_full");
+  CHECK(header(refused, "X-KV-Applied") == "no");
+  CHECK_THAT(refused.body,
+             Catch::Contains(R"("retryable":false)") && Catch::Contains("a new Idempotency-Key"));
+  f.backend.apply({{Kind::erase, "pinned"}});
+  CHECK(f.finish(write("client:1"))->response->body == refused.body);
+  CHECK(f.finish(write("client:2"))->response->status == 201);
+}
+
 TEST_CASE("only what deletes and stores nothing may use a short disk", "[http][cache]") {
   Fixture f;
   const auto frees = [&](Method method, std::string_view target, std::string_view body = {}) {

@@ -37,4 +37,28 @@ inline std::optional<std::string> check_bound(const Store& store, const Command&
   return wrong;
 }
 
+/// From version 4 on. After `command` has been applied to a store in the state `before`: what is
+/// wrong, if anything. A store refuses only above its limit, and far above it no entry takes the
+/// data past a multiple of `growth_step`, but for the deadlines of keys that it makes evictable.
+inline std::optional<std::string> check_growth(const Store& store, const Command& command,
+                                               const State& before, const Replies& replies) {
+  const bool was_above = before.limit != 0 && before.bytes > before.limit;
+  const bool is_refused = !replies.empty() && replies.back().outcome == Outcome::full;
+  const std::uint64_t bytes = store.state().bytes;
+  const std::string growth = "from " + std::to_string(before.bytes) + " to " +
+                             std::to_string(bytes) + " bytes with a limit of " +
+                             std::to_string(before.limit);
+  if (is_refused && (!was_above || bytes > before.bytes)) return "a refusal " + growth;
+  if (!was_above) return {};
+  std::uint64_t allowed = before.bytes;
+  for (const Operation& operation : command) {
+    if (operation.ttl >= releasing_ttl) allowed += State::key_overhead + operation.key.size();
+  }
+  if (before.full != 0 && bytes > allowed) return "a full store has grown " + growth;
+  if (before.bytes >= before.limit + growth_step && bytes / growth_step > allowed / growth_step) {
+    return "the data has grown " + growth;
+  }
+  return {};
+}
+
 }  // namespace kv::test

@@ -1,4 +1,5 @@
-// The data stays within its limit whatever the sizes of the values: a rule of version 3.
+// The data stays within its limit whatever the sizes of the values, which is a rule of version 3,
+// and whatever the nodes propose, which is one of version 4.
 #include "data_bound.hpp"
 
 #include "bounded.hpp"
@@ -109,6 +110,118 @@ TEST_CASE("no mix of sizes takes the data above its bound", "[kv][evict][version
     REQUIRE(driver.emplace(Store::in_memory()).restore(snapshot));
   }
   CHECK(driver->store().state().evicted > 1000);
+}
+
+// Keys "a" to "c" never expire, "n" is a counter, and "lock" is in its last minute.
+void overfill(Bounded& cache) {
+  for (const char* key : {"a", "b", "c"}) cache.put(key, 0s);
+  cache.apply({{Kind::put, "n", "9"}});
+  cache.put("lock", 30s);
+  cache.put("large", 0s, 20 * key_cost);
+  REQUIRE(cache.state().full == 1);
+}
+
+TEST_CASE("a full store refuses all that adds data, from version 4 on", "[kv][evict][version]") {
+  const std::uint32_t version = GENERATE(3U, 4U);
+  Bounded cache(GENERATE(false, true), 10, version);
+  overfill(cache);
+  const Bytes longer(value_bytes + 1, 'v');
+  const Bytes shorter(value_bytes - 1, 'v');
+  const std::vector<Command> commands{
+      {{Kind::put, "new", ""}},
+      {{Kind::put, "new", "", Always{}, 1h}},
+      {{Kind::put, "a", longer}},
+      {{Kind::put, "a", shorter, Always{}, 60s}},
+      {{Kind::touch, "a", {}, Always{}, 60s}},
+      {{Kind::touch, "a", {}, Always{}, releasing_ttl - 1ns}},
+      {{Kind::increment, "n", "1"}},
+      {{Kind::increment, "new", "1"}},
+      {{Kind::erase, "n"}, {Kind::put, "a", shorter}, {Kind::put, "new", longer}}};
+  const std::size_t at = GENERATE(range(0U, 9U));
+  CAPTURE(version, at);
+  const test::Model before = test::contents_of(cache.driver.store());
+  const bool is_refused = cache.apply(commands.at(at)) == Replies{Reply{Outcome::full}};
+  CHECK(is_refused == (version == 4));
+  CHECK(is_refused == (test::contents_of(cache.driver.store()) == before));
+}
+
+TEST_CASE("a full store executes all that adds no data", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 10);
+  overfill(cache);
+  const Bytes same(value_bytes, 'w');
+  const std::vector<Command> commands{{{Kind::put, "a", same}},
+                                      {{Kind::put, "a", "less", Always{}, 60s}},
+                                      {{Kind::put, "lock", same, Always{}, 30s}},
+                                      {{Kind::touch, "lock", {}, Always{}, 60s}},
+                                      {{Kind::touch, "absent", {}, Always{}, 60s}},
+                                      {{Kind::increment, "n", "-1", Always{}, 60s}},
+                                      {{Kind::put, "d", same}, {Kind::erase, "b"}},
+                                      {{Kind::get, "c"}},
+                                      {{Kind::erase, "c"}},
+                                      {{Kind::erase_prefix, "d"}}};
+  for (const Command& command : commands) {
+    CAPTURE(command.front().key);
+    CHECK_FALSE(has_failed(cache.apply(command).back().outcome));
+    REQUIRE(cache.state().full == 1);
+  }
+  cache.time += 60s;
+  CHECK(cache.apply({{Kind::put, "lock", same, Unchanged{}, 30s}})[0].outcome == Outcome::created);
+  CHECK(cache.apply({{Kind::put, "n", same, Unchanged{}}})[0].outcome ==
+        Outcome::precondition_failed);
+
+  SECTION("and has room again after a delete") { cache.apply({{Kind::erase, "large"}}); }
+  SECTION("or once a key may be evicted") {
+    CHECK(cache.apply({{Kind::touch, "large", {}, Always{}, releasing_ttl}})[0].outcome ==
+          Outcome::found);
+    cache.apply({});
+  }
+  SECTION("or under the higher limit of another leader") {
+    cache.apply({{Kind::set_limit, {}, GENERATE("0", "1000000")}});
+  }
+  CHECK(cache.apply({{Kind::put, "new", same}})[0].outcome == Outcome::created);
+}
+
+// A few keys that are left to evict keep `full` at 0, and must not let a large write in.
+TEST_CASE("above a lowered limit a write must evict as much as it adds", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 1000);
+  cache.put("pinned", 0s, 100 * key_cost);
+  cache.fill(0, 20);
+  cache.apply({{Kind::set_limit, {}, std::to_string(10 * key_cost)}});
+  const State before = cache.state();
+  REQUIRE(before.full == 0);
+  const Bytes large(20 * key_cost, 'v');
+  const Bytes half(10 * key_cost, 'v');
+  const Operation grows{Kind::put, "new", large, Always{}, GENERATE(0h, 1h)};
+  CHECK(cache.apply({grows})[0].outcome == Outcome::full);
+  CHECK(cache.count(0, 20) == 20);
+  CHECK(cache.apply({{Kind::put, "new", half}})[0].outcome == Outcome::created);
+  CHECK(cache.state().bytes <= before.bytes);
+}
+
+// Version 4 begins on what version 3 has left. Returns the number of refusals.
+std::size_t check_load(std::uint64_t seed) {
+  test::MixedLoad load(seed);
+  Driver driver(Store::in_memory());
+  std::size_t refusals = 0;
+  for (Index index{1}; index.value <= 400; index = index.next()) {
+    CAPTURE(seed, index.value);
+    driver.version = index.value > 40 * (seed - 1) ? 4 : 3;
+    const State before = driver.store().state();
+    const Bytes bytes = load.next(driver.store(), true);
+    const Replies replies = decode_replies(driver.apply_bytes(bytes, index, load.time())).value();
+    if (driver.version < 4) continue;
+    const Command command = decode_command(bytes).value();
+    REQUIRE(test::check_bound(driver.store(), command, before.bytes).value_or("") == "");
+    REQUIRE(test::check_growth(driver.store(), command, before, replies).value_or("") == "");
+    refusals += replies == Replies{Reply{Outcome::full}} ? 1U : 0U;
+  }
+  return refusals;
+}
+
+TEST_CASE("no load makes a store grow above its limit", "[kv][evict][version]") {
+  std::size_t refusals = 0;
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) refusals += check_load(seed);
+  CHECK(refusals > 0);
 }
 
 // The numbers are those of release 0.2.0. Replicas of that release would diverge from any others.

@@ -372,5 +372,23 @@ TEST_CASE("the records of version 3 are these bytes", "[kv][evict][golden]") {
         "00000a00000000000000");
 }
 
+TEST_CASE("the records and the refusal of version 4 are these bytes", "[kv][evict][golden]") {
+  Bounded cache(GENERATE(false, true), 0, 4);
+  cache.apply({{Kind::set_limit, {}, "100"}});
+  cache.put("a", 0s, 1);
+  cache.apply({});
+  const Command refused{{Kind::put, "b", "v"}, {Kind::put, "c", "v"}};
+  CHECK(boost::algorithm::hex_lower(encode(cache.apply(refused))) == "0a0000000000000000");
+  CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
+        "726166746d617001"
+        "0200210000006461030000000000000003000000000000000100000000000000000000000000000076"
+        "0100a10000007304"
+        "050000000000000000ca9a3b00000000ffffffffffffffff01000000000000008200000000000000"
+        "00000000000000000000000000000000000000000000000064000000000000000100000000000000"
+        "00000000000000000000000000000000000000000000000000000000000000000000000000000000"
+        "00000000010000000000000000000000020000000000000000000000000000000000000000000000"
+        "00000200000000000000");
+}
+
 }  // namespace
 }  // namespace kv::eviction_cases

@@ -128,7 +128,7 @@ TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
     } else {
       ++refused;
     }
-    const auto outcome = static_cast<Outcome>(1 + random.below(std::size_t(Outcome::malformed)));
+    const auto outcome = static_cast<Outcome>(1 + random.below(std::size_t(Outcome::full)));
     const Bytes answer = garbled(encode(Replies{{outcome, {9}}}));
     if (const auto replies = decode_replies(answer); replies && !fingerprint_in(answer)) {
       CHECK(encode(*replies) == answer);
@@ -137,7 +137,7 @@ TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
   }
   CHECK(commands.size() == std::size_t(Kind::mark_read));
   CHECK(with_fingerprint.size() == 2);
-  CHECK(outcomes.size() == std::size_t(Outcome::malformed));
+  CHECK(outcomes.size() == std::size_t(Outcome::full));
   CHECK(refused > 1000);
 }
 
@@ -174,7 +174,7 @@ TEST_CASE("a command has a limited number of operations, each on a key of its ow
 
 TEST_CASE("replies come back from their bytes and broken ones are refused", "[kv][command]") {
   Replies all;
-  for (int outcome = 1; outcome <= static_cast<int>(Outcome::malformed); ++outcome) {
+  for (int outcome = 1; outcome <= static_cast<int>(Outcome::full); ++outcome) {
     Reply reply{static_cast<Outcome>(outcome), {0x1122334455667788}};
     if (reply.outcome == Outcome::found) reply = {reply.outcome, {7}, "value", raft::Duration(9)};
     const Bytes bytes = encode(Replies{reply});
@@ -189,7 +189,7 @@ TEST_CASE("replies come back from their bytes and broken ones are refused", "[kv
   }
   CHECK(*decode_replies(encode(all)) == all);
   CHECK_FALSE(decode_replies(Bytes(9, '\0')));
-  CHECK_FALSE(decode_replies(Bytes(9, '\x0a')));
+  CHECK_FALSE(decode_replies(Bytes(9, '\x0b')));
 }
 
 TEST_CASE("integers are digits with or without a sign", "[kv][command]") {

@@ -28,6 +28,7 @@ struct Campaign {
       const State state = checked_store_of(machine).store().state();
       expired = std::max(expired, state.expired);
       evicted = std::max(evicted, state.evicted);
+      refusals = std::max(refusals, checked_store_of(machine).refusals());
       proven = std::max(proven, state.order.queued[EvictionOrder::proven]);
       ghost_records = std::max(ghost_records, state.order.ghost_records);
       if (state.keys != 0) versions.insert(state.version);
@@ -44,6 +45,7 @@ struct Campaign {
   sim::Summary all;
   std::uint64_t expired = 0;
   std::uint64_t evicted = 0;
+  std::uint64_t refusals = 0;
   std::uint64_t proven = 0;
   std::uint64_t ghost_records = 0;
   std::set<std::uint32_t> versions;
@@ -55,6 +57,7 @@ enum class Bug {
   forgotten_tick,  // An entry without a command lets no time pass.
   own_reads,       // The reads of a node decide what it evicts, not those in the log.
   old_rules,       // All nodes keep the rules of version 2, which do not hold the bound.
+  no_refusals,     // All nodes keep the rules of version 3, which execute every write.
   false_event,     // All nodes tell watchers of a deletion that has not happened.
 };
 
@@ -74,6 +77,8 @@ Tamper tamper_of(Bug bug, std::uint64_t process) {
       bytes = with_deadlines(encode(Command{{Kind::mark_read, {}, marks}}), store);
     } else if (bug == Bug::old_rules) {
       entry.version.machine = std::min(entry.version.machine, 2U);
+    } else if (bug == Bug::no_refusals) {
+      entry.version.machine = std::min(entry.version.machine, 3U);
     } else if (bug == Bug::false_event && command.empty()) {
       store.changes().add({entry.index, {{Event::erase, register_key(0)}}});
     }
@@ -93,9 +98,10 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.all.hits[sim::Fault::upgrade] > 0);
   CHECK(campaign.expired > 3);
   CHECK(campaign.evicted > 3);
+  CHECK(campaign.refusals > 3);
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
-  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3});
+  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4});
 }
 
 TEST_CASE("the store on RocksDB survives whole clusters under faults", "[sim][kv][rocksdb]") {
@@ -109,7 +115,7 @@ TEST_CASE("the store on RocksDB survives whole clusters under faults", "[sim][kv
 
 TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][mutant]") {
   const Bug bug = GENERATE(Bug::own_clock, Bug::own_limit, Bug::forgotten_tick, Bug::own_reads,
-                           Bug::old_rules, Bug::false_event);
+                           Bug::old_rules, Bug::no_refusals, Bug::false_event);
   CAPTURE(static_cast<int>(bug));
   std::uint64_t processes = 0;
   Setup setup;

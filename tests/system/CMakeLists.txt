@@ -112,6 +112,9 @@ if(NOT LIBRAFT_SANITIZE)
   find_program(python python3 REQUIRED)
   raft_register(system.quota COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/quota.py
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
+  raft_register(system.lagging-follower
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lagging_follower.py
+      $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
 endif()
 set(quick_kinds crash healing membership power-cut retry session stop token watch)
 foreach(kind ${kinds})

@@ -30,13 +30,15 @@ class CheckedStore {
   }
 
   Store& store() const { return *store_; }
+  /// How many commands this store has refused for lack of room.
+  std::uint64_t refusals() const { return refusals_; }
   /// The first violation.
   const std::optional<std::string>& violation() const { return violation_; }
 
   Bytes apply(const raft::AppliedEntry& entry) {
     const Items before = items_of(judged());
-    const std::uint64_t bytes_before = judged().state().bytes;
-    Bytes bytes = with_deadlines(entry.command, judged());
+    const State state_before = judged().state();
+    Bytes bytes = with_registers(with_deadlines(entry.command, judged()), judged());
     raft::AppliedEntry told = entry;
     if (tamper_) tamper_(*store_, told, bytes);
     told.command = bytes;
@@ -47,8 +49,9 @@ class CheckedStore {
     check_keys(before, command, entry.time);
     check_replies(before, told, command, reply);
     if (entry.version.machine >= 3) {
-      if (auto wrong = test::check_bound(judged(), command, bytes_before)) fail(*wrong);
+      if (auto wrong = test::check_bound(judged(), command, state_before.bytes)) fail(*wrong);
     }
+    check_refusal(state_before, entry, command, reply);
     if (!twin_ && entry.index.value % 3 == 0) watch();
     return reply;
   }
@@ -129,6 +132,19 @@ class CheckedStore {
     }
   }
 
+  void check_refusal(const State& before, const raft::AppliedEntry& entry, const Command& command,
+                     BytesView bytes) {
+    const auto replies = decode_replies(bytes);
+    if (!replies) return;  // check_replies() reports it.
+    const bool is_refused = *replies == Replies{Reply{Outcome::full}};
+    refusals_ += is_refused ? 1 : 0;
+    if (entry.version.machine < 4) {
+      if (is_refused) fail("a command is refused below version 4");
+    } else if (auto wrong = test::check_growth(judged(), command, before, *replies)) {
+      fail(*wrong);
+    }
+  }
+
   // Follows the history as a watcher of all keys does, and compares what it has learnt.
   void watch() {
     for (bool is_at_end = false; !is_at_end;) {
@@ -170,6 +186,7 @@ class CheckedStore {
   const std::unique_ptr<Store> twin_;  // In memory. Null unless the store is on disk.
   const Tamper tamper_;
   std::optional<std::string> violation_;
+  std::uint64_t refusals_ = 0;
   // The watcher: the values that it knows, and where it reads on.
   std::map<Bytes, Bytes> watched_;
   Index next_{1};

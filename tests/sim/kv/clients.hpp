@@ -1,6 +1,7 @@
 // What simulated clients and nodes ask of kvserver's store. A function of the draws alone.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <string>
@@ -17,6 +18,14 @@ using raft::sim::Draw;
 inline constexpr std::uint64_t registers = 4;
 inline constexpr std::uint64_t other_keys = 12;
 
+/// Values have the size of this one, so that a full store takes them too.
+inline constexpr BytesView unset_register = "unset---";
+
+inline Bytes register_value(std::uint64_t number) {
+  Bytes value = std::to_string(number);
+  value.resize(unset_register.size(), '-');
+  return value;
+}
 inline Bytes register_key(std::uint64_t number) { return "r" + std::to_string(number); }
 inline Bytes other_key(std::uint64_t number) { return "k" + std::to_string(number % other_keys); }
 
@@ -77,7 +86,7 @@ inline Bytes some_command(const Draw& draw, std::uint64_t number, std::uint32_t 
   if (what < 7) return encode(Command{{Kind::set_limit, {}, std::to_string(draw(2000, 7000))}});
   if (what < 8) return encode(Command{{Kind::erase_prefix, "k1"}});
   if (what < 18) {
-    return encode(Command{{Kind::put, register_key(draw(0, registers)), std::to_string(number)}});
+    return encode(Command{{Kind::put, register_key(draw(0, registers)), register_value(number)}});
   }
   if (what >= 22 || version == 1) return some_batch(draw, number, version);
   Bytes marks;
@@ -99,6 +108,19 @@ inline Bytes with_deadlines(BytesView bytes, const Store& store) {
     append_mark({mark.key, store.get(mark.key).value().value_or(Item()).expires}, marks);
   }
   return encode(Command{{Kind::mark_read, {}, marks}});
+}
+
+/// The first command that succeeds also creates the registers, while there is no limit yet.
+inline Bytes with_registers(BytesView bytes, const Store& store) {
+  auto command = decode_command(bytes);
+  if (!command || store.state().keys != 0) return Bytes(bytes);
+  std::array<Bytes, registers> keys;
+  for (std::uint64_t number = 0; number < registers; ++number) {
+    const Bytes& key = keys.at(number) = register_key(number);
+    if (std::ranges::find(*command, key, &Operation::key) != command->end()) continue;
+    command->push_back({Kind::put, key, unset_register});
+  }
+  return encode(*command, fingerprint_in(bytes.substr(1)));
 }
 
 /// Lists keys in either direction, or reads two at once.

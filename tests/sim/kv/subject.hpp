@@ -28,7 +28,7 @@ inline raft::sim::Registers known_registers() {
   };
   known.value_of = [](const raft::StateMachine& machine, const Bytes& key) -> std::optional<Bytes> {
     const std::optional<Item> item = checked_store_of(machine).store().get(key).value();
-    if (!item) return {};
+    if (!item || item->value == unset_register) return {};
     return item->value;
   };
   for (std::uint64_t number = 0; number < registers; ++number) {

@@ -1,0 +1,158 @@
+// Which writes a node proposes near the limit on data. From version 4 on the machine keeps the
+// limit whatever is proposed, and a refusal here saves an entry and the client's session number.
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include <libraft/settings.hpp>
+#include "kvserver/cache/cache.hpp"
+
+namespace kv {
+namespace {
+
+// A measurement of the room covers so much more than its write, for the writes after it. It ages,
+// since keys come into their last minute.
+constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
+constexpr auto room_lifetime = std::chrono::milliseconds(100);
+// Longer than the usual interval of scrapes, and too short for one refusal to raise the alert.
+constexpr auto shortfall_shown = std::chrono::seconds(45);
+// Eviction is counted on for so many unapplied bytes at most, since their room takes time to
+// measure.
+constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
+
+// What a command would add to State::bytes; 0 if it would not grow.
+raft::Result<std::uint64_t> growth_in(const Store& store, const Command& command) {
+  std::int64_t growth = 0;
+  for (const Operation& operation : command) {
+    if (operation.kind >= Kind::get) continue;  // These add nothing.
+    const auto found = store.get(operation.key);
+    if (!found) return found.error();
+    std::optional<ItemView> old;
+    if (const std::optional<Item>& item = *found) {
+      old = ItemView{.value = item->value, .expires = item->expires};
+    }
+    growth += growth_of(operation, old);
+  }
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
+}
+
+// An upper bound of that, from the size of the encoded command.
+std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
+  return 2 * (command.size() + operations * State::key_overhead);
+}
+
+// How much may be added to the data if every key that may be evicted goes, but for those of the
+// command. It stops counting keys at `wanted`.
+raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
+                                     const Store& store, const State& state) {
+  const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
+  // Far above a limit that was lowered, a count of all that has to go would take too long.
+  const std::uint64_t needed = std::min(minus(state.bytes + wanted, state.limit), 2 * wanted);
+  const auto evictable = store.evictable_bytes(needed, command);
+  if (!evictable) return evictable.error();
+  const std::uint64_t room = minus(state.limit + *evictable, state.bytes);
+  return *evictable >= needed ? std::max(room, wanted) : room;
+}
+
+}  // namespace
+
+bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const State& state) {
+  if (state.full != 0) return false;
+  const std::uint64_t bytes = bytes_ahead_of(shape, state.applied) +
+                              (shape.is_evictable ? growth_max_of(command, shape.operations) : 0);
+  if (bytes == 0 || state.limit == 0 || state.bytes + bytes <= state.limit) return true;
+  return state.limit == room_.limit && Access::Clock::now() < room_.valid_until &&
+         fits_into(room_, bytes);
+}
+
+// Above the limit, what adds data is refused before it costs an entry. So is an evictable key that
+// does not fit beside the keys that may not be evicted: the next entry would evict it. A write
+// waits while this node's unapplied writes may have filled the store.
+Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
+  const Command decoded = decode_command(command).value();
+  State state;
+  Room room;
+  std::uint64_t wanted = 0;
+  std::uint64_t growth = 0;
+  const Look look = [&](const Store& store) -> raft::Result<void> {
+    room = {0, 0, store.pinned_growth(), Access::Clock::now() + room_lifetime};
+    state = store.state();
+    const auto added = growth_in(store, decoded);
+    if (!added) return added.error();
+    growth = *added;
+    if (state.full != 0 || state.limit == 0) return {};
+    const auto bytes = room_for(decoded, wanted, store, state);
+    if (!bytes) return bytes.error();
+    room.bytes = *bytes;
+    room.limit = state.limit;
+    return {};
+  };
+  // A node that lags must not refuse what an earlier deletion has made room for.
+  for (bool is_current = false;; is_current = true) {
+    wanted = growth_max_of(command, shape.operations) + room_margin +
+             std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);
+    if (is_current) {
+      co_await read_after_earlier_writes(access, look);
+    } else {
+      co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+    }
+    room_ = room;
+    if (growth == 0 || state.limit == 0) co_return;
+    if (state.full != 0 || (shape.is_evictable && growth > room.bytes)) {
+      if (is_current) break;
+    } else if (shape.pinned_bytes == 0 ||
+               fits_into(room, bytes_ahead_of(shape, store_.applied()))) {
+      co_return;
+    } else if (is_current) {
+      co_await wait_for_own_writes(access);
+    }
+  }
+  if (state.full == 0) {
+    shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
+  }
+  Refusal refusal(Refusal::Cause::full, why_full(state));
+  // Only the log knows whether an earlier attempt with this number was applied.
+  refusal.may_have_written = !access.session.client.empty();
+  throw std::move(refusal);
+}
+
+std::uint64_t Cache::bytes_ahead_of(const Shape& shape, Index applied) {
+  return shape.pinned_bytes != 0 ? unapplied_->bytes_after(applied) : 0;
+}
+
+bool Cache::fits_into(const Room& room, std::uint64_t bytes) const {
+  return bytes + (store_.pinned_growth() - room.pinned_growth) <= room.bytes;
+}
+
+// A barrier does not cover the writes that are under way, but it does once a later one is answered.
+Cache::Awaitable<> Cache::wait_for_own_writes(Access& access) {
+  if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {false, true});
+  raft::ProposeOptions options(access.time_left());
+  options.frees_space = true;
+  const auto applied = co_await backend_.propose(encode(Command()), std::move(options));
+  // The client's write has not been proposed, so its outcome is never unknown.
+  if (applied || applied.code() == raft::Errc::unknown_outcome) co_return;
+  throw Refusal(applied.error(), {false, access.is_late()});
+}
+
+bool Cache::lacks_room() const {
+  const State state = store_.state();
+  return Access::Clock::now() < shortfall_.shown_until && state.limit == shortfall_.limit &&
+         state.bytes >= shortfall_.bytes;
+}
+
+std::string why_full(const State& state) {
+  const std::string full =
+      std::to_string(state.bytes) +
+      " bytes of data leave no room below --max-data=" + raft::format_size(state.limit) + ", and ";
+  if (state.keys == state.expiring) {
+    return full +
+           "keys in their last minute are not evicted; wait until they expire, or raise the limit";
+  }
+  return full + std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
+         " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
+         "--default-ttl";
+}
+
+}  // namespace kv
