@@ -89,7 +89,8 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     return {};
   };
   // A node that lags must not refuse what an earlier deletion has made room for.
-  for (bool is_current = false;; is_current = true) {
+  // Each write waits once, or later ones that never end could hold it up for good.
+  for (bool is_current = false, has_waited = false;; is_current = true) {
     wanted = growth_max_of(command, shape.operations) + room_margin +
              std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);
     if (is_current) {
@@ -101,11 +102,12 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     if (growth == 0 || state.limit == 0) co_return;
     if (state.full != 0 || (shape.is_evictable && growth > room.bytes)) {
       if (is_current) break;
-    } else if (shape.pinned_bytes == 0 ||
+    } else if (shape.pinned_bytes == 0 || has_waited ||
                fits_into(room, bytes_ahead_of(shape, store_.applied()))) {
       co_return;
     } else if (is_current) {
       co_await wait_for_own_writes(access);
+      has_waited = true;
     }
   }
   if (state.full == 0) {
@@ -151,8 +153,8 @@ std::string why_full(const State& state) {
            "keys in their last minute are not evicted; wait until they expire, or raise the limit";
   }
   return full + std::to_string(state.keys - state.expiring) + " of " + std::to_string(state.keys) +
-         " keys have no ttl and are never evicted; delete some, give them a ttl, or set "
-         "--default-ttl";
+         " keys have no ttl and are never evicted; delete some, give them a ttl of two "
+         "minutes or more, or set --default-ttl";
 }
 
 }  // namespace kv

@@ -79,10 +79,9 @@ std::int64_t growth_of(const Operation& operation, const std::optional<ItemView>
   switch (operation.kind) {
     case Kind::put:
       return cost(operation.value.size(), has_ttl) - before;
-    case Kind::increment: {
-      const std::size_t digits = std::to_string(sum_of(operation, old).value_or(0)).size();
-      return cost(digits, old ? had_ttl : has_ttl) - before;
-    }
+    case Kind::increment:
+      // A counter that exists goes on counting, since it never has more than 20 bytes.
+      return old ? 0 : cost(std::to_string(sum_of(operation, old).value_or(0)).size(), has_ttl);
     case Kind::touch:
       return old ? cost(old->value.size(), has_ttl) - before : 0;
     case Kind::erase:
@@ -210,16 +209,24 @@ bool Machine::has_room(std::uint64_t bytes_before, std::int64_t growth, const Co
          can_evict(bytes - bytes_before, command);
 }
 
-// Without the command's keys. Values are read only if the keys alone are not enough.
+// Keys that are due count, and the command's keys do not. Values are read only if the keys alone
+// are not enough.
 bool Machine::can_evict(std::uint64_t bytes, const Command& command) {
-  const Bytes from = deadline_key(first_evictable_deadline(), {});
   std::uint64_t found = 0;
   std::vector<Bytes> keys;
-  map_.walk({deadline_prefix, from}, [&](BytesView record, BytesView) {
+  const auto count = [&](BytesView record, BytesView) {
     const BytesView key = read_deadline(record).key;
     if (!names(command, key)) found += cost_min_of(keys.emplace_back(key));
     return found < bytes;
-  });
+  };
+  if (state_.next_deadline <= state_.time) {
+    const Bytes first_due = deadline_key(later(state_.next_deadline, {}), {});
+    map_.walk({deadline_prefix, first_due}, [&](BytesView record, BytesView value) {
+      return state_.is_over(read_deadline(record).at) && count(record, value);
+    });
+  }
+  const Bytes first_evictable = deadline_key(first_evictable_deadline(), {});
+  if (found < bytes) map_.walk({deadline_prefix, first_evictable}, count);
   for (auto key = keys.begin(); key != keys.end() && found < bytes; ++key) {
     found += find(*key).value_or(ItemView()).value.size();
   }

@@ -134,10 +134,9 @@ TEST_CASE("a full store refuses all that adds data, from version 4 on", "[kv][ev
       {{Kind::put, "a", shorter, Always{}, 60s}},
       {{Kind::touch, "a", {}, Always{}, 60s}},
       {{Kind::touch, "a", {}, Always{}, releasing_ttl - 1ns}},
-      {{Kind::increment, "n", "1"}},
       {{Kind::increment, "new", "1"}},
       {{Kind::erase, "n"}, {Kind::put, "a", shorter}, {Kind::put, "new", longer}}};
-  const std::size_t at = GENERATE(range(0U, 9U));
+  const std::size_t at = GENERATE(range(0U, 8U));
   CAPTURE(version, at);
   const test::Model before = test::contents_of(cache.driver.store());
   const bool is_refused = cache.apply(commands.at(at)) == Replies{Reply{Outcome::full}};
@@ -154,7 +153,7 @@ TEST_CASE("a full store executes all that adds no data", "[kv][evict]") {
                                       {{Kind::put, "lock", same, Always{}, 30s}},
                                       {{Kind::touch, "lock", {}, Always{}, 60s}},
                                       {{Kind::touch, "absent", {}, Always{}, 60s}},
-                                      {{Kind::increment, "n", "-1", Always{}, 60s}},
+                                      {{Kind::increment, "n", "1", Always{}, 60s}},
                                       {{Kind::put, "d", same}, {Kind::erase, "b"}},
                                       {{Kind::get, "c"}},
                                       {{Kind::erase, "c"}},
@@ -195,6 +194,20 @@ TEST_CASE("above a lowered limit a write must evict as much as it adds", "[kv][e
   CHECK(cache.apply({grows})[0].outcome == Outcome::full);
   CHECK(cache.count(0, 20) == 20);
   CHECK(cache.apply({{Kind::put, "new", half}})[0].outcome == Outcome::created);
+  CHECK(cache.state().bytes <= before.bytes);
+}
+
+TEST_CASE("above a lowered limit keys that are due make room too", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 1000);
+  cache.fill(0, 100, 30s);
+  cache.time += 29s;
+  cache.put("pinned", 0s, 100 * key_cost);
+  cache.time += 1s;
+  cache.apply({{Kind::set_limit, {}, std::to_string(10 * key_cost)}});
+  const State before = cache.state();
+  REQUIRE(before.full == 0);
+  CHECK(cache.apply({{Kind::put, "new", Bytes(10 * key_cost, 'v')}})[0].outcome ==
+        Outcome::created);
   CHECK(cache.state().bytes <= before.bytes);
 }
 
