@@ -30,6 +30,9 @@ struct LoggedCommand {
   EntryId id{};
   LogTime time{};
   Bytes command{};
+  /// As AppliedEntry::version. The log has no replies: a reader that needs them applies the
+  /// commands to a machine of its own.
+  ClusterVersion version{};
 };
 
 /// A stretch of the log: see Group::async_read_log().

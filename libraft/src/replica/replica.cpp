@@ -137,6 +137,8 @@ std::unique_ptr<SnapshotReader> Replica::back_up() {
   return std::make_unique<Backup>(context_.machine.capture_for_backup());
 }
 
+Index Replica::index_of_read() const { return context_.machine.index_of_read(); }
+
 void Replica::cancel(Ticket ticket) { requests_.cancel(ticket); }
 
 void Replica::set_priority(std::uint32_t priority) { upkeep_.set_priority(priority); }

@@ -55,6 +55,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   Ticket await_membership(Index after, Done done);
   /// All of the state as the bytes of a snapshot file. Only within the function of a read().
   std::unique_ptr<SnapshotReader> back_up();
+  /// The last entry that the machine has applied. Only within the function of a read().
+  Index index_of_read() const;
   /// Completes the request with an error; a proposed command may still be applied.
   void cancel(Ticket ticket);
   void set_priority(std::uint32_t priority);

@@ -68,6 +68,8 @@ class MachineRunner {
   Duration oldest_session() const { return machine_->oldest_session(); }
   /// Only within the function of a read.
   Result<Capture> capture_for_backup();
+  /// The last applied entry. Only within the function of a read.
+  Index index_of_read() const { return machine_->applied().last.index; }
 
  private:
   std::optional<Job> change(Event event);

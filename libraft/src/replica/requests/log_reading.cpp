@@ -12,16 +12,19 @@ namespace {
 /// Bounds what is copied where the machine runs.
 constexpr std::uint64_t page_entries_max = 4096;
 
-Result<void> fill_page(const LogRead& read, const Storage& storage, LogPage& page) {
+/// `version` is in force at the first entry.
+Result<void> fill_page(const LogRead& read, ClusterVersion version, const Storage& storage,
+                       LogPage& page) {
   const LogRead::Known& known = *read.known;
   const Result<std::vector<EntryPtr>> entries =
       storage.read(read.from, known.applied, read.bytes_max);
   if (!entries) return entries.error();
   if (entries->empty() || entries->front()->index != read.from) return Errc::compacted;
   for (const EntryPtr& entry : *entries) {
+    if (const MembershipPtr* const members = entry->membership()) version = (*members)->version;
     const Command* const command = entry->command();
     if (command == nullptr || std::ranges::binary_search(known.skipped, entry->index)) continue;
-    page.commands.push_back({entry->id(), entry->time, command->bytes});
+    page.commands.push_back({entry->id(), entry->time, command->bytes, version});
   }
   page.next = entries->back()->index.next();
   return {};
@@ -60,6 +63,9 @@ void Requests::read_entries(Ticket ticket) {
       // The disk may have compacted more than the core has heard of.
       read.page->next =
           std::max({read.known->after, core_.log().base().last.index, read.from}).next();
+      return answer(ticket, Error{Errc::compacted, "entry " + to_string(read.from) +
+                                                       " is gone, and the log goes on at " +
+                                                       to_string(read.page->next)});
     }
     answer(ticket, result ? Result<Applied>(Applied{}) : result.error());
   };
@@ -69,9 +75,10 @@ void Requests::read_entries(Ticket ticket) {
   }
   // The caller may have its own page back before the worker is done.
   auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
+  const ClusterVersion version = core_.log().membership_at(read.from).membership->version;
   context_.ports.worker.run(
-      [this, read, filled] {
-        filled->first = fill_page(read, context_.ports.storage, filled->second);
+      [this, read, version, filled] {
+        filled->first = fill_page(read, version, context_.ports.storage, filled->second);
       },
       [this, ticket, page = read.page, filled, end] {
         if (callers_.find(ticket) == nullptr) return;
