@@ -65,6 +65,22 @@ class Queue final : public MemoryMachine {
   std::uint64_t last_ = 0;
 };
 
+/// Replies with a token, and counts those that come back.
+class Leases final : public MemoryMachine {
+ public:
+  Bytes apply(const AppliedEntry& entry) override {
+    if (!entry.command.starts_with("token ")) return "token " + to_string(entry.index);
+    ++returned_;
+    return {};
+  }
+  Bytes save() const override { return std::to_string(returned_); }
+  void load(const Bytes& saved) override { returned_ = std::stoull(saved); }
+  std::uint64_t returned() const { return returned_; }
+
+ private:
+  std::uint64_t returned_ = 0;
+};
+
 template <class Machine>
 Subject subject_of() {
   Subject subject;
@@ -95,6 +111,20 @@ TEST_CASE("the same seed gives the same trace", "[sim]") {
     const Summary other = run(seed + 100, small(), subject);
     CHECK(once.trace_hash != other.trace_hash);
   }
+}
+
+// Without the reply, no client could make the command that breaks this machine's check.
+TEST_CASE("a client's next command may follow from its last reply", "[sim]") {
+  Subject subject = subject_of<Leases>();
+  subject.check = [](const StateMachine& machine) -> std::optional<std::string> {
+    if (static_cast<const Leases&>(machine).returned() == 0) return std::nullopt;
+    return "a token came back";
+  };
+  CHECK(run(1, small(), subject).violations.empty());
+  subject.follow_up = [](const Draw&, BytesView, BytesView reply) -> std::optional<Bytes> {
+    return reply.empty() ? std::nullopt : std::optional(Bytes(reply));
+  };
+  CHECK_THAT(first_violation(subject).what, Catch::Contains("a token came back"));
 }
 
 TEST_CASE("printing does not change what happens", "[sim]") {

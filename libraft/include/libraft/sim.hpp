@@ -149,6 +149,10 @@ struct Subject {
   /// Optional, for a program with its own `operator new`: makes allocations of at least so many
   /// bytes throw, until the next call. Fault::no_memory then also strikes while a frame is encoded.
   std::function<void(std::size_t bytes)> without_memory{};
+  /// Optional: the next command of a client whose `command` got this `reply`, such as one that
+  /// gives back the token of a lease. Absent: the client's next one is made by Subject::command.
+  std::function<std::optional<Bytes>(const Draw& draw, BytesView command, BytesView reply)>
+      follow_up{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.
@@ -190,7 +194,7 @@ struct Summary {
 
   struct Violation {
     std::uint64_t seed = 0;
-    std::string invariant{};  ///< As in docs/invariants.md: "C2".
+    std::string invariant{};  ///< As in docs/internals/invariants.md: "C2".
     std::string what{};
     /// Where machines differ (D8, P3): the command, the replies, and how what they save differs, in
     /// some lines. For a store that breaks its contract (S1, S2): what it held, and the remedy.

@@ -110,11 +110,12 @@ Instant Clients::deadline(NodeId node) {
   return world_.node(node).clock.at(world_.now()) + from_now;
 }
 
+Draw Clients::draw() {
+  return [this](std::uint64_t low, std::uint64_t high) { return random_.between(low, high); };
+}
+
 Command Clients::fresh_command() {
-  const Draw draw = [this](std::uint64_t low, std::uint64_t high) {
-    return random_.between(low, high);
-  };
-  return {{}, 0, world_.subject().command(draw, ++last_command_)};
+  return {{}, 0, world_.subject().command(draw(), ++last_command_)};
 }
 
 std::uint32_t Clients::version_of(const Command& command) const {
@@ -128,7 +129,8 @@ void Clients::begin_write(std::size_t at) {
   Client& client = clients_[at];
   Write write;
   write.client = at;
-  write.command = fresh_command();
+  const std::optional<Bytes> follow_up = std::exchange(client.follow_up, std::nullopt);
+  write.command = follow_up ? Command{{}, 0, *follow_up} : fresh_command();
   write.request = ++last_request_;
   if (!client.session.empty()) {
     write.command.client = client.session;
@@ -189,6 +191,9 @@ void Clients::written(const Write& write, const Result<Applied>& result) {
       // An earlier attempt may have been executed, at another index.
       const auto executed = world_.executed_at(write.command.bytes, group_);
       history_.write_returned(*write.number, executed.value_or(result->id.index));
+    }
+    if (const auto& follow_up = world_.subject().follow_up) {
+      client.follow_up = follow_up(draw(), write.command.bytes, result->reply);
     }
     return ended(write.client);
   }

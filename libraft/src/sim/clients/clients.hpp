@@ -51,7 +51,8 @@ class Clients {
     std::uint64_t number = 0;  ///< In the history; a new one after each unknown outcome.
     Bytes session;             ///< Empty: its requests have no session.
     std::uint64_t sequence = 0;
-    Duration pause_max{0};  ///< Between two operations.
+    Duration pause_max{0};           ///< Between two operations.
+    std::optional<Bytes> follow_up;  ///< Its next command, if the last reply has led to one.
   };
   struct Write {
     std::size_t client = 0;
@@ -74,6 +75,7 @@ class Clients {
   void read(NodeId node, std::optional<std::size_t> client);
   void ended(std::size_t client);
   void end_session(Client& client);
+  Draw draw();
   Command fresh_command();
   std::uint32_t version_of(const Command& command) const;
   NodeId anyone();
