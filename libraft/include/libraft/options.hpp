@@ -5,10 +5,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <libraft/error.hpp>
@@ -132,6 +134,26 @@ struct Founding {
   bool from_store = false;
 };
 
+// The four ways to start. Each gives a GroupOptions::founding, whose other fields may then be set.
+
+/// All these nodes bootstrap one cluster together: "host:port" of each by id, the same on all.
+inline Founding bootstrap_with(const std::map<std::uint64_t, std::string>& members) {
+  Founding founding;
+  for (const auto& [id, address] : members) founding.initial_members.push_back({{id}, address});
+  return founding;
+}
+
+/// This node alone bootstraps a cluster, which others can then join.
+inline Founding bootstrap_alone() { return {.bootstrap = true}; }
+
+/// This node joins the cluster of the members at these addresses, and votes once it has caught up.
+inline Founding join_through(std::vector<std::string> addresses) {
+  return {.join = std::move(addresses)};
+}
+
+/// This node waits until a member adds it, by Server::add_member() or Group::async_add_member().
+inline Founding wait_to_be_added() { return {.wait_to_be_added = true}; }
+
 struct GroupOptions {
   GroupId group{};
   Founding founding{};
@@ -189,7 +211,9 @@ struct NodeOptions {
   /// Created with mode 0700 when missing; locked against a second process. Takes at least
   /// 100 MB: 64 MiB are a reserve for a full disk.
   std::string data_dir{};
-  std::string listen{};  ///< "host:port" for other nodes. Port 0 takes a free one.
+  /// "host:port" for other nodes. Port 0 takes a free one. Empty, with `advertise` set: the node
+  /// opens no port, and gets its connections from Node::adopt().
+  std::string listen{};
   /// The address that other nodes dial; empty: `listen` with the real port, which must not be
   /// 0.0.0.0 or [::] then.
   std::string advertise{};

@@ -53,7 +53,8 @@ class StateMachine {
   ///
   /// A known command with bad arguments gets a reply too, for any exception stops the replica. For
   /// a command of an unknown kind, throw NewerFormat and change nothing: a newer replica executes
-  /// it, so a reply would let the replicas diverge.
+  /// it, so a reply would let the replicas diverge. Such a command stops every replica that does
+  /// not know it, so check what clients send before you propose it.
   ///
   /// A reply that is too large for a frame of 8 MiB reaches no other node: a client that proposed
   /// there gets unknown_outcome.

@@ -165,6 +165,14 @@ struct Status {
   bool is_asleep = false;
   /// Of the entry at `last_index`. Of two logs, that with the higher one is the more up to date.
   Term last_term{};
+
+  /// The health of a member, from `member_versions`. Absent: this node does not know it.
+  std::optional<MemberHealth> health_of(NodeId member) const {
+    for (const MemberVersion& known : member_versions) {
+      if (known.id == member) return known.health;
+    }
+    return std::nullopt;
+  }
 };
 
 /// The identity of a node, from its data directory.
