@@ -63,10 +63,12 @@ std::string layer_of(const fs::path& file) {
 
 std::optional<std::string> why_not_public(const fs::path& file, std::string_view header) {
   const bool boost = header.starts_with("boost/");
-  if (header.starts_with("boost/asio/") && file.filename() == "node.hpp") return {};
+  static const Names of_node = {"node.hpp", "completion.hpp", "operations.hpp"};
+  if (header.starts_with("boost/asio/") && of_node.contains(file.filename().native())) return {};
   if (header.starts_with("boost/system/") && file.filename() == "error_code.hpp") return {};
   if (boost)
-    return "of the public headers only node.hpp knows Asio, and error_code.hpp Boost.System";
+    return "of the public headers only node.hpp and its parts know Asio, and error_code.hpp "
+           "Boost.System";
   if (header.starts_with("rocksdb/")) return "no public header includes RocksDB";
   if (header.find('/') != header.npos && !header.starts_with("libraft/")) {
     return "public headers include the standard library and each other";

@@ -1,22 +1,17 @@
 // The Asio-facing interface: a Node serves Groups.
 #pragma once
 
-#include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/associated_cancellation_slot.hpp>
-#include <boost/asio/associated_executor.hpp>
-#include <boost/asio/async_result.hpp>
-#include <boost/asio/bind_cancellation_slot.hpp>
-#include <boost/asio/bind_executor.hpp>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
-#include <type_traits>
-#include <utility>
 #include <vector>
 
 #include <libraft/abi.hpp>
+#include <libraft/detail/completion.hpp>
 #include <libraft/error_code.hpp>
 #include <libraft/options.hpp>
 #include <libraft/request.hpp>
@@ -32,6 +27,15 @@ namespace raft {
 namespace legacy {
 class Converter;
 }
+
+/// Adapts a completion token, so that an operation of Group or Node completes with one Result in
+/// place of (error_code, value). Its Error has the details that a code cannot carry: which node,
+/// which limit. Result::value() throws them as a Failure.
+///
+///     const raft::Result<raft::Applied> applied =
+///         co_await group.async_propose("count", raft::as_result(boost::asio::use_awaitable));
+template <class Token>
+auto as_result(Token&& token);
 
 /// One Raft group on this node. The object lives as long as the node: while the group is stopped it
 /// refuses requests with `stopped`, and a new start gives the same object. All members may be
@@ -61,7 +65,7 @@ class Converter;
 /// how many voters are missing), stopped; and once the group has failed, which
 /// NodeOptions::on_failure tells, removed, corrupt, storage_failed or machine_failed, or the reason
 /// why it could not be founded or joined. A replica that heals (see Integrity) refuses whatever
-/// needs its state with `healing`.
+/// needs its state with `healing`. as_result() gives each error with its text.
 class Group {
  public:
   Group(const Group&) = delete;
@@ -77,60 +81,27 @@ class Group {
   /// happens to the leader. One may fail, but it is never applied after a later one, unless the
   /// caller proposes it again. This holds once all members run release 0.3 or later.
   template <class Token>
-  auto async_propose(Bytes command, ProposeOptions options, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, Applied)>(
-        [this](auto handler, Bytes bytes, ProposeOptions with) {
-          start_propose(std::move(bytes), std::move(with), std::move(handler));
-        },
-        token, std::move(command), std::move(options));
-  }
+  auto async_propose(Bytes command, ProposeOptions options, Token&& token);
   template <class Token>
-  auto async_propose(Bytes command, Token&& token) {
-    return async_propose(std::move(command), ProposeOptions{}, std::forward<Token>(token));
-  }
+  auto async_propose(Bytes command, Token&& token);
 
   /// Completes with (error_code) once this node's machine has applied all entries that the level
   /// requires. For machines that may be read at any time; others use async_read.
   /// Errors: busy; timed_out: cancelled, or `deadline` from now passed (0: default_deadline).
   template <class Token>
-  auto async_read_barrier(ReadLevel level, Duration deadline, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, ReadLevel at, Duration until) {
-          start_read(at, until, {}, std::move(handler));
-        },
-        token, level, deadline);
-  }
+  auto async_read_barrier(ReadLevel level, Duration deadline, Token&& token);
 
   /// Runs `function` between two applies where the machine runs (the node's executor, or a worker
   /// thread if it may block), at a state that the level allows, and completes with (error_code, its
   /// result). The result is default-constructed beside an error. Once the operation has completed,
-  /// `function` neither runs nor will run: the operation waits for one that is running. Errors: as
-  /// async_read_barrier; invalid_argument if `function` throws; storage_full while a restore that
-  /// has begun to replace the state waits for space.
+  /// `function` neither runs nor will run: the operation waits for one that is running. A function
+  /// that takes an Index gets that of the last applied entry: async_read_log() continues after it.
+  /// Errors: as async_read_barrier; invalid_argument if `function` throws; storage_full while a
+  /// restore that has begun to replace the state waits for space.
   template <class Function, class Token>
-  auto async_read(ReadLevel level, Duration deadline, Function function, Token&& token) {
-    using Value = std::invoke_result_t<Function&>;
-    static_assert(!std::is_void_v<Value>, "return what was read");
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, Value)>(
-        [this](auto handler, ReadLevel at, Duration until, Function read) {
-          auto value = std::make_shared<Value>();
-          auto executor = boost::asio::get_associated_executor(handler, default_executor());
-          auto slot = boost::asio::get_associated_cancellation_slot(handler);
-          auto done = [value,
-                       handler = std::move(handler)](boost::system::error_code error) mutable {
-            std::move(handler)(error, error ? Value() : std::move(*value));
-          };
-          start_read(
-              at, until, [value, read = std::move(read)]() mutable { *value = read(); },
-              boost::asio::bind_cancellation_slot(
-                  slot, boost::asio::bind_executor(executor, std::move(done))));
-        },
-        token, level, deadline, std::move(function));
-  }
+  auto async_read(ReadLevel level, Duration deadline, Function function, Token&& token);
   template <class Function, class Token>
-  auto async_read(ReadLevel level, Function function, Token&& token) {
-    return async_read(level, Duration{0}, std::move(function), std::forward<Token>(token));
-  }
+  auto async_read(ReadLevel level, Function function, Token&& token);
 
   /// Completes with (error_code) when the new membership is committed and no longer joint.
   /// A change without MembershipChange::expected_index first waits for one that is under way.
@@ -138,23 +109,11 @@ class Group {
   /// id_taken, invalid_argument, too_large, busy, storage_full: nothing changed; unknown_outcome,
   /// also where it takes longer than default_deadline.
   template <class Token>
-  auto async_change_membership(MembershipChange change, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, MembershipChange what) {
-          start_change(std::move(what), nullptr, std::move(handler));
-        },
-        token, std::move(change));
-  }
-  /// The same, and `why` gets details for a person that the error code does not have: which node,
-  /// which limit. It may stay empty, must live until the completion, and must not be read before.
+  auto async_change_membership(MembershipChange change, Token&& token);
+  /// The same, and `why` gets the text of an error, in place of an as_result(). It may stay empty,
+  /// must live until the completion, and must not be read before.
   template <class Token>
-  auto async_change_membership(MembershipChange change, std::string& why, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this, &why](auto handler, MembershipChange what) {
-          start_change(std::move(what), &why, std::move(handler));
-        },
-        token, std::move(change));
-  }
+  auto async_change_membership(MembershipChange change, std::string& why, Token&& token);
 
   /// Asks the node at `member.address`, which must be up and waiting to be added, for its identity,
   /// and adds it as a learner, which becomes a voter by itself only if `member.promote` is set.
@@ -162,50 +121,27 @@ class Group {
   /// another node than `member.id`, belongs to another cluster, refuses, or its replica of this
   /// group has failed), newer_format (its libraft is too old for the cluster).
   template <class Token>
-  auto async_add_member(Member member, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, Member who) {
-          start_add(std::move(who), nullptr, std::move(handler));
-        },
-        token, std::move(member));
-  }
+  auto async_add_member(Member member, Token&& token);
   /// The same with `why`, as for async_change_membership.
   template <class Token>
-  auto async_add_member(Member member, std::string& why, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this, &why](auto handler, Member who) {
-          start_add(std::move(who), &why, std::move(handler));
-        },
-        token, std::move(member));
-  }
+  auto async_add_member(Member member, std::string& why, Token&& token);
 
   /// Completes with (error_code) when `target` leads (0: the voter that is fittest). Errors, after
   /// which the present leader continues: timed_out (after two election timeouts, or at once if
   /// `target` is silent), conflict (it has no usable state, or is much slower than the leader),
   /// invalid_argument (it is no voter).
   template <class Token>
-  auto async_transfer_leadership(NodeId target, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, NodeId to) { start_transfer(to, nullptr, std::move(handler)); }, token,
-        target);
-  }
+  auto async_transfer_leadership(NodeId target, Token&& token);
   /// The same with `why`, as for async_change_membership.
   template <class Token>
-  auto async_transfer_leadership(NodeId target, std::string& why, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this, &why](auto handler, NodeId to) { start_transfer(to, &why, std::move(handler)); },
-        token, target);
-  }
+  auto async_transfer_leadership(NodeId target, std::string& why, Token&& token);
 
   /// Completes with (error_code) when a snapshot of a volatile machine is on disk, or when a
   /// durable machine has made durable everything that was applied at the call. On this node only;
   /// needs no leader. Errors: conflict (nothing is applied yet), storage_full, timed_out
   /// (cancelled; a snapshot under way is completed all the same).
   template <class Token>
-  auto async_take_snapshot(Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler) { start_snapshot(std::move(handler)); }, token);
-  }
+  auto async_take_snapshot(Token&& token);
 
   /// Freezes the state and completes with (error_code, std::unique_ptr<SnapshotReader>) that gives
   /// it as the bytes of a file, while the group goes on: a backup, with which Founding::backup
@@ -213,10 +149,7 @@ class Group {
   /// returns the error. What is replaced meanwhile takes space until the reader is destroyed.
   /// Errors: as async_read.
   template <class Token>
-  auto async_backup(ReadLevel level, Duration deadline, Token&& token) {
-    return async_read(
-        level, deadline, [this] { return back_up(); }, std::forward<Token>(token));
-  }
+  auto async_backup(ReadLevel level, Duration deadline, Token&& token);
 
   /// Has all replicas hash their state at one index, and completes with (error_code,
   /// StateComparison) when this node knows the result. Needs Integrity::compare, else
@@ -224,10 +157,7 @@ class Group {
   /// waits for a leader without a deadline. Errors also: version_too_old, healing (also if this
   /// comparison finds the node's own state wrong), timed_out (cancelled).
   template <class Token>
-  auto async_compare(Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, StateComparison)>(
-        [this](auto handler) { start_compare(std::move(handler)); }, token);
-  }
+  auto async_compare(Token&& token);
 
   /// Settles a comparison with the verdict `split`: all replicas are compared again, and those that
   /// differ from `trusted` heal or fail. Completes with (error_code) once this node has that
@@ -236,21 +166,13 @@ class Group {
   /// `trusted`, but others may have), invalid_argument (`trusted` is no member), version_too_old
   /// (below version 3 of the library).
   template <class Token>
-  auto async_trust_state(NodeId trusted, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, NodeId node) { start_trust(node, std::move(handler)); }, token,
-        trusted);
-  }
+  auto async_trust_state(NodeId trusted, Token&& token);
 
   /// Completes with (error_code) once this node's machine has applied `index`, for example the
   /// Applied::id of a command that was proposed on another node. Needs no leader, and has no
   /// deadline. Errors: as async_await_leadership().
   template <class Token>
-  auto async_await_applied(Index index, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, Index upto) { start_await_applied(upto, std::move(handler)); }, token,
-        index);
-  }
+  auto async_await_applied(Index index, Token&& token);
 
   /// Waits until this node has applied `from`, and completes with (error_code, LogPage): the
   /// applied commands from there on, of about `bytes_max` in all, or one that is larger. libraft's
@@ -260,53 +182,32 @@ class Group {
   /// known to be gone. Retention says how much the log keeps. Entries also count as compacted if
   /// they are older than version 3, or than the last 4,096 commands that were left out.
   template <class Token>
-  auto async_read_log(Index from, std::size_t bytes_max, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, LogPage)>(
-        [this](auto handler, Index first, std::size_t bytes) {
-          start_read_log(first, bytes, std::move(handler));
-        },
-        token, from, bytes_max);
-  }
+  auto async_read_log(Index from, std::size_t bytes_max, Token&& token);
 
   /// Replaces GroupOptions::priority of this node until the group stops, and completes with
   /// (error_code). Leadership follows a little later.
   template <class Token>
-  auto async_set_priority(std::uint32_t priority, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, std::uint32_t to) { start_set_priority(to, std::move(handler)); },
-        token, priority);
-  }
+  auto async_set_priority(std::uint32_t priority, Token&& token);
 
   /// Completes with (error_code, Term) once this node leads and has applied all entries of earlier
   /// terms; at once if that is so already. Work for the leader alone begins here, and proposes with
   /// ProposeOptions::term. Has no deadline. Errors: timed_out (cancelled), stopped, and the group's
   /// failure.
   template <class Token>
-  auto async_await_leadership(Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, Term)>(
-        [this](auto handler) { start_await_leadership(std::move(handler)); }, token);
-  }
+  auto async_await_leadership(Token&& token);
 
   /// Completes with (error_code) once this node no longer leads in `term`, whatever the reason:
   /// another leader, a lost majority, damage, or, with that error, a failure or a stop. A leader
   /// that is cut off learns it within two election timeouts, so another one may begin earlier.
   template <class Token>
-  auto async_await_leadership_end(Term term, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, Term led) { start_await_leadership_end(led, std::move(handler)); },
-        token, term);
-  }
+  auto async_await_leadership_end(Term term, Token&& token);
 
   /// Completes with (error_code, LoggedMembership) once this node has applied a membership whose
   /// index is above `after`. Of several quick changes it may give only the last, and it gives none
   /// from before this replica became a member. Has no deadline.
   /// Errors: as async_await_leadership().
   template <class Token>
-  auto async_await_membership(Index after, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code, LoggedMembership)>(
-        [this](auto handler, Index known) { start_await_membership(known, std::move(handler)); },
-        token, after);
-  }
+  auto async_await_membership(Index after, Token&& token);
 
   /// A copy of the present state on the node's executor. Elsewhere it is up to 100 ms old, or 5 s
   /// while the group sleeps.
@@ -319,26 +220,25 @@ class Group {
   ~Group();
 
  private:
-  template <class... Args>
-  using Handler = boost::asio::any_completion_handler<void(boost::system::error_code, Args...)>;
+  template <class... Values>
+  using Done = detail::Completion<Values...>;
 
   boost::asio::any_io_executor default_executor() const;
-  LIBRAFT_ASIO_ABI void start_propose(Bytes command, ProposeOptions options,
-                                      Handler<Applied> handler);
-  LIBRAFT_ASIO_ABI void start_read(ReadLevel level, Duration deadline,
-                                   std::function<void()> function, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_change(MembershipChange change, std::string* why, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_add(Member member, std::string* why, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_transfer(NodeId target, std::string* why, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_snapshot(Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_compare(Handler<StateComparison> handler);
-  LIBRAFT_ASIO_ABI void start_await_leadership(Handler<Term> handler);
-  LIBRAFT_ASIO_ABI void start_await_leadership_end(Term term, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_await_membership(Index after, Handler<LoggedMembership> handler);
-  LIBRAFT_ASIO_ABI void start_trust(NodeId trusted, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_await_applied(Index index, Handler<> handler);
-  LIBRAFT_ASIO_ABI void start_read_log(Index from, std::size_t bytes_max, Handler<LogPage> handler);
-  LIBRAFT_ASIO_ABI void start_set_priority(std::uint32_t priority, Handler<> handler);
+  LIBRAFT_ASIO_ABI void start_propose(Done<Applied>, Bytes command, ProposeOptions options);
+  LIBRAFT_ASIO_ABI void start_read(Done<>, ReadLevel level, Duration deadline,
+                                   std::function<void(Index)> function);
+  LIBRAFT_ASIO_ABI void start_change(Done<>, MembershipChange change, std::string* why);
+  LIBRAFT_ASIO_ABI void start_add(Done<>, Member member, std::string* why);
+  LIBRAFT_ASIO_ABI void start_transfer(Done<>, NodeId target, std::string* why);
+  LIBRAFT_ASIO_ABI void start_snapshot(Done<>);
+  LIBRAFT_ASIO_ABI void start_compare(Done<StateComparison>);
+  LIBRAFT_ASIO_ABI void start_await_leadership(Done<Term>);
+  LIBRAFT_ASIO_ABI void start_await_leadership_end(Done<>, Term term);
+  LIBRAFT_ASIO_ABI void start_await_membership(Done<LoggedMembership>, Index after);
+  LIBRAFT_ASIO_ABI void start_trust(Done<>, NodeId trusted);
+  LIBRAFT_ASIO_ABI void start_await_applied(Done<>, Index index);
+  LIBRAFT_ASIO_ABI void start_read_log(Done<LogPage>, Index from, std::size_t bytes_max);
+  LIBRAFT_ASIO_ABI void start_set_priority(Done<>, std::uint32_t priority);
   std::unique_ptr<SnapshotReader> back_up();
 
   Impl& impl_;
@@ -361,8 +261,7 @@ class Node {
   LIBRAFT_ASIO_ABI
   static Result<std::unique_ptr<Node>> open(boost::asio::io_context& context, NodeOptions options);
   /// The same on an executor. That of an io_context is as good as the context. Any other one, such
-  /// as a strand or that of a thread_pool, is slower: the node takes turns of a millisecond on it,
-  /// also while it is idle.
+  /// as a strand or that of a thread_pool, costs some allocations for each event.
   LIBRAFT_ASIO_ABI
   static Result<std::unique_ptr<Node>> open(const Executor& executor, NodeOptions options);
   /// For a program whose own formats have changed since release aa8bf2e: see <libraft/legacy.hpp>.
@@ -399,13 +298,7 @@ class Node {
   /// and readers of async_backup() must be gone by then. The node stays a member and keeps the
   /// data. A group that does not run is no error. Error: stopped, if the node stops first.
   template <class Token>
-  auto async_stop_group(GroupId id, Duration grace, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, GroupId group, Duration within) {
-          start_stop_group(group, within, std::move(handler));
-        },
-        token, id, grace);
-  }
+  auto async_stop_group(GroupId id, Duration grace, Token&& token);
 
   /// Deletes the log and the snapshots of a group that does not run; the store of a durable machine
   /// is the caller's to delete afterwards. The group can then begin anew on this node, unless
@@ -442,11 +335,7 @@ class Node {
   /// that waits for a running call of a state machine. Error: stopped, at once, if the node is
   /// stopping or has stopped already.
   template <class Token>
-  auto async_stop(Duration grace, Token&& token) {
-    return boost::asio::async_initiate<Token, void(boost::system::error_code)>(
-        [this](auto handler, Duration within) { start_stop(within, std::move(handler)); }, token,
-        grace);
-  }
+  auto async_stop(Duration grace, Token&& token);
 
   /// Exchanges addresses with the node at "host:port". For members that were all moved while
   /// stopped: both nodes then dial each other's new address and tell it to the other members.
@@ -455,6 +344,15 @@ class Node {
   /// be of any cluster; its `joining` is not known. It is not called once this node has stopped.
   /// Errors: timed_out (no answer, within 5 s at most), id_taken (it has this node's id), conflict.
   void identify(std::string address, std::function<void(const Result<NodeIdentity>&)> on_answer);
+
+  /// For a port that the program shares with libraft: whether a connection that begins with this
+  /// byte is that of another node. It is 0xb5, or with NodeOptions::tls 0x16, as for any TLS.
+  bool recognizes(unsigned char first_byte) const;
+  /// Takes over the descriptor of a TCP connection that the program has accepted and has read
+  /// nothing from: look at its first byte with MSG_PEEK. Asio's socket gives it by release(). The
+  /// node closes it, also after an error or if it has stopped. Accept from the start on, since
+  /// peers dial back during a bootstrap or a join. Error: invalid_argument (it is no TCP socket).
+  Result<void> adopt(int descriptor);
 
   /// The strand of this node. A handler that runs on it calls a group without a hop.
   Executor executor() const;
@@ -482,11 +380,10 @@ class Node {
 
  private:
   explicit Node(std::unique_ptr<Impl>);
-  LIBRAFT_ASIO_ABI void start_stop_group(
-      GroupId id, Duration grace,
-      boost::asio::any_completion_handler<void(boost::system::error_code)> handler);
-  void start_stop(Duration grace,
-                  boost::asio::any_completion_handler<void(boost::system::error_code)> handler);
+  static Result<std::unique_ptr<Node>> open_on(const Executor& executor, NodeOptions options,
+                                               const legacy::Converter* converter);
+  LIBRAFT_ASIO_ABI void start_stop_group(detail::Completion<>, GroupId id, Duration grace);
+  LIBRAFT_ASIO_ABI void start_stop(detail::Completion<>, Duration grace);
 
   std::unique_ptr<Impl> impl_;
 };
@@ -496,3 +393,5 @@ class Node {
 Result<void> check(const TlsFiles& files);
 
 }  // namespace raft
+
+#include <libraft/detail/operations.hpp>

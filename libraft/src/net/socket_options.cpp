@@ -4,9 +4,11 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 
 namespace raft::net {
 namespace {
@@ -50,6 +52,29 @@ void prepare_stream(boost::asio::ip::tcp::socket& socket, Duration silence_max) 
   socket.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
   enable_keepalive(socket.native_handle(), silence_max);
   close_on_exec(socket.native_handle());
+}
+
+Result<boost::asio::ip::tcp::socket> stream_of(const boost::asio::any_io_executor& executor,
+                                               int descriptor) {
+  using boost::asio::ip::tcp;
+  const auto option = [descriptor](int name) {
+    int value = 0;
+    socklen_t size = sizeof value;
+    return ::getsockopt(descriptor, SOL_SOCKET, name, &value, &size) == 0 ? value : -1;
+  };
+  const int family = option(SO_DOMAIN);
+  std::string fault = "it is no TCP connection";
+  if ((family == AF_INET || family == AF_INET6) && option(SO_TYPE) == SOCK_STREAM &&
+      option(SO_ACCEPTCONN) == 0) {
+    tcp::socket socket(executor);
+    boost::system::error_code error;
+    socket.assign(family == AF_INET ? tcp::v4() : tcp::v6(), descriptor, error);
+    if (!error) return socket;
+    fault = error.message();
+  }
+  ::close(descriptor);
+  return Error{Errc::invalid_argument,
+               "cannot adopt descriptor " + std::to_string(descriptor) + ": " + fault};
 }
 
 void close_on_exec(boost::asio::ip::tcp::acceptor& acceptor) {

@@ -3,6 +3,7 @@
 
 #include <boost/asio/ip/tcp.hpp>
 
+#include <libraft/error.hpp>
 #include <libraft/types.hpp>
 
 namespace raft::net {
@@ -14,5 +15,9 @@ void prepare_stream(boost::asio::ip::tcp::socket& socket, Duration silence_max);
 
 /// Keeps a listening port from living on in a child process of the user's program.
 void close_on_exec(boost::asio::ip::tcp::acceptor& acceptor);
+
+/// The socket that owns an accepted descriptor. After an error the descriptor is closed.
+Result<boost::asio::ip::tcp::socket> stream_of(const boost::asio::any_io_executor& executor,
+                                               int descriptor);
 
 }  // namespace raft::net

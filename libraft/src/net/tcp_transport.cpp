@@ -12,15 +12,16 @@ TcpTransport::TcpTransport(boost::asio::any_io_executor strand, NodeId own,
     : Environment(std::move(strand), own, options, handler, std::move(log)),
       Links(static_cast<Environment&>(*this)),
       listener_(std::make_shared<Listener>(
-          executor(),
-          [this](boost::asio::ip::tcp::socket socket) {
-            arrived(Connection::opened(*this, std::move(socket), Connection::Side::listener));
-          },
+          executor(), [this](boost::asio::ip::tcp::socket socket) { accepted(std::move(socket)); },
           this->log())) {}
 
 TcpTransport::~TcpTransport() { close(); }
 
 Result<void> TcpTransport::listen(const std::string& address) { return listener_->open(address); }
+
+void TcpTransport::accepted(boost::asio::ip::tcp::socket socket) {
+  arrived(Connection::opened(*this, std::move(socket), Connection::Side::listener));
+}
 
 std::string TcpTransport::local_address() const { return listener_->address(); }
 

@@ -31,6 +31,8 @@ class TcpTransport final : private Environment, public wire::Links {
   /// Takes connections at "host:port", once; port 0 takes a free one. A host is numeric or named;
   /// IPv6 stands in brackets. Errors: invalid_argument, naming the address and the reason.
   Result<void> listen(const std::string& address);
+  /// Takes a connection that another node has dialled. The socket's executor is the strand.
+  void accepted(boost::asio::ip::tcp::socket socket);
   /// Where it listens: the host as given, with the real port. Empty before listen().
   std::string local_address() const;
 

@@ -6,26 +6,22 @@
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/dispatch.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/prefer.hpp>
-#include <boost/asio/strand.hpp>
 #include <boost/system/error_code.hpp>
 #include <exception>
+#include <string>
 #include <tuple>
 #include <utility>
 
+#include <libraft/detail/completion.hpp>
 #include <libraft/error.hpp>
 #include <libraft/error_code.hpp>
+#include "node/strand.hpp"
 
 namespace raft::node {
 
-/// Of an io_context, not of any executor: that would allocate memory for each operation.
-using Strand = boost::asio::strand<boost::asio::io_context::executor_type>;
-
-inline boost::system::error_code code_of(const Result<void>& result) {
-  return result ? boost::system::error_code{} : make_error_code(result.code());
-}
+inline Error shutting_down() { return {Errc::stopped, "the group is shutting down"}; }
+inline Error node_stopped() { return {Errc::stopped, "the node is shutting down"}; }
 
 template <class... Args>
 class Call {
@@ -33,12 +29,13 @@ class Call {
   using Handler = boost::asio::any_completion_handler<void(boost::system::error_code, Args...)>;
 
   /// `strand` is where operations end, and runs handlers that name no executor of their own.
-  Call(Handler handler, Strand strand)
-      : handler_(std::move(handler)),
+  Call(detail::Completion<Args...> completion, Strand strand)
+      : handler_(std::move(completion.handler)),
+        why_(completion.why),
         strand_(std::move(strand)),
         elsewhere_(boost::asio::get_associated_executor(handler_, Executor())) {
-    const Strand* const same = elsewhere_.template target<Strand>();
-    if (same != nullptr && *same == strand_) elsewhere_ = {};
+    if (why_ != nullptr) why_->clear();
+    if (strand_.is(elsewhere_)) elsewhere_ = {};
     if (elsewhere_) keep_busy();
   }
 
@@ -53,26 +50,27 @@ class Call {
   /// For use outside of the initiating call: runs the handler directly if this is its executor.
   /// What the handler throws leaves through the thread that runs the context, a little later, so
   /// that whatever the node is doing comes to its end.
-  void complete(boost::system::error_code error, Args... args) {
+  void complete(const Result<void>& result, Args... args) {
+    const boost::system::error_code error = report(result);
     try {
       if (!elsewhere_ && strand_.running_in_this_thread()) {
         return run(std::move(handler_), work_, error, std::move(args)...);
       }
       boost::asio::dispatch(executor(), bind(error, std::move(args)...));
     } catch (...) {
-      boost::asio::post(strand_,
-                        [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+      strand_.post([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
     }
   }
   /// For use within the initiating call, where the handler must not run.
-  void complete_later(boost::system::error_code error, Args... args) {
-    boost::asio::post(strand_,
-                      [executor = executor(), call = bind(error, std::move(args)...)]() mutable {
-                        boost::asio::dispatch(executor, std::move(call));
-                      });
+  void complete_later(const Result<void>& result, Args... args) {
+    const boost::system::error_code error = report(result);
+    strand_.post([executor = executor(), call = bind(error, std::move(args)...)]() mutable {
+      boost::asio::dispatch(executor, std::move(call));
+    });
   }
   /// Runs the handler neither here nor by way of the strand, which may never run again.
-  void complete_elsewhere(boost::system::error_code error, Args... args) {
+  void complete_elsewhere(const Result<void>& result, Args... args) {
+    const boost::system::error_code error = report(result);
     const auto executor =
         boost::asio::prefer(this->executor(), boost::asio::execution::blocking.never);
     executor.execute(bind(error, std::move(args)...));
@@ -81,7 +79,14 @@ class Call {
  private:
   using Executor = boost::asio::any_completion_executor;
 
-  Executor executor() const { return elsewhere_ ? elsewhere_ : Executor(strand_); }
+  Executor executor() const { return elsewhere_ ? elsewhere_ : strand_.completion_executor(); }
+
+  /// Gives the text of an error to a caller that wants it, and returns the code.
+  boost::system::error_code report(const Result<void>& result) {
+    if (result) return {};
+    if (why_ != nullptr) *why_ = result.error().detail;
+    return make_error_code(result.code());
+  }
 
   auto bind(boost::system::error_code error, Args... args) {
     return [handler = std::move(handler_), work = std::move(work_), error,
@@ -103,6 +108,7 @@ class Call {
   }
 
   Handler handler_;
+  std::string* why_;  ///< Null: the caller wants no text.
   Strand strand_;
   Executor elsewhere_;  ///< The handler's, unless that is the strand.
   Executor work_;

@@ -1,7 +1,5 @@
 // Requests to a group: from the caller to the strand, to the replica, and back to the caller's
 // handler.
-#include <boost/asio/dispatch.hpp>
-#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "node/call.hpp"
@@ -25,32 +23,30 @@ Instant deadline_after(Duration duration) {
 
 /// A `done` for the replica that runs a caller's handler.
 replica::Done done_with(node::Call<> call) {
-  return [call = std::move(call)](const Result<void>& result) mutable {
-    call.complete(node::code_of(result));
-  };
+  return [call = std::move(call)](const Result<void>& result) mutable { call.complete(result); };
 }
 
 }  // namespace
 
-/// The same for what changes members or the leader. The handler finds the change in the status, and
-/// an error's detail in `why`, if that is given.
-replica::Done Group::Impl::done_changing(node::Call<> call, std::string* why) {
-  return [this, call = std::move(call), why](const Result<void>& result) mutable {
+/// The same for what changes members or the leader. The handler finds the change in the status.
+replica::Done Group::Impl::done_changing(node::Call<> call) {
+  return [this, call = std::move(call)](const Result<void>& result) mutable {
     publish_status();
-    if (why != nullptr) *why = result ? std::string() : result.error().detail;
-    call.complete(node::code_of(result));
+    call.complete(result);
   };
 }
 
 template <class Start, class... Args>
-void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start start) {
+void Group::Impl::initiate(detail::Completion<Args...> done, Instant deadline, Start start) {
+  node::Call<Args...> call(std::move(done), node_.strand_for_call());
+  if (alive_.expired()) return call.complete_later(node::node_stopped(), Args{}...);
   // Only calls that can be cancelled need a ticket.
   Ticket ticket;
   if (auto slot = call.cancellation_slot(); slot.is_connected()) {
     ticket = std::make_shared<std::uint64_t>(0);
     slot.assign([this, alive = alive_, strand = node_.strand(), ticket](cancellation_type type) {
       if ((type & ends_the_waiting) == cancellation_type::none) return;
-      boost::asio::post(strand, [this, alive, ticket] {
+      strand.post([this, alive, ticket] {
         if (!alive.expired()) cancel(*ticket);
       });
     });
@@ -59,24 +55,24 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
   const bool is_on_strand = strand().running_in_this_thread();
   const bool is_next = is_on_strand && calls_in_transit_ == 0;
   // The usual case needs none of the functions below, into which the request would be moved.
-  if (is_next && !ticket && !alive_.expired() && replica()) {
+  if (is_next && !ticket && replica()) {
     start(std::move(call), ticket);
     return;
   }
   ++calls_in_transit_;
   auto arrive = [this, alive = alive_, call = std::move(call), ticket, deadline,
                  start = std::move(start)]() mutable {
-    if (alive.expired()) return call.complete_later(Errc::stopped, Args{}...);
-    const std::optional<Errc> refusal = reason_to_refuse();
+    if (alive.expired()) return call.complete_later(node::node_stopped(), Args{}...);
+    const std::optional<Error> refusal = reason_to_refuse();
     --calls_in_transit_;  // Only now: to find the reason may have run a callback of the user.
     if (refusal) return call.complete_later(*refusal, Args{}...);
     auto go_on = [call = std::move(call), ticket,
-                  start = std::move(start)](std::optional<Errc> error) mutable {
-      if (error) return call.complete(*error, Args{}...);
+                  start = std::move(start)](const Result<void>& opened) mutable {
+      if (!opened) return call.complete(opened, Args{}...);
       const std::uint64_t number = start(std::move(call), ticket);
       if (ticket) *ticket = number;
     };
-    if (replica()) return go_on(std::nullopt);
+    if (replica()) return go_on({});
     const std::uint64_t number = --last_ticket_;
     if (ticket) *ticket = number;
     early_.emplace(number, Early{deadline, std::move(go_on)});
@@ -86,28 +82,30 @@ void Group::Impl::initiate(node::Call<Args...> call, Instant deadline, Start sta
 
 /// One function for all kinds of calls: each would else compile its own copy of Asio's queueing.
 void Group::Impl::to_strand(util::UniqueFunction<void()> function, bool must_queue) {
-  if (must_queue) return boost::asio::post(strand(), std::move(function));
-  boost::asio::dispatch(strand(), std::move(function));
+  if (must_queue) return strand().post(std::move(function));
+  strand().dispatch(std::move(function));
 }
 
 void Group::Impl::cancel(std::uint64_t ticket) {
   if (auto asking = introductions_.extract(ticket)) {
-    return asking.mapped().call.complete(Errc::unknown_outcome);
+    const std::string& address = asking.mapped().member.address;
+    return asking.mapped().call.complete(
+        Error{Errc::unknown_outcome, "no answer from " + address + " has come"});
   }
-  if (auto early = early_.extract(ticket)) return early.mapped().go_on(Errc::timed_out);
+  if (auto early = early_.extract(ticket)) {
+    return early.mapped().go_on(Error{Errc::timed_out, "cancelled"});
+  }
   if (replica()) replica()->cancel(ticket);
 }
 
-std::uint64_t Group::Impl::ask_for_introduction(Member member, std::string* why, node::Call<> call,
-                                                Ticket ticket) {
+std::uint64_t Group::Impl::ask_for_introduction(Member member, node::Call<> call, Ticket ticket) {
   if (is_winding_down()) {
-    call.complete_later(Errc::stopped);
+    call.complete_later(node::shutting_down());
     return 0;
   }
   const std::uint64_t number = --last_ticket_;
   const std::string address = member.address;
-  introductions_.emplace(number,
-                         Asking{std::move(member), why, std::move(call), std::move(ticket)});
+  introductions_.emplace(number, Asking{std::move(member), std::move(call), std::move(ticket)});
   node_.transport().introduce(
       address, id(), AdmissionRequest{{node_.identity().boot, number}},
       [this, alive = alive_, number](const Result<Introduction>& introduction) {
@@ -122,7 +120,7 @@ void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& i
   auto found = introductions_.extract(number);
   if (!found) return;  // Cancelled.
   Asking& asking = found.mapped();
-  replica::Done done = done_changing(std::move(asking.call), asking.why);
+  replica::Done done = done_changing(std::move(asking.call));
   if (!introduction) return done(introduction.error());
   const Hello& peer = introduction->peer;
   if (peer.node != asking.member.id) {
@@ -151,14 +149,14 @@ void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& i
 Group::Group(Impl& impl) : impl_(impl) {}
 Group::~Group() = default;
 
-boost::asio::any_io_executor Group::default_executor() const { return impl_.strand(); }
+boost::asio::any_io_executor Group::default_executor() const { return impl_.strand().executor(); }
 std::unique_ptr<SnapshotReader> Group::back_up() { return impl_.replica_of_reads().back_up(); }
 Status Group::status() const { return impl_.status(); }
 GroupId Group::id() const { return impl_.id(); }
 
-void Group::start_propose(Bytes command, ProposeOptions options, Handler<Applied> handler) {
+void Group::start_propose(Done<Applied> done, Bytes command, ProposeOptions options) {
   const Instant until = deadline_after(options.deadline);
-  impl_.initiate(node::Call<Applied>(std::move(handler), impl_.strand()), until,
+  impl_.initiate(std::move(done), until,
                  [this, until, command = std::move(command), options = std::move(options)](
                      node::Call<Applied>&& call, const Impl::Ticket&) mutable {
                    Session& session = options.session;
@@ -167,148 +165,141 @@ void Group::start_propose(Bytes command, ProposeOptions options, Handler<Applied
                         nullptr, options.machine_version, options.term, options.frees_space},
                        until, [call = std::move(call)](Result<Applied>&& result) mutable {
                          if (result) return call.complete({}, *std::move(result));
-                         call.complete(make_error_code(result.code()), Applied{});
+                         call.complete(result.error(), Applied{});
                        });
                  });
 }
 
-void Group::start_read(ReadLevel level, Duration deadline, std::function<void()> function,
-                       Handler<> handler) {
+void Group::start_read(Done<> done, ReadLevel level, Duration deadline,
+                       std::function<void(Index)> function) {
   const Instant until = deadline_after(deadline);
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), until,
-                 [this, level, until, function = std::move(function)](node::Call<> call,
-                                                                      const Impl::Ticket&) mutable {
-                   replica::Replica& replica = *impl_.replica();
-                   if (!function) return replica.read(level, until, {}, done_with(std::move(call)));
-                   auto shared =
-                       std::make_shared<node::ReadCall>(std::move(function), std::move(call));
-                   return replica.read(
-                       level, until, [shared](Index) { shared->run(); },
-                       [shared](const Result<void>& result) { shared->complete(result); });
-                 });
-}
-
-void Group::start_change(MembershipChange change, std::string* why, Handler<> handler) {
-  if (why != nullptr) why->clear();
   impl_.initiate(
-      node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
-      [this, why, change = std::move(change)](node::Call<> call, const Impl::Ticket&) mutable {
-        return impl_.replica()->change_membership(std::move(change),
-                                                  impl_.done_changing(std::move(call), why));
+      std::move(done), until,
+      [this, level, until, function = std::move(function)](node::Call<> call,
+                                                           const Impl::Ticket&) mutable {
+        replica::Replica& replica = *impl_.replica();
+        if (!function) return replica.read(level, until, {}, done_with(std::move(call)));
+        auto shared = std::make_shared<node::ReadCall>(std::move(function), std::move(call));
+        return replica.read(
+            level, until, [shared, &replica](Index) { shared->run(replica.index_of_read()); },
+            [shared](const Result<void>& result) { shared->complete(result); });
       });
 }
 
-void Group::start_add(Member member, std::string* why, Handler<> handler) {
-  if (why != nullptr) why->clear();
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
-                 [this, why, member = std::move(member)](node::Call<> call,
-                                                         const Impl::Ticket& ticket) mutable {
-                   return impl_.ask_for_introduction(std::move(member), why, std::move(call),
-                                                     ticket);
-                 });
+void Group::start_change(Done<> done, MembershipChange change, std::string* why) {
+  if (why != nullptr) done.why = why;
+  impl_.initiate(
+      std::move(done), deadline_after({}),
+      [this, change = std::move(change)](node::Call<> call, const Impl::Ticket&) mutable {
+        return impl_.replica()->change_membership(std::move(change),
+                                                  impl_.done_changing(std::move(call)));
+      });
 }
 
-void Group::start_transfer(NodeId target, std::string* why, Handler<> handler) {
-  if (why != nullptr) why->clear();
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
-                 [this, why, target](node::Call<> call, const Impl::Ticket&) {
-                   if (impl_.is_winding_down()) {
-                     call.complete_later(Errc::stopped);
-                     return std::uint64_t{0};
-                   }
-                   return impl_.replica()->transfer_leadership(
-                       target, impl_.done_changing(std::move(call), why));
-                 });
+void Group::start_add(Done<> done, Member member, std::string* why) {
+  if (why != nullptr) done.why = why;
+  impl_.initiate(
+      std::move(done), deadline_after({}),
+      [this, member = std::move(member)](node::Call<> call, const Impl::Ticket& ticket) mutable {
+        return impl_.ask_for_introduction(std::move(member), std::move(call), ticket);
+      });
 }
 
-void Group::start_snapshot(Handler<> handler) {
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
+void Group::start_transfer(Done<> done, NodeId target, std::string* why) {
+  if (why != nullptr) done.why = why;
+  impl_.initiate(
+      std::move(done), deadline_after({}), [this, target](node::Call<> call, const Impl::Ticket&) {
+        if (impl_.is_winding_down()) {
+          call.complete_later(node::shutting_down());
+          return std::uint64_t{0};
+        }
+        return impl_.replica()->transfer_leadership(target, impl_.done_changing(std::move(call)));
+      });
+}
+
+void Group::start_snapshot(Done<> done) {
+  impl_.initiate(std::move(done), deadline_after({}),
                  [this](node::Call<> call, const Impl::Ticket&) {
                    return impl_.replica()->take_snapshot(done_with(std::move(call)));
                  });
 }
 
-void Group::start_compare(Handler<StateComparison> handler) {
+void Group::start_compare(Done<StateComparison> done) {
   using Call = node::Call<StateComparison>;
-  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
-                 [this](Call call, const Impl::Ticket&) {
-                   return impl_.replica()->compare(
-                       [this, call = std::move(call)](const Result<void>& result) mutable {
-                         impl_.publish_status();
-                         const auto last = result ? impl_.status().comparison : std::nullopt;
-                         call.complete(node::code_of(result), last.value_or(StateComparison{}));
-                       });
-                 });
+  impl_.initiate(std::move(done), replica::never, [this](Call call, const Impl::Ticket&) {
+    return impl_.replica()->compare(
+        [this, call = std::move(call)](const Result<void>& result) mutable {
+          impl_.publish_status();
+          const auto last = result ? impl_.status().comparison : std::nullopt;
+          call.complete(result, last.value_or(StateComparison{}));
+        });
+  });
 }
 
-void Group::start_trust(NodeId trusted, Handler<> handler) {
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
-                 [this, trusted](node::Call<> call, const Impl::Ticket&) {
-                   return impl_.replica()->trust_state(
-                       trusted, impl_.done_changing(std::move(call), nullptr));
-                 });
+void Group::start_trust(Done<> done, NodeId trusted) {
+  impl_.initiate(
+      std::move(done), replica::never, [this, trusted](node::Call<> call, const Impl::Ticket&) {
+        return impl_.replica()->trust_state(trusted, impl_.done_changing(std::move(call)));
+      });
 }
 
-void Group::start_await_applied(Index index, Handler<> handler) {
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
+void Group::start_await_applied(Done<> done, Index index) {
+  impl_.initiate(std::move(done), replica::never,
                  [this, index](node::Call<> call, const Impl::Ticket&) {
                    return impl_.replica()->await_applied(index, done_with(std::move(call)));
                  });
 }
 
-void Group::start_read_log(Index from, std::size_t bytes_max, Handler<LogPage> handler) {
+void Group::start_read_log(Done<LogPage> done, Index from, std::size_t bytes_max) {
   using Call = node::Call<LogPage>;
-  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
+  impl_.initiate(std::move(done), replica::never,
                  [this, from, bytes_max](Call call, const Impl::Ticket&) {
                    auto page = std::make_shared<LogPage>();
                    return impl_.replica()->read_log(
                        from, bytes_max, page,
                        [page, call = std::move(call)](const Result<void>& result) mutable {
-                         call.complete(node::code_of(result), std::move(*page));
+                         call.complete(result, std::move(*page));
                        });
                  });
 }
 
-void Group::start_set_priority(std::uint32_t priority, Handler<> handler) {
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), deadline_after({}),
+void Group::start_set_priority(Done<> done, std::uint32_t priority) {
+  impl_.initiate(std::move(done), deadline_after({}),
                  [this, priority](node::Call<> call, const Impl::Ticket&) {
                    impl_.replica()->set_priority(priority);
                    return impl_.replica()->await_applied(Index{}, done_with(std::move(call)));
                  });
 }
 
-void Group::start_await_leadership(Handler<Term> handler) {
-  impl_.initiate(node::Call<Term>(std::move(handler), impl_.strand()), replica::never,
+void Group::start_await_leadership(Done<Term> done) {
+  impl_.initiate(std::move(done), replica::never,
                  [this](node::Call<Term> call, const Impl::Ticket&) {
                    return impl_.replica()->await_leadership(
                        [this, call = std::move(call)](const Result<Applied>& result) mutable {
                          impl_.publish_status();
                          if (result) return call.complete({}, result->id.term);
-                         call.complete(make_error_code(result.code()), Term{});
+                         call.complete(result.error(), Term{});
                        });
                  });
 }
 
-void Group::start_await_leadership_end(Term term, Handler<> handler) {
-  impl_.initiate(node::Call<>(std::move(handler), impl_.strand()), replica::never,
-                 [this, term](node::Call<> call, const Impl::Ticket&) {
-                   return impl_.replica()->await_leadership_end(
-                       term, impl_.done_changing(std::move(call), nullptr));
-                 });
+void Group::start_await_leadership_end(Done<> done, Term term) {
+  impl_.initiate(
+      std::move(done), replica::never, [this, term](node::Call<> call, const Impl::Ticket&) {
+        return impl_.replica()->await_leadership_end(term, impl_.done_changing(std::move(call)));
+      });
 }
 
-void Group::start_await_membership(Index after, Handler<LoggedMembership> handler) {
+void Group::start_await_membership(Done<LoggedMembership> done, Index after) {
   using Call = node::Call<LoggedMembership>;
-  impl_.initiate(Call(std::move(handler), impl_.strand()), replica::never,
-                 [this, after](Call call, const Impl::Ticket&) {
-                   replica::Replica& replica = *impl_.replica();
-                   return replica.await_membership(after, [this, &replica, call = std::move(call)](
-                                                              const Result<void>& result) mutable {
-                     impl_.publish_status();
-                     call.complete(node::code_of(result),
-                                   result ? replica.applied_membership() : LoggedMembership{});
-                   });
-                 });
+  impl_.initiate(std::move(done), replica::never, [this, after](Call call, const Impl::Ticket&) {
+    replica::Replica& replica = *impl_.replica();
+    return replica.await_membership(
+        after, [this, &replica, call = std::move(call)](const Result<void>& result) mutable {
+          impl_.publish_status();
+          call.complete(result, result ? replica.applied_membership() : LoggedMembership{});
+        });
+  });
 }
 
 }  // namespace raft

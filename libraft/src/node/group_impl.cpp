@@ -35,13 +35,15 @@ std::unique_ptr<node::GroupRun> Group::Impl::end_run() {
 }
 
 /// Why a request is refused before it reaches a replica.
-std::optional<Errc> Group::Impl::reason_to_refuse() {
+std::optional<Error> Group::Impl::reason_to_refuse() {
   if (!run_) node_.take_in_groups();
-  if (!run_) return Errc::stopped;
+  if (!run_) return Error{Errc::stopped, "group " + to_string(id_) + " is stopped"};
   if (replica()) return std::nullopt;
-  if (const auto& failure = hosted().failure()) return failure->code;
-  if (is_winding_down()) return Errc::stopped;
-  if (early_.size() >= hosted().options().limits.pending_proposals_max) return Errc::busy;
+  if (const auto& failure = hosted().failure()) return failure;
+  if (is_winding_down()) return node::shutting_down();
+  if (early_.size() >= hosted().options().limits.pending_proposals_max) {
+    return Error{Errc::busy, "too many requests wait for the group to start"};
+  }
   return std::nullopt;
 }
 
@@ -49,11 +51,14 @@ void Group::Impl::opened() {
   opened_ = replica();
   // In the order of the calls, whose tickets count down.
   auto waiting = std::exchange(early_, {});
-  for (auto at = waiting.rbegin(); at != waiting.rend(); ++at) at->second.go_on(std::nullopt);
+  for (auto at = waiting.rbegin(); at != waiting.rend(); ++at) at->second.go_on({});
 }
 
 void Group::Impl::tick(Instant now) {
-  if (!early_.empty()) end_early(Errc::no_leader, now);
+  if (!early_.empty()) {
+    const std::string missing = hosted().status().waiting_for;
+    end_early({Errc::no_leader, "waiting for " + (missing.empty() ? "other nodes" : missing)}, now);
+  }
   if (now < publish_again_) return;
   const bool is_asleep = replica() != nullptr && replica()->is_asleep();
   publish_again_ = now + status_age_max;
@@ -62,7 +67,7 @@ void Group::Impl::tick(Instant now) {
   publish_status();
 }
 
-void Group::Impl::end_early(Errc error, Instant due) {
+void Group::Impl::end_early(const Error& error, Instant due) {
   std::vector<Early> ended;
   for (auto at = early_.begin(); at != early_.end();) {
     if (at->second.deadline > due) {
@@ -100,9 +105,9 @@ void Group::Impl::close() {
 
 void Group::Impl::end_calls() {
   for (auto& [number, asking] : std::exchange(introductions_, {})) {
-    asking.call.complete(Errc::stopped);
+    asking.call.complete(node::shutting_down());
   }
-  end_early(Errc::stopped);
+  end_early(node::shutting_down());
 }
 
 }  // namespace raft

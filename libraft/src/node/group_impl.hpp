@@ -29,7 +29,7 @@ class Group::Impl final {
   /// The replica is open: starts the requests that have waited for it.
   void opened();
   /// Completes requests that wait for a replica and whose deadline is not after `due`.
-  void end_early(Errc error, Instant due = replica::never);
+  void end_early(const Error& error, Instant due = replica::never);
   /// Completes all pending calls. Functions posted to this group earlier do nothing any more.
   void close();
   void tick(Instant now);
@@ -44,10 +44,9 @@ class Group::Impl final {
   /// Runs `start` on the strand with a call to complete, once there is a replica, and lets the
   /// caller cancel it. Any thread.
   template <class Start, class... Args>
-  void initiate(node::Call<Args...> call, Instant deadline, Start start);
-  std::uint64_t ask_for_introduction(Member member, std::string* why, node::Call<> call,
-                                     Ticket ticket);
-  replica::Done done_changing(node::Call<> call, std::string* why);
+  void initiate(detail::Completion<Args...> done, Instant deadline, Start start);
+  std::uint64_t ask_for_introduction(Member member, node::Call<> call, Ticket ticket);
+  replica::Done done_changing(node::Call<> call);
   /// Only during a run.
   bool is_winding_down() { return hosted().phase() >= replica::HostedGroup::Phase::winding_down; }
   replica::Replica* replica() { return run_ ? run_->hosted().replica() : nullptr; }
@@ -67,7 +66,6 @@ class Group::Impl final {
   /// A node that is to be added, and is first asked for its identity.
   struct Asking {
     Member member;
-    std::string* why;  ///< Null: the caller wants no detail of an error.
     node::Call<> call;
     Ticket ticket;
   };
@@ -76,11 +74,11 @@ class Group::Impl final {
   struct Early {
     Instant deadline;
     /// Begins the request, or ends it with an error.
-    util::UniqueFunction<void(std::optional<Errc>)> go_on;
+    util::UniqueFunction<void(const Result<void>&)> go_on;
   };
 
   void to_strand(util::UniqueFunction<void()> function, bool must_queue);
-  std::optional<Errc> reason_to_refuse();
+  std::optional<Error> reason_to_refuse();
   void end_calls();
   void cancel(std::uint64_t ticket);
   void introduced(std::uint64_t number, const Result<Introduction>& introduction);

@@ -1,6 +1,5 @@
 #include "node/group_ports.hpp"
 
-#include <boost/asio/post.hpp>
 #include <future>
 #include <utility>
 
@@ -12,7 +11,7 @@ void Confirmations::add(replica::Storage::Done done, replica::Storage::Written w
     waiting_.emplace_back(std::move(done), std::move(written));
     if (waiting_.size() > 1) return;
   }
-  boost::asio::post(strand_, [this, alive = alive_] {
+  strand_.post([this, alive = alive_] {
     if (!alive.expired()) deliver();
   });
 }
@@ -64,7 +63,7 @@ void PoolWorker::run(util::UniqueFunction<void()> job, util::UniqueFunction<void
   const auto task = tasks_.insert(tasks_.end(), {std::move(job), std::move(done)});
   pool_.run([this, task] {
     task->job();
-    boost::asio::post(strand_, [this, task, alive = alive_] {
+    strand_.post([this, task, alive = alive_] {
       if (alive.expired()) return;
       std::list<Task> ended;
       ended.splice(ended.end(), tasks_, task);

@@ -1,12 +1,9 @@
 #include <libraft/node.hpp>
 
 #include <algorithm>
-#include <boost/asio/dispatch.hpp>
-#include <boost/asio/post.hpp>
 #include <cstdio>
 #include <utility>
 
-#include "node/foreign_executor.hpp"
 #include "node/node_impl.hpp"
 #include "storage/posix.hpp"
 
@@ -41,14 +38,16 @@ Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeO
 
 Result<std::unique_ptr<Node>> Node::open(const Executor& executor, NodeOptions options) {
   if (!executor) return Error{Errc::invalid_argument, "there is no executor"};
-  const node::ContextOnExecutor on = node::context_on(executor);
-  auto opened = open(*on.context, std::move(options));
-  if (opened) on.start();
-  return opened;
+  return open_on(executor, std::move(options), nullptr);
 }
 
 Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeOptions options,
                                          const legacy::Converter* converter) {
+  return open_on(context.get_executor(), std::move(options), converter);
+}
+
+Result<std::unique_ptr<Node>> Node::open_on(const Executor& executor, NodeOptions options,
+                                            const legacy::Converter* converter) {
   if (!options.id) return Error{Errc::invalid_argument, "a node's id is 1 or more"};
   if (options.data_dir.empty()) return Error{Errc::invalid_argument, "data_dir is empty"};
   if (options.advertise.empty()) {
@@ -64,7 +63,7 @@ Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeO
   auto directory = node::DataDirectory::open(options, log.named("storage"), converter);
   if (!directory) return directory.error();
   auto impl =
-      std::make_unique<Impl>(context, std::move(options), std::move(log), *std::move(directory));
+      std::make_unique<Impl>(executor, std::move(options), std::move(log), *std::move(directory));
   if (const auto listening = impl->listen(); !listening) return listening.error();
   return std::unique_ptr<Node>(new Node(std::move(impl)));
 }
@@ -91,35 +90,34 @@ std::vector<GroupId> Node::groups() const { return impl_->running_groups(); }
 Group* Node::group(GroupId id) const { return impl_->running_group(id); }
 Result<std::vector<GroupId>> Node::stored_groups() const { return impl_->stored_groups(); }
 
-void Node::start_stop_group(
-    GroupId id, Duration grace,
-    boost::asio::any_completion_handler<void(boost::system::error_code)> handler) {
-  node::Call<> call(std::move(handler), impl_->strand());
-  boost::asio::post(impl_->strand(), [impl = impl_.get(), alive = impl_->alive(), id, grace,
-                                      call = std::move(call)]() mutable {
-    if (alive.expired()) return call.complete_later(Errc::stopped);
-    impl->stop_group(id, grace, std::move(call));
-  });
+void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grace) {
+  node::Call<> call(std::move(done), impl_->strand_for_call());
+  if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
+  impl_->strand().post(
+      [impl = impl_.get(), alive = impl_->alive(), id, grace, call = std::move(call)]() mutable {
+        if (alive.expired()) return call.complete_later(node::node_stopped());
+        impl->stop_group(id, grace, std::move(call));
+      });
 }
 
-void Node::start_stop(
-    Duration grace, boost::asio::any_completion_handler<void(boost::system::error_code)> handler) {
-  node::Call<> call(std::move(handler), impl_->strand());
+void Node::start_stop(detail::Completion<> done, Duration grace) {
+  node::Call<> call(std::move(done), impl_->strand_for_call());
+  if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
   auto stop = [impl = impl_.get(), alive = impl_->alive(), grace,
                call = std::move(call)]() mutable {
-    if (alive.expired()) return call.complete_later(Errc::stopped);
+    if (alive.expired()) return call.complete_later(node::node_stopped());
     impl->stop(grace, std::move(call));
   };
   // Calls that were made before this one get their grace period.
-  if (impl_->has_calls_in_transit()) return boost::asio::post(impl_->strand(), std::move(stop));
-  boost::asio::dispatch(impl_->strand(), std::move(stop));
+  if (impl_->has_calls_in_transit()) return impl_->strand().post(std::move(stop));
+  impl_->strand().dispatch(std::move(stop));
 }
 
 void Node::introduce_to(std::string address) {
-  boost::asio::dispatch(impl_->strand(),
-                        [impl = impl_.get(), alive = impl_->alive(), address = std::move(address)] {
-                          if (!alive.expired()) impl->introduce_to(address);
-                        });
+  impl_->strand().dispatch(
+      [impl = impl_.get(), alive = impl_->alive(), address = std::move(address)] {
+        if (!alive.expired()) impl->introduce_to(address);
+      });
 }
 
 void Node::identify(std::string address,
@@ -131,13 +129,16 @@ void Node::identify(std::string address,
     const Hello& peer = introduction->peer;
     on_answer(NodeIdentity{peer.node, peer.instance, peer.cluster, peer.boot, false, peer.address});
   };
-  boost::asio::post(impl_->strand(), [impl = impl_.get(), alive = impl_->alive(),
-                                      address = std::move(address), answer = std::move(answer)] {
+  impl_->strand().post([impl = impl_.get(), alive = impl_->alive(), address = std::move(address),
+                        answer = std::move(answer)] {
     if (!alive.expired()) impl->transport().introduce(address, GroupId{}, std::nullopt, answer);
   });
 }
 
-Node::Executor Node::executor() const { return impl_->strand(); }
+bool Node::recognizes(unsigned char first_byte) const { return impl_->recognizes(first_byte); }
+Result<void> Node::adopt(int descriptor) { return impl_->adopt(descriptor); }
+
+Node::Executor Node::executor() const { return impl_->strand().executor(); }
 bool Node::is_worker_thread() const {
   return impl_->workers().pool().get_executor().running_in_this_thread();
 }

@@ -1,7 +1,5 @@
 // The groups of a node: they start, stop and are erased while the others run.
 #include <algorithm>
-#include <boost/asio/dispatch.hpp>
-#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "node/index_skip.hpp"
@@ -14,7 +12,7 @@ namespace raft {
 /// Returns the number of the group's earlier runs.
 Result<std::uint64_t> Node::Impl::reserve(GroupId id, Use use) {
   const util::MutexLock lock(slots_mutex_);
-  if (!takes_groups_) return Error{Errc::stopped, "the node is shutting down"};
+  if (!takes_groups_) return node::node_stopped();
   Slot& slot = slots_[id];
   const std::string group = "group " + to_string(id);
   if (slot.use == Use::erasing) return Error{Errc::busy, group + " is being erased or recovered"};
@@ -46,7 +44,7 @@ Result<Group*> Node::Impl::start_group(GroupOptions options, node::MachinePtr ma
     Slot& slot = slots_.at(options.group);
     if (!opened || !takes_groups_) {
       slot.use = Use::idle;
-      return opened ? Error{Errc::stopped, "the node is shutting down"} : opened.error();
+      return opened ? node::node_stopped() : opened.error();
     }
     if (!slot.group) slot.group = std::make_unique<Group::Impl>(*this, options.group);
     slot.use = Use::running;
@@ -56,7 +54,7 @@ Result<Group*> Node::Impl::start_group(GroupOptions options, node::MachinePtr ma
     handle = &slot.group->handle();
   }
   stall_watch_.start();
-  boost::asio::dispatch(strand_, [this, alive = alive_] {
+  strand_.dispatch([this, alive = alive_] {
     if (!alive.expired()) take_in_groups();
   });
   return handle;
@@ -92,14 +90,14 @@ std::vector<Group::Impl*> Node::Impl::all_groups() {
 }
 
 void Node::Impl::stop_group(GroupId id, Duration grace, node::Call<> call) {
-  if (is_stopped_ || stopping_) return call.complete_later(Errc::stopped);
+  if (is_stopped_ || stopping_) return call.complete_later(node::node_stopped());
   take_in_groups();
   const auto found = groups_.find(id);
   if (found == groups_.end() && !endings_.contains(id)) return call.complete_later({});
   endings_[id].calls.push_back(std::move(call));
   if (found == groups_.end()) return;
   found->second->hosted().stop(replica::after(now(), grace));
-  found->second->end_early(Errc::stopped);
+  found->second->end_early(node::shutting_down());
 }
 
 void Node::Impl::close_stopping_groups() {
@@ -122,7 +120,7 @@ void Node::Impl::drained(GroupId id) {
   run.reset();
   workers_.run([this, id, machine = std::move(machine)]() mutable {
     machine.reset();
-    boost::asio::post(strand_, [this, id, alive = alive_] {
+    strand_.post([this, id, alive = alive_] {
       if (alive.expired()) return;
       release(id);
       auto ended = endings_.extract(id);

@@ -1,11 +1,10 @@
 #include "node/node_impl.hpp"
 
 #include <algorithm>
-#include <boost/asio/dispatch.hpp>
-#include <boost/asio/post.hpp>
 #include <system_error>
 #include <utility>
 
+#include "net/socket_options.hpp"
 #include "node/clock.hpp"
 #include "util/assert.hpp"
 
@@ -40,9 +39,9 @@ Result<void> check(const TlsFiles& files) {
   return credentials ? Result<void>{} : credentials.error();
 }
 
-Node::Impl::Impl(boost::asio::io_context& context, NodeOptions options, util::Log log,
+Node::Impl::Impl(const Executor& executor, NodeOptions options, util::Log log,
                  std::unique_ptr<node::DataDirectory> directory)
-    : strand_(context.get_executor()),
+    : strand_(executor),
       options_(std::move(options)),
       log_(log.named("raft")),
       directory_(std::move(directory)),
@@ -50,8 +49,8 @@ Node::Impl::Impl(boost::asio::io_context& context, NodeOptions options, util::Lo
       stall_watch_(workers_.pool(), log_),
       storage_thread_(directory_->engine(), directory_->log_folder()),
       host_(*this, *directory_, log_),
-      transport_(strand_, options_.id, net::TcpOptions{}, host_, log.named("net")),
-      timer_(strand_) {
+      transport_(strand_.executor(), options_.id, net::TcpOptions{}, host_, log.named("net")),
+      timer_(strand_.executor()) {
   publish();
 }
 
@@ -74,14 +73,29 @@ Result<void> Node::Impl::listen() {
     if (!credentials) return credentials.error();
     transport_.set_tls(*std::move(credentials));
   }
-  return transport_.listen(options_.listen);
+  return options_.listen.empty() ? Result<void>{} : transport_.listen(options_.listen);
+}
+
+bool Node::Impl::recognizes(unsigned char first_byte) const {
+  constexpr unsigned char of_tls_handshake = 0x16;
+  constexpr unsigned char of_frame = 0xb5;  // See wire/frame.cpp.
+  return first_byte == (options_.tls ? of_tls_handshake : of_frame);
+}
+
+Result<void> Node::Impl::adopt(int descriptor) {
+  auto socket = net::stream_of(strand_.executor(), descriptor);
+  if (!socket) return socket.error();
+  strand_.post([this, alive = alive_, socket = *std::move(socket)]() mutable {
+    if (!alive.expired()) transport_.accepted(std::move(socket));
+  });
+  return {};
 }
 
 Result<void> Node::Impl::reload_tls() {
   if (!options_.tls) return {};
   auto credentials = read_tls(*options_.tls);
   if (!credentials) return credentials.error();
-  boost::asio::dispatch(strand_, [this, alive = alive_, credentials = *std::move(credentials)] {
+  strand_.dispatch([this, alive = alive_, credentials = *std::move(credentials)] {
     if (!alive.expired()) transport_.set_tls(credentials);
   });
   return {};
@@ -91,7 +105,7 @@ Result<void> Node::Impl::reload_tls() {
 
 void Node::Impl::wake() {
   if (std::exchange(turn_scheduled_, true)) return;
-  boost::asio::post(strand_, [this, alive = alive_] {
+  strand_.post([this, alive = alive_] {
     if (!alive.expired()) turn();
   });
 }
@@ -130,32 +144,31 @@ void Node::Impl::opened(GroupId group) { groups_.at(group)->opened(); }
 
 void Node::Impl::failed(GroupId group, const Error& why) {
   if (options_.on_failure) {
-    boost::asio::post(strand_, [alive = alive_, call = options_.on_failure, group, why] {
+    strand_.post([alive = alive_, call = options_.on_failure, group, why] {
       if (!alive.expired()) call(group, why);
     });
   }
   groups_.at(group)->publish_status();
-  groups_.at(group)->end_early(why.code);
+  groups_.at(group)->end_early(why);
 }
 
 void Node::Impl::leader_changed(GroupId group, NodeId leader, Term term) {
   groups_.at(group)->publish_status();
   if (!options_.on_leader_change) return;
-  boost::asio::post(strand_,
-                    [alive = alive_, call = options_.on_leader_change, group, leader, term] {
-                      if (!alive.expired()) call(group, leader, term);
-                    });
+  strand_.post([alive = alive_, call = options_.on_leader_change, group, leader, term] {
+    if (!alive.expired()) call(group, leader, term);
+  });
 }
 
 // --- stopping ---
 
 void Node::Impl::stop(Duration grace, node::Call<> call) {
-  if (is_stopped_ || stopping_) return call.complete_later(Errc::stopped);
+  if (is_stopped_ || stopping_) return call.complete_later(node::node_stopped());
   refuse_groups();
   take_in_groups();
   stopping_ = std::move(call);
   host_.stop(replica::after(now(), grace));
-  for (auto& [id, group] : groups_) group->end_early(Errc::stopped);
+  for (auto& [id, group] : groups_) group->end_early(node::node_stopped());
   // A tick finishes the stop, also if no group has ever run.
   if (!std::exchange(is_ticking_, true)) schedule_tick();
 }
@@ -174,7 +187,8 @@ void Node::Impl::finish_stopping() {
     for (Group::Impl* group : all_groups()) group->close();
     host_.close();
     for (auto& [id, ending] : endings_) {
-      for (node::Call<>& call : std::exchange(ending.calls, {})) call.complete(Errc::stopped);
+      for (node::Call<>& call : std::exchange(ending.calls, {}))
+        call.complete(node::node_stopped());
     }
   }
   transport_.close();

@@ -1,7 +1,6 @@
 // The node: the parts that its groups share, and the turn of its strand.
 #pragma once
 
-#include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <map>
 #include <memory>
@@ -26,7 +25,7 @@ namespace raft {
 /// Runs on the strand, except for what says otherwise.
 class Node::Impl final : private replica::HostDriver {
  public:
-  Impl(boost::asio::io_context& context, NodeOptions options, util::Log log,
+  Impl(const Executor& executor, NodeOptions options, util::Log log,
        std::unique_ptr<node::DataDirectory> directory);
   ~Impl() override;
 
@@ -58,6 +57,12 @@ class Node::Impl final : private replica::HostDriver {
   std::vector<GroupId> running_groups() const;
   Group* running_group(GroupId id) const;
   Result<void> reload_tls();
+  bool recognizes(unsigned char first_byte) const;
+  Result<void> adopt(int descriptor);
+  /// The strand on which a new call completes.
+  node::Strand strand_for_call() const {
+    return alive_.expired() ? strand_.for_late_calls() : strand_;
+  }
   NodeIdentity identity() const;
   TransportStatus transport_status() const;
   std::string address() const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <libraft/error.hpp>
+#include <libraft/types.hpp>
 #include "node/call.hpp"
 
 namespace raft::node {
@@ -15,22 +16,22 @@ namespace raft::node {
 /// or when it returns.
 class ReadCall {
  public:
-  ReadCall(std::function<void()> function, Call<> call)
+  ReadCall(std::function<void(Index)> function, Call<> call)
       : function_(std::move(function)), call_(std::move(call)) {
     call_.keep_busy();  // The function may return after the node has stopped.
   }
 
   /// On the machine's thread.
-  void run() {
+  void run(Index applied) {
     State expected = State::waiting;
     if (!state_.compare_exchange_strong(expected, State::running)) return;
     const Running running{*this};  // It may throw.
-    function_();
+    function_(applied);
   }
 
   /// On the strand, once.
   void complete(const Result<void>& result) {
-    outcome_ = code_of(result);
+    outcome_ = result;
     if (state_.exchange(State::told) != State::running) call_.complete(outcome_);
   }
 
@@ -48,9 +49,9 @@ class ReadCall {
     ReadCall& call;
   };
 
-  std::function<void()> function_;
+  std::function<void(Index)> function_;
   Call<> call_;
-  boost::system::error_code outcome_;  ///< Set before the state is `told`.
+  Result<void> outcome_;  ///< Set before the state is `told`.
   std::atomic<State> state_{State::waiting};
 };
 

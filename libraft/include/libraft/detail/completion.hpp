@@ -1,0 +1,118 @@
+// How a handler reaches the compiled library, and how the text of an error comes back.
+#pragma once
+
+#include <boost/asio/any_completion_handler.hpp>
+#include <boost/asio/associator.hpp>
+#include <boost/asio/async_result.hpp>
+#include <memory>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include <libraft/error_code.hpp>
+
+namespace raft::detail {
+
+template <class... Values>
+struct Completion {
+  boost::asio::any_completion_handler<void(boost::system::error_code, Values...)> handler;
+  std::string* why = nullptr;  ///< Gets Error::detail before the handler runs. Null: not wanted.
+};
+
+/// Calls `handler` with one Result.
+template <class Handler>
+struct ResultHandler {
+  void operator()(boost::system::error_code error) {
+    std::move(handler)(error ? Result<void>(error_of(error)) : Result<void>());
+  }
+  template <class Value>
+  void operator()(boost::system::error_code error, Value value) {
+    std::move(handler)(error ? Result<Value>(error_of(error)) : Result<Value>(std::move(value)));
+  }
+  Error error_of(boost::system::error_code error) {
+    return {static_cast<Errc>(error.value()), std::move(*why)};
+  }
+
+  Handler handler;
+  /// On the heap, since the library keeps its address while the handler is moved.
+  std::unique_ptr<std::string> why = std::make_unique<std::string>();
+};
+
+/// Finds the `why` of a ResultHandler as Asio finds a handler's executor, so also within the
+/// handlers of other adapters.
+template <class Handler, class Fallback, class = void>
+struct FindWhy {
+  using type = std::string*;
+  static type get(const Handler&, const Fallback& = {}) noexcept { return nullptr; }
+};
+
+template <class Handler, class Fallback>
+using AssociatedWhy = FindWhy<Handler, Fallback>;
+
+template <class Handler>
+inline constexpr bool is_result_handler = false;
+template <class Handler>
+inline constexpr bool is_result_handler<ResultHandler<Handler>> = true;
+
+template <class Handler, class Fallback>
+struct FindWhy<ResultHandler<Handler>, Fallback> {
+  using type = std::string*;
+  static type get(const ResultHandler<Handler>& handler, const Fallback& = {}) noexcept {
+    return handler.why.get();
+  }
+};
+
+template <class Handler, class Fallback>
+struct FindWhy<
+    Handler, Fallback,
+    std::enable_if_t<!is_result_handler<Handler>, std::void_t<typename boost::asio::associator<
+                                                      AssociatedWhy, Handler, Fallback>::type>>>
+    : boost::asio::associator<AssociatedWhy, Handler, Fallback> {};
+
+template <class Handler>
+std::string* why_of(const Handler& handler) {
+  return FindWhy<Handler, std::string*>::get(handler, nullptr);
+}
+
+/// The token that as_result() returns. It has a constructor because of g++ 12: see node.hpp.
+template <class Token>
+struct AsResult {
+  explicit AsResult(Token inner) : token(std::move(inner)) {}
+  Token token;
+};
+
+template <class Value = void>
+struct ResultSignature {
+  using type = void(Result<Value>);
+};
+
+}  // namespace raft::detail
+
+template <template <class, class> class Associator, class Handler, class Fallback>
+struct boost::asio::associator<Associator, raft::detail::ResultHandler<Handler>, Fallback>
+    : Associator<Handler, Fallback> {
+  static auto get(const raft::detail::ResultHandler<Handler>& outer) noexcept {
+    return Associator<Handler, Fallback>::get(outer.handler);
+  }
+  static auto get(const raft::detail::ResultHandler<Handler>& outer,
+                  const Fallback& fallback) noexcept {
+    return Associator<Handler, Fallback>::get(outer.handler, fallback);
+  }
+};
+
+template <class Token, class... Value>
+struct boost::asio::async_result<raft::detail::AsResult<Token>,
+                                 void(boost::system::error_code, Value...)> {
+  using Signature = typename raft::detail::ResultSignature<Value...>::type;
+
+  template <class Initiation, class Adapted, class... Args>
+  static auto initiate(Initiation initiation, Adapted&& adapted, Args&&... args) {
+    Token token = std::forward<Adapted>(adapted).token;
+    return boost::asio::async_initiate<Token, Signature>(
+        [initiation = std::move(initiation)](auto handler, auto&&... rest) mutable {
+          std::move(initiation)(raft::detail::ResultHandler<decltype(handler)>{std::move(handler)},
+                                std::forward<decltype(rest)>(rest)...);
+        },
+        token, std::forward<Args>(args)...);
+  }
+};

@@ -1,0 +1,62 @@
+#include "node/strand.hpp"
+
+#include <boost/asio/execution/context.hpp>
+#include <boost/asio/query.hpp>
+#include <boost/asio/thread_pool.hpp>
+
+namespace raft::node {
+namespace {
+
+namespace asio = boost::asio;
+
+/// Owns the thread for the late calls of all nodes on one context.
+class LateCalls final : public asio::execution_context::service {
+ public:
+  static inline asio::execution_context::id id;
+
+  explicit LateCalls(asio::execution_context& owner) : service(owner) {}
+
+  asio::any_io_executor executor() { return thread_->get_executor(); }
+
+ private:
+  // Asio expects all pending handlers to be destroyed here, before any service is.
+  void shutdown() override { thread_.reset(); }
+
+  std::optional<asio::thread_pool> thread_{std::in_place, 1};
+};
+
+}  // namespace
+
+Strand::Strand(const asio::any_io_executor& executor) {
+  if (const auto* const of_context = executor.target<asio::io_context::executor_type>()) {
+    direct_.emplace(*of_context);
+  } else {
+    erased_ = std::make_shared<const Erased>(executor);
+  }
+}
+
+asio::any_io_executor Strand::executor() const {
+  if (direct_) return *direct_;
+  return *erased_;
+}
+
+asio::any_completion_executor Strand::completion_executor() const {
+  if (direct_) return *direct_;
+  return *erased_;
+}
+
+Strand Strand::for_late_calls() const {
+  if (direct_ || running_in_this_thread()) return *this;
+  asio::execution_context& context = asio::query(*erased_, asio::execution::context);
+  return Strand(asio::use_service<LateCalls>(context).executor());
+}
+
+void Strand::post_erased(util::UniqueFunction<void()> function) const {
+  asio::post(*erased_, std::move(function));
+}
+
+void Strand::dispatch_erased(util::UniqueFunction<void()> function) const {
+  asio::dispatch(*erased_, std::move(function));
+}
+
+}  // namespace raft::node
