@@ -1,54 +1,79 @@
-// Tails the log as a change feed: prints each command once, in the order in which all nodes apply
-// them. Run it again, and it finds the earlier ones too, for as long as the log keeps them.
-#include <boost/asio/co_spawn.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/redirect_error.hpp>
-#include <boost/asio/use_awaitable.hpp>
+// A change feed that reports each command once, with its reply, and recovers when it has fallen
+// behind the log. Each word of the input draws a ticket, and the feed catches up after each line.
 #include <iostream>
-#include <libraft/raft.hpp>
+#include <libraft/server.hpp>
+#include <sstream>
+#include <string>
 
-namespace asio = boost::asio;
+namespace {
 
-struct Events final : raft::MemoryMachine {  // The log has the events, so the state needs none.
-  std::string apply(const raft::AppliedEntry&) override { return {}; }
-  std::string save() const override { return {}; }
-  void load(const std::string&) override {}
+struct Tickets final : raft::MemoryMachine {
+  std::string apply(const raft::AppliedEntry&) override { return std::to_string(++drawn); }
+  std::string save() const override { return std::to_string(drawn); }
+  void load(const std::string& saved) override { drawn = std::stol(saved); }
+  long drawn = 0;
 };
 
-asio::awaitable<void> tail(raft::Group& group, raft::Index from, raft::Index upto) {
-  while (from <= upto) {  // Without this bound it would wait for more.
-    boost::system::error_code error;
-    const raft::LogPage page = co_await group.async_read_log(
-        from, std::size_t{1} << 20, asio::redirect_error(asio::use_awaitable, error));
-    if (error == raft::Errc::compacted) {
-      std::cout << "missed all before " << page.next.value << '\n';
-    } else if (error) {
-      throw boost::system::system_error(error);
-    }
-    for (const raft::LoggedCommand& event : page.commands) std::cout << event.command << '\n';
-    from = page.next;
-  }
-}
+/// The log has no replies, so the feed applies each command to a machine of its own.
+class Feed {
+ public:
+  Feed(raft::Server& server, const Tickets& replicated)
+      : server_(server), replicated_(replicated) {}
 
-asio::awaitable<void> publish_and_tail(raft::Node& node, raft::Group& group, std::string event) {
-  const raft::Applied applied = co_await group.async_propose(event, asio::use_awaitable);
-  co_await tail(group, raft::Index{1}, applied.id.index);
-  co_await node.async_stop(std::chrono::seconds(5), asio::use_awaitable);
-}
+  /// A feed that runs for ever has no `last`, and calls read_log() again after `timed_out`.
+  void report_up_to(raft::Index last) {
+    while (next_ <= last) {
+      try {
+        report(server_.read_log(next_));
+      } catch (const raft::Failure& failure) {
+        if (failure.code() != raft::Errc::compacted) throw;
+        start_over();
+      }
+    }
+  }
+
+ private:
+  void report(const raft::LogPage& page) {
+    for (const raft::LoggedCommand& logged : page.commands) {
+      const std::string reply = copy_.apply(
+          {logged.id.index, logged.id.term, logged.time, logged.command, logged.version});
+      std::cout << logged.command << " has ticket " << reply << '\n';
+    }
+    next_ = page.next;
+  }
+
+  // One read gives the state and its index, so no command is missed or counted twice.
+  void start_over() {
+    server_.read(raft::ReadLevel::stale, [&](raft::Index applied) {
+      copy_.load(replicated_.save());
+      next_ = applied.next();
+    });
+    std::cout << "missed some; " << copy_.drawn << " tickets are drawn\n";
+  }
+
+  raft::Server& server_;
+  const Tickets& replicated_;
+  Tickets copy_;  ///< Has applied all commands before `next_`.
+  raft::Index next_{1};
+};
+
+}  // namespace
 
 int main(int argc, char** argv) try {
-  asio::io_context context(1);
-  Events events;
-  const auto node = raft::Node::open(context, {.id = {1},
-                                               .data_dir = argc > 2 ? argv[2] : "feed-data",
-                                               .listen = "127.0.0.1:0"})
-                        .value();
-  raft::Group* group = node->start_group({.founding = {.bootstrap = true}}, events).value();
-  asio::co_spawn(context, publish_and_tail(*node, *group, argc > 1 ? argv[1] : "hello"),
-                 [](const std::exception_ptr& error) {
-                   if (error) std::rethrow_exception(error);
-                 });
-  context.run();
+  raft::ServerOptions options{.id = 1, .data_dir = argc > 1 ? argv[1] : "feed-data"};
+  options.node.listen = "127.0.0.1:0";
+  options.group.founding = raft::bootstrap_alone();
+  // A short log, so that a long line leaves the feed behind.
+  options.group.retention = {.snapshot_log_entries = 50, .trailing_entries = 10};
+  Tickets tickets;
+  raft::Server server(options, tickets);
+  Feed feed(server, tickets);
+  for (std::string line; std::getline(std::cin, line);) {
+    std::istringstream words(line);
+    raft::Index last;
+    for (std::string name; words >> name;) last = server.propose(name).id.index;
+    feed.report_up_to(last);
+  }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';
   return 1;

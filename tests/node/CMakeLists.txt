@@ -7,6 +7,10 @@ raft_test(node_test QUICK
 # The liars speak the protocol of the nodes by hand, whose archive has all that they need.
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
 
+raft_test(node_service_test
+  SOURCES embedding_test.cpp nodes.cpp service_test.cpp words.cpp ../support/certificates.cpp
+  USES libraft::raft OpenSSL::SSL)
+
 # Apart, because it changes its directory, and has the shim's functions in place of the C library's.
 if(NOT LIBRAFT_SANITIZE)
   raft_test(node_surroundings_test

@@ -1,7 +1,8 @@
-// The simplest interface: one object with blocking calls.
+// All that a service needs, in one object with blocking calls and without Asio.
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -12,9 +13,13 @@
 #include <utility>
 
 #include <libraft/abi.hpp>
+#include <libraft/detail/read_function.hpp>
 #include <libraft/error.hpp>
+#include <libraft/membership.hpp>
 #include <libraft/options.hpp>
+#include <libraft/request.hpp>
 #include <libraft/state_machine.hpp>
+#include <libraft/status.hpp>
 
 namespace raft {
 
@@ -27,9 +32,10 @@ struct LIBRAFT_STD_ABI ServerOptions {
   /// "host:port" of each process's Raft port, by id; the same list for all. Together they found a
   /// cluster, once. Later the members are read from the data directory; the list gives this
   /// process's own address, and where to look for members that are not connected. A node that
-  /// is added later joins the cluster: see `group.founding.join`.
+  /// is added later leaves it empty, and sets `node.listen` and `group.founding`: see
+  /// join_through() and wait_to_be_added().
   std::map<std::uint64_t, std::string> members{};
-  /// How long execute() and read() wait before they throw; at most half an hour.
+  /// How long a call without a deadline of its own waits before it throws; at most half an hour.
   Duration patience = std::chrono::seconds(30);
   /// All other options: the log's sink, an address to listen on other than that in `members`,
   /// limits, attributes, another way to found or join (then without `members`).
@@ -40,7 +46,17 @@ struct LIBRAFT_STD_ABI ServerOptions {
 /// One replica of a state machine, with a thread of its own. It is a thin layer
 /// on Node and Group, to which group() leads.
 ///
-/// Errors are thrown as Failure, a std::runtime_error whose what() is one sentence.
+/// **Threads.** Every call works on every node, and any thread may make it but those of libraft:
+/// not from within the machine, a read's function or a handler. Only status() and address() work
+/// there too.
+///
+/// **Deadlines.** A call blocks until its `deadline` from now at most: 0 means `patience`, and the
+/// maximum is half an hour. Until then it waits for a leader, and tries again after an error that
+/// may pass, such as `busy`.
+///
+/// **Errors** are thrown as Failure, a std::runtime_error whose what() says what has happened and
+/// why. After the code() unknown_outcome the request may still take effect. After any other, it
+/// has had none.
 class Server {
  public:
   /// Opens the data directory and starts; does not wait for other processes. `machine` must outlive
@@ -52,41 +68,92 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   /// Replicates and applies one command, on any node, and returns what the machine replied. Waits
-  /// for a leader, and for the next one when it dies: the command is executed once. Any thread but
-  /// those of libraft itself: not from within the machine or a handler.
-  /// Throws when `patience` is over, or at once if it never can succeed. Failure::code() says
-  /// whether the command may have been executed (unknown_outcome) or certainly was not.
+  /// for a leader, and for the next one when it dies: the command is executed once.
+  /// Throws when `patience` is over, or at once if it never can succeed.
   Bytes execute(const Bytes& command);
   /// The same for a command that needs this version of the state machine. While the cluster runs an
   /// older one it throws version_too_old, with the members that are still old.
   Bytes execute_at_version(std::uint32_t machine_version, const Bytes& command);
+  /// As execute(), with a deadline, a client's own session or a term, and with the command's place
+  /// in the log. Errors: as Group::async_propose().
+  Applied propose(const Bytes& command, const ProposeOptions& options = {});
 
   /// Runs `function` between two applies, once this node's machine has applied everything that was
   /// executed before the call on any node, and returns its result or rethrows its exception.
-  /// Threads as for execute(). `function` may only read.
+  /// `function` may only read. If it takes an Index, it gets that of the last applied entry.
   template <class Function>
-  std::invoke_result_t<Function&> read(Function&& function) {
-    using Value = std::invoke_result_t<Function&>;
-    static_assert(!std::is_reference_v<Value>, "return a copy: the machine goes on");
-    if constexpr (std::is_void_v<Value>) {
-      run_read([&] { function(); });
-    } else {
-      std::optional<Value> value;
-      run_read([&] { value.emplace(function()); });
-      return *std::move(value);
-    }
+  detail::ReadResult<Function> read(Function&& function) {
+    return read(ReadLevel::linearizable, function);
   }
+  /// The same at any level. A function that has begun to run is awaited, also after the deadline.
+  template <class Function>
+  detail::ReadResult<Function> read(ReadLevel level, Function&& function, Duration deadline = {});
 
-  /// For everything else: members, leadership, status. Include <libraft/node.hpp>.
+  /// Waits until this node has applied `from`, and returns the commands from there on, of about
+  /// `bytes_max` in all. The page may be empty; continue at its `next`. Errors: timed_out (nothing
+  /// new was applied), compacted (read the state, and continue after the index of that read).
+  LogPage read_log(Index from, std::size_t bytes_max = std::size_t{1} << 20,
+                   Duration deadline = {});
+  /// Waits until this node has applied `index`, so that a stale read sees it. Error: timed_out.
+  void await_applied(Index index, Duration deadline = {});
+  /// Waits until this node leads and has applied all earlier entries, and returns the term for
+  /// ProposeOptions::term. Error: timed_out.
+  Term await_leadership(Duration deadline = {});
+
+  /// The present state of this node: its role, the leader, the members. Needs no leader, and never
+  /// throws a Failure. Within the machine it may be 100 ms old.
+  Status status() const;
+  /// The address that other nodes dial, with the real port.
+  std::string address() const;
+
+  /// Adds the node that was started at `address` with wait_to_be_added(), and waits until it has
+  /// caught up and votes. May be repeated. Errors: timed_out (no node answers there),
+  /// unknown_outcome (it may be a learner, and then becomes a voter once it has caught up), and
+  /// those of Group::async_add_member().
+  void add_member(std::uint64_t id, const std::string& address, Duration deadline = {});
+  /// The same for a member that gets all commands and serves requests, but does not vote. Does not
+  /// wait for it to catch up.
+  void add_learner(std::uint64_t id, const std::string& address, Duration deadline = {});
+  /// Removes a member, whether it runs or not; also the leader, or this node. All calls of a
+  /// removed node fail with `removed`. An id that is no member is no error. Errors: as below.
+  void remove_member(std::uint64_t id, Duration deadline = {});
+  /// Promotes, demotes, updates and removes any number of members in one step.
+  /// Errors: as Group::async_change_membership().
+  void change_membership(const MembershipChange& change, Duration deadline = {});
+  /// Waits until the voter `id` leads (0: the one that is fittest).
+  /// Errors: as Group::async_transfer_leadership().
+  void transfer_leadership(std::uint64_t id = 0, Duration deadline = {});
+
+  /// Writes the state, as a linearizable read sees it, to a file for Founding::backup, while
+  /// commands go on. The file is replaced atomically and synced. Returns the index of the state.
+  /// The deadline is for the read; writing takes as long as the state needs. Errors: as read();
+  /// invalid_argument (`path` is no file), storage_full, storage_failed.
+  Index backup(const std::string& path, Duration deadline = {});
+
+  /// For asynchronous calls, snapshots on demand and comparisons. Include <libraft/node.hpp>.
   Group& group();
   /// For TLS, the state of connections, and further groups, which the server stops at its end.
   Node& node();
 
  private:
-  void run_read(const std::function<void()>& function);
+  void run_read(ReadLevel level, Duration deadline, const std::function<void(Index)>& function);
 
   class Impl;
   std::unique_ptr<Impl> impl_;
 };
+
+template <class Function>
+detail::ReadResult<Function> Server::read(ReadLevel level, Function&& function, Duration deadline) {
+  using Value = detail::ReadResult<Function>;
+  static_assert(!std::is_reference_v<Value>, "return a copy: the machine goes on");
+  if constexpr (std::is_void_v<Value>) {
+    run_read(level, deadline, [&](Index applied) { detail::call_read(function, applied); });
+  } else {
+    std::optional<Value> value;
+    run_read(level, deadline,
+             [&](Index applied) { value.emplace(detail::call_read(function, applied)); });
+    return *std::move(value);
+  }
+}
 
 }  // namespace raft
