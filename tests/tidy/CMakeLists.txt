@@ -14,6 +14,7 @@ raft_register(tidy_test QUICK COMMAND tidy_test "~[format]")
 raft_register(tidy_steps QUICK COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/steps_test.sh)
 find_program(python python3 REQUIRED)
 raft_register(tidy_growth QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/growth.py)
+raft_register(tidy_reference QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/reference.py)
 raft_register(tidy_sizes_test QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/sizes_test.py)
 raft_register(tidy_format COMMAND tidy_test "[format]")
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
