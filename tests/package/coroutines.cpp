@@ -1,10 +1,11 @@
-// The coroutines of docs/library.md, which the build copies from there, and variations of them.
-// Compiled with AddressSanitizer, for g++ 12 destroys twice what some natural forms create. What is
-// missing here on purpose is what that page warns of.
+// The coroutines of docs/library/asio.md, which the build copies from there, and variations of
+// them. Compiled with AddressSanitizer, for g++ 12 destroys twice what some natural forms create.
+// What is missing here on purpose is what that page warns of.
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/use_future.hpp>
 #include <iostream>
@@ -23,9 +24,16 @@ struct Jobs final : raft::MemoryMachine {
   std::vector<std::string> jobs;
 };
 
-namespace {
 #include "readme_coroutines.inc"
-}  // namespace
+
+asio::awaitable<void> sweep_while_leading(raft::Group& group) {
+  while (true) {
+    raft::ProposeOptions bound;
+    bound.term = co_await group.async_await_leadership(asio::use_awaitable);
+    group.async_propose("sweep", bound, asio::detached);
+    co_await group.async_await_leadership_end(bound.term, asio::use_awaitable);
+  }
+}
 
 void expect(bool is_so, const char* what) {
   if (is_so) return;
@@ -49,6 +57,10 @@ asio::awaitable<void> vary(raft::Group& group, const Jobs& jobs) {
   co_await group.async_propose(job, {{long_name, 1}, 5s}, asio::use_awaitable);
   co_await group.async_propose(job, raft::ProposeOptions({long_name, 1}), asio::use_awaitable);
   co_await group.async_propose(job, {{long_name, 2}}, asio::use_awaitable);
+
+  const auto result =
+      co_await group.async_propose(job, session, raft::as_result(asio::use_awaitable));
+  expect(result && result->reply == job, "a result has the reply");
 
   const auto all = co_await group.async_read(
       raft::ReadLevel::linearizable, 5s, [&] { return jobs.jobs; }, asio::use_awaitable);
@@ -90,6 +102,15 @@ int main(int argc, char** argv) try {
   expect(run(add(server.group(), jobs, once, "again")) == 2, "the same request adds nothing");
   expect(run(has(server.group(), jobs, long_name)), "it is there");
   expect(!run(has(server.group(), jobs, "another")), "another one is not");
+  expect(run(resign(server.group(), {7})).find("voter") != std::string::npos,
+         "an error has its text");
+  asio::ip::tcp::acceptor acceptor(context, {asio::ip::address_v4::loopback(), 0});
+  asio::ip::tcp::socket peer(context);
+  peer.connect(acceptor.local_endpoint());
+  peer.send(asio::buffer("\xb5", 1));
+  asio::ip::tcp::socket accepted = acceptor.accept();
+  run(pass_on_if_raft(server.node(), accepted));
+  expect(!accepted.is_open(), "the node has taken the connection");
   run(vary(server.group(), jobs));
   asio::co_spawn(context, sweep_while_leading(server.group()), asio::detached);
   context.restart();

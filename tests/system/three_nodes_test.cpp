@@ -1,5 +1,5 @@
-// The first program that users of the library see, with three processes whose leader is killed in
-// the middle of the work. Catches a job that is lost, done twice or in another order on some node.
+// A to-do list on raft::Server, with three processes whose leader is killed in the middle of the
+// work. Catches a job that is lost, done twice or in another order on some node.
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -15,5 +15,5 @@ add_executable(drive_the_core ${EXAMPLES}/drive_the_core.cpp)
 target_link_libraries(drive_the_core PRIVATE libraft::core)
 
 # So does the simulator.
-add_executable(simulate_my_machine ${EXAMPLES}/simulate_my_machine.cpp)
-target_link_libraries(simulate_my_machine PRIVATE libraft::sim)
+add_executable(simulate ${EXAMPLES}/tutorial/simulate.cpp)
+target_link_libraries(simulate PRIVATE libraft::sim)

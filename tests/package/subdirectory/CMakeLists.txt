@@ -8,8 +8,10 @@ FetchContent_MakeAvailable(libraft)
 
 add_executable(counter ${libraft_SOURCE_DIR}/libraft/examples/counter.cpp)
 target_link_libraries(counter PRIVATE libraft::raft)
-add_executable(simulate_my_machine ${libraft_SOURCE_DIR}/libraft/examples/simulate_my_machine.cpp)
-target_link_libraries(simulate_my_machine PRIVATE libraft::sim)
+add_executable(tutorial ${libraft_SOURCE_DIR}/libraft/examples/tutorial/main.cpp)
+target_link_libraries(tutorial PRIVATE libraft::raft)
+add_executable(simulate ${libraft_SOURCE_DIR}/libraft/examples/tutorial/simulate.cpp)
+target_link_libraries(simulate PRIVATE libraft::sim)
 
 # Whoever contains libraft decides on the build by themselves.
 foreach(setting CMAKE_BUILD_TYPE CMAKE_CXX_STANDARD CMAKE_POSITION_INDEPENDENT_CODE BUILD_TESTING)

@@ -1,0 +1,107 @@
+#!/usr/bin/env -S python3 -B
+"""tutorial.py SOURCE COMPILER: follows docs/library/tutorial.md as a reader would.
+
+PKG_CONFIG_PATH leads to the installed library. A `cpp` block is the file that its first line
+names, and a `diff` block changes that file. In a `console` block, `$` runs a command, `2$` starts
+a program in terminal 2, and `2>` types a line there; the other lines are what must be printed.
+"""
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+from rig.checks import Wrong, expect
+from rig.ports import take_ports
+from rig.process import Console, scratch
+
+PATIENCE = 300
+
+
+def blocks_of(document: Path) -> list[tuple[str, str]]:
+    """Returns the language and the text of each block."""
+    return re.findall(r"^```(\w*)\n(.*?)^```$", document.read_text(), re.M | re.S)
+
+
+def without_chance(text: str) -> str:
+    """Masks what an election or a release of the simulator may change."""
+    if " violates " in text:
+        # The report tells the past of whichever of the two nodes applies the command later.
+        return re.sub(r"\b\d+\b|was restored from .*|has executed everything itself", "N", text)
+    return re.sub(r"leader [1-9]", "leader N", text)
+
+
+class Reader:
+    def __init__(self, folder: Path, compiler: str) -> None:
+        self.folder, self.compiler = folder, compiler
+        self.port = take_ports(5)[0]
+        self.files: dict[str, str] = {}
+        self.terminals: dict[str, Console] = {}
+
+    def write(self, name: str, text: str) -> None:
+        self.files[name] = text
+        (self.folder / name).write_text(text.replace("7000", str(self.port)))
+
+    def change(self, diff: str) -> None:
+        head, *hunks = re.split(r"^@@.*\n", diff, flags=re.M)
+        name = head.split()[-1]
+        for hunk in hunks:
+            lines = hunk.splitlines(keepends=True)
+            old, new = ("".join(line[1:] or "\n" for line in lines if line[0] != left_out)
+                        for left_out in "+-")
+            expect(self.files[name].count(old) == 1, f"{name} does not have exactly one\n{old}")
+            self.write(name, self.files[name].replace(old, new))
+
+    def run(self, command: str) -> str:
+        command = re.sub(r"^g\+\+", f"{self.compiler} -Wall -Wextra -Werror", command)
+        done = subprocess.run(["bash", "-c", command], cwd=self.folder, text=True,
+                              stdout=subprocess.PIPE, timeout=PATIENCE)
+        expect(done.returncode == 0, f"{command} exits with {done.returncode}")
+        return done.stdout
+
+    def act(self, terminal: str, prompt: str, line: str) -> str:
+        """Returns what is printed."""
+        if not terminal:
+            return self.run(line)
+        if prompt == "$":
+            self.terminals[terminal] = Console(self.folder, f"terminal-{terminal}", PATIENCE)
+            self.terminals[terminal].start(*shlex.split(line))
+            return ""
+        if line == "^C":
+            self.terminals[terminal].stop(kill=True)
+            return ""
+        return f"{self.terminals[terminal].ask(line)}\n"
+
+    def follow(self, session: str) -> None:
+        steps = re.split(r"^(\d?)([$>]) (.*)\n", session, flags=re.M)[1:]
+        for terminal, prompt, line, wanted in zip(*[iter(steps)] * 4):
+            printed = self.act(terminal, prompt, line)
+            expect(without_chance(printed) == without_chance(wanted),
+                   f"{terminal}{prompt} {line} prints\n{printed}and not\n{wanted}")
+
+
+def main(source: Path, compiler: str) -> None:
+    blocks = blocks_of(source / "docs/library/tutorial.md")
+    with scratch() as folder:
+        reader = Reader(folder, compiler)
+        for language, text in blocks:
+            if language == "cpp":
+                reader.write(text.split()[1], text)
+            elif language == "diff":
+                reader.change(text)
+            else:
+                expect(language == "console", f"no step is written in {language!r}")
+                reader.follow(text)
+    examples = {file.name: file.read_text()
+                for file in (source / "libraft/examples/tutorial").iterdir()}
+    expect(examples == reader.files, "libraft/examples/tutorial is not where the tutorial ends")
+    reports = [text for _, text in blocks_of(source / "README.md") if " violates " in text]
+    expect(len(reports) == 1 and any(reports[0] in text for _, text in blocks),
+           "the README does not quote the tutorial's report of the simulator")
+
+
+if __name__ == "__main__":
+    try:
+        main(Path(sys.argv[1]), sys.argv[2])
+    except Wrong as wrong:
+        sys.exit(str(wrong))
