@@ -159,14 +159,14 @@ TEST_CASE("on a full disk a group that stops waits only for its own writes", "[n
   raft::ScriptedEngine engine;
   engine.answer(Errc::storage_full);
   const auto alive = std::make_shared<int>();
-  raft::node::Confirmations confirmations(boost::asio::make_strand(context), alive);
+  raft::node::Confirmations confirmations(raft::node::Strand(context.get_executor()), alive);
   raft::storage::StorageThread thread(
       engine, folder.path(),
       {.low_bytes = 0, .reserve_bytes = 0, .retry_after = std::chrono::hours(1)});
   raft::storage::LogStore store(engine, {1});
   raft::node::LogStorage log(confirmations, store, thread);
   raft::node::Workers pool(1);
-  raft::node::PoolWorker worker(boost::asio::make_strand(context), alive, pool);
+  raft::node::PoolWorker worker(raft::node::Strand(context.get_executor()), alive, pool);
   GroupPhase writing;
   GroupPhase idle;
   raft::replica::lifecycle::PhasedPorts ports(writing, log, worker);

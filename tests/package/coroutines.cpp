@@ -24,7 +24,9 @@ struct Jobs final : raft::MemoryMachine {
   std::vector<std::string> jobs;
 };
 
+namespace {
 #include "readme_coroutines.inc"
+}  // namespace
 
 asio::awaitable<void> sweep_while_leading(raft::Group& group) {
   while (true) {

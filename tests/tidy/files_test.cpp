@@ -94,7 +94,10 @@ TEST_CASE("every folder says in a README what lives there", "[tidy][files]") {
 TEST_CASE("relative links in documents lead somewhere", "[tidy][files]") {
   static const std::regex pattern(R"(\]\(([^)#\s]*)#?([^)]*)\))");
   for (const fs::path& file : with_extension(files_below(""), {".md"})) {
+    bool is_code = false;  // A lambda looks like a link.
     for (const Line& line : lines_of(file)) {
+      if (line.text.starts_with("```")) is_code = !is_code;
+      if (is_code) continue;
       for (std::sregex_iterator link(line.text.begin(), line.text.end(), pattern), end; link != end;
            ++link) {
         const std::string target = (*link)[1].str();
