@@ -31,8 +31,10 @@ raft_test(replica_parts_test QUICK SOURCES
   serial_queue_test.cpp
   sessions_test.cpp
   slow_nodes_test.cpp
+  snapshot_cadence_test.cpp
   snapshot_flow_test.cpp
   snapshot_transfer_test.cpp
+  snapshot_window_test.cpp
   standing_test.cpp
   status_test.cpp
   trust_test.cpp

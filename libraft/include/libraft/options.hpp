@@ -63,8 +63,9 @@ struct Limits {
   /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
   std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
   /// Snapshot bytes that a follower has asked for and not yet written: at least one chunk, at most
-  /// 1 GiB.
-  std::size_t snapshot_window_bytes = std::size_t{1} << 20;
+  /// 1 GiB. With the default, a transfer begins with four chunks, and its window grows up to this
+  /// size as far as the link and the disk keep up. Any other value is a fixed window.
+  std::size_t snapshot_window_bytes = std::size_t{16} << 20;
 };
 
 /// When the log is shortened.
@@ -72,12 +73,18 @@ struct Retention {
   /// A snapshot is due when the log since the last one exceeds this, or that snapshot's size if
   /// that is larger. Each node waits for up to half as much again, so that they take turns.
   std::size_t snapshot_log_bytes = std::size_t{64} << 20;
-  std::uint64_t snapshot_log_entries = 500'000;
+  /// A snapshot is also due after so many entries. The default grows with the state, as
+  /// `snapshot_bytes_per_entry` says; it is not round so that a program's own 500'000 stays fixed.
+  std::uint64_t snapshot_log_entries = 500'001;
   /// Entries kept below a snapshot, so that a follower a little behind needs no snapshot.
   std::uint64_t trailing_entries = 10'000;
   /// Log entries that a snapshot transfer still needs are kept. When they exceed this, or the
   /// snapshot's size if that is larger, the transfer is given up.
   std::size_t log_hold_bytes_max = std::size_t{1} << 30;
+  /// Raises `snapshot_log_entries` to one entry for so many bytes of the last snapshot, so that a
+  /// large state is written less often and a restart replays more. 0: that limit is fixed. Absent:
+  /// 128 if that limit has its default, and 0 otherwise.
+  std::optional<std::size_t> snapshot_bytes_per_entry{};
 };
 
 /// How damage of the state machine is found and repaired. The same on all nodes; works from version

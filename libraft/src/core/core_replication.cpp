@@ -149,6 +149,7 @@ void Core::matched(NodeId id, Progress& peer, Index match) {
     // The peer makes progress, so another snapshot may be sent without a pause.
     peer.snapshot_failures = 0;
     peer.no_snapshot_before.reset();
+    peer.was_offered = false;
   }
   peer.inflight.acknowledged(peer.match, now_);
   if (peer.state == Progress::State::probe) {

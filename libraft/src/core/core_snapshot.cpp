@@ -65,6 +65,7 @@ void Core::offer_snapshot(NodeId to, const SnapshotInfo& snapshot, Instant now) 
     return;
   }
   peer->offered = snapshot;
+  peer->was_offered = true;
   peer->kept_behind = snapshot.meta.last.index;
   send_offer(to, *peer);
 }

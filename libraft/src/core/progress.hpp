@@ -98,6 +98,7 @@ struct Progress {
   Instant offer_again{};                      ///< When the next offer is due.
   std::optional<Instant> no_snapshot_before;  ///< After a failure.
   std::uint32_t snapshot_failures = 0;        ///< In a row; doubles that pause.
+  bool was_offered = false;  ///< A snapshot, since it last accepted entries. It may have a part.
 
   Instant last_heard;   ///< The last answer within this session, or its beginning.
   Instant last_sent{};  ///< The last append or heartbeat.

@@ -51,7 +51,10 @@ void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   }
   if (!job.entries.empty()) applied(job.entries, std::move(piece.outcomes));
   if (!piece.capture || !*piece.capture || context_.has_failed()) return;
-  if (job.kind == JobKind::capture) return snapshots_.captured(std::move(**piece.capture));
+  if (job.kind == JobKind::capture) {
+    const Duration took = context_.ports.driver.now() - piece.begun;
+    return snapshots_.captured(std::move(**piece.capture), took);
+  }
   if (core_.is_restoring()) return;
   repair_.comparisons().begin(std::move(**piece.capture),
                               std::get<Compare>(job.entries.back()->body).trusted);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include <libraft/types.hpp>
+#include "replica/snapshots/peer_window.hpp"
 
 namespace raft::replica {
 
@@ -61,6 +62,7 @@ struct Budgets {
   Budget early_writes;  ///< The snapshots and flushes that are written to free space.
   /// For each peer, the snapshot bytes that it was asked for and that are not written yet.
   std::map<NodeId, Budget> chunks;
+  std::map<NodeId, PeerWindow> windows;  ///< Up to which `chunks` may grow.
 };
 
 }  // namespace raft::replica

@@ -289,8 +289,8 @@ void Replica::carry_out(core::Ready& ready) {
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
     if (context_.is_healing()) {
       core_.snapshot_failed(wanted.to, sleep_.now());
-    } else if (!snapshots_.sender().send(wanted)) {
-      snapshots_.start();
+    } else {
+      snapshots_.send(wanted);
     }
   }
   // An earlier transfer may have installed this snapshot since the offer. A second one could remove

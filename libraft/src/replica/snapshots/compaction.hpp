@@ -30,6 +30,8 @@ class Compaction {
   /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
   void no_entries_to_send(NodeId peer, const Error& error, Instant now);
 
+  /// Of the applied entries after `from`.
+  std::uint64_t bytes_since(Index from) const;
   bool is_idle() const { return !compacting_; }
   DiskShare& share() { return share_; }
   const DiskShare& share() const { return share_; }
@@ -41,9 +43,7 @@ class Compaction {
   void make_room(Index kept, Instant now);
   void drop_tail(Index upto, Instant now);
   void compact_log(Index base);
-  /// Of the applied entries after `from`.
   void note_absence(Instant now);
-  std::uint64_t bytes_since(Index from) const;
 
   Context& context_;
   core::Core& core_ = context_.core;

@@ -1,6 +1,7 @@
 #include "replica/snapshots/snapshot_receiver.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 namespace raft::replica {
@@ -51,6 +52,9 @@ void SnapshotReceiver::start(const core::SnapshotWanted& wanted) {
         transfer->written = transfer->queued = transfer->requested =
             transfer->writer->bytes_written();
         if (transfer->written >= transfer->wanted.snapshot.bytes) return finish(transfer);
+        // The link may have changed since the last transfer.
+        const NodeId peer = transfer->wanted.from;
+        if (driver_.budgets().chunks[peer].claims() == 0) driver_.budgets().windows.erase(peer);
         ask(transfer);
       });
 }
@@ -61,20 +65,43 @@ TransferId SnapshotReceiver::id_of(const Transfer& transfer) const {
 
 void SnapshotReceiver::ask(const TransferPtr& transfer) {
   const std::uint64_t total = transfer->wanted.snapshot.bytes;
-  Budget& window = driver_.budgets().chunks[transfer->wanted.from];
-  asked_.set(window, transfer->requested - transfer->written);
-  while (transfer->requested < std::min(total, transfer->written + limits_.window_bytes)) {
-    const bool has_room = window.bytes() + limits_.chunk_bytes <= peer_window_bytes;
+  Budget& of_all_groups = driver_.budgets().chunks[transfer->wanted.from];
+  asked_.set(of_all_groups, transfer->requested - transfer->written);
+  while (transfer->requested < total && may_ask(*transfer)) {
+    const bool has_room = of_all_groups.bytes() + limits_.chunk_bytes <= peer_window_bytes;
     if (!has_room && asked_.bytes() > 0) break;
     const std::uint32_t bytes =
         has_room ? limits_.chunk_bytes : std::min(limits_.chunk_bytes, trickle_bytes);
     const ChunkRequest request{id_of(*transfer), transfer->requested, bytes};
     transport_.send_bulk(group_, ServiceMessage{own_, transfer->wanted.from, request});
     transfer->requested = std::min<std::uint64_t>(total, transfer->requested + bytes);
-    asked_.set(window, transfer->requested - transfer->written);
+    asked_.set(of_all_groups, transfer->requested - transfer->written);
     transfer->last_asked = driver_.now();
+    if (transfer->timed.empty() || transfer->requested > transfer->timed.back().end) {
+      transfer->timed.push_back({transfer->requested, transfer->last_asked});
+    }
   }
   driver_.wake(group_);
+}
+
+bool SnapshotReceiver::may_ask(const Transfer& transfer) const {
+  if (asked_.bytes() < limits_.window.bytes_min) return true;
+  Budgets& budgets = driver_.budgets();
+  const NodeId peer = transfer.wanted.from;
+  return asked_.bytes() < limits_.window.bytes_max &&
+         budgets.chunks[peer].bytes() < budgets.windows[peer].bytes();
+}
+
+void SnapshotReceiver::adapt_window(Transfer& transfer, std::uint64_t written_bytes) {
+  std::optional<Instant> sent;
+  while (!transfer.timed.empty() && transfer.timed.front().end <= transfer.written) {
+    sent = transfer.timed.front().sent;
+    transfer.timed.pop_front();
+  }
+  const bool is_fixed = limits_.window.bytes_min == limits_.window.bytes_max;
+  if (!sent || is_fixed) return;
+  PeerWindow& window = driver_.budgets().windows[transfer.wanted.from];
+  window.written(written_bytes, driver_.now() - *sent, limits_.window);
 }
 
 void SnapshotReceiver::received(NodeId from, Chunk chunk) {
@@ -115,6 +142,7 @@ void SnapshotReceiver::write_next(const TransferPtr& transfer) {
         if (transfer != current_) return;
         if (!transfer->state) return end(transfer, transfer->state);
         transfer->written += bytes->size();
+        adapt_window(*transfer, bytes->size());
         transfer->last_progress = driver_.now();
         if (transfer->written >= transfer->wanted.snapshot.bytes) return finish(transfer);
         ask(transfer);
@@ -159,6 +187,7 @@ void SnapshotReceiver::tick() {
   if (now - std::max(transfer->last_asked, transfer->last_progress) > limits_.retry) {
     transfer->requested = transfer->queued;
     transfer->early.clear();
+    driver_.budgets().windows[transfer->wanted.from].stalled();
     ask(transfer);
   }
 }

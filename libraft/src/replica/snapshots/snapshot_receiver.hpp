@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 
@@ -40,6 +41,11 @@ class SnapshotReceiver {
   std::uint64_t bytes_total() const;
 
  private:
+  struct Request {
+    std::uint64_t end;  ///< The offset after its last byte.
+    Instant sent;
+  };
+
   /// One transfer. Jobs hold it by shared_ptr, so that a newer one may replace it at any time.
   struct Transfer {
     core::SnapshotWanted wanted;
@@ -50,6 +56,9 @@ class SnapshotReceiver {
     std::uint64_t requested = 0;  ///< Asked for so far.
     std::uint64_t queued = 0;     ///< Handed to the disk.
     std::map<std::uint64_t, Bytes> early;  ///< Chunks ahead of their turn.
+    /// The first request for each byte that is not written. An answer to a repeated one would seem
+    /// quicker than the link is.
+    std::deque<Request> timed;
     Instant last_progress{};
     Instant last_asked{};
     Result<void> state;  ///< The first error.
@@ -58,6 +67,8 @@ class SnapshotReceiver {
 
   TransferId id_of(const Transfer& transfer) const;
   void ask(const TransferPtr& transfer);
+  bool may_ask(const Transfer& transfer) const;
+  void adapt_window(Transfer& transfer, std::uint64_t written_bytes);
   void write_next(const TransferPtr& transfer);
   void finish(const TransferPtr& transfer);
   void keep_sender(Transfer& transfer);

@@ -17,17 +17,29 @@ SnapshotSender::SnapshotSender(const TransferLimits& limits, core::Core& core, T
       files_(files) {}
 
 bool SnapshotSender::send(const core::SnapshotSend& request) {
+  send_next(request);
+  if (held_.empty() || held_.rbegin()->first < request.minimum) return false;
+  waiting_.erase(request.to);
+  offer(request.to);
+  return true;
+}
+
+void SnapshotSender::send_next(const core::SnapshotSend& request) {
   // The peer may have received the last one, and need a newer one by now.
   if (const auto ended = transfers_.find(request.to); ended != transfers_.end()) {
     count_if_delivered(request.to, ended->second);
     transfers_.erase(ended);
   }
-  if (!held_.empty() && held_.rbegin()->first >= request.minimum) {
-    offer(request.to);
-    return true;
-  }
   waiting_[request.to] = request.minimum;
-  return false;
+}
+
+void SnapshotSender::offer_newest() {
+  std::erase_if(waiting_, [&](const auto& item) {
+    const auto& [to, minimum] = item;
+    if (held_.empty() || minimum > held_.rbegin()->first) return false;
+    offer(to);
+    return true;
+  });
 }
 
 void SnapshotSender::offer(NodeId to) {
@@ -55,12 +67,7 @@ bool SnapshotSender::have(const SnapshotInfo& file) {
            std::none_of(transfers_.begin(), transfers_.end(), is_read) &&
            std::none_of(loans_.begin(), loans_.end(), is_read);
   });
-  std::erase_if(waiting_, [&](const auto& item) {
-    const auto& [to, minimum] = item;
-    if (minimum > file.meta.last.index) return false;
-    offer(to);
-    return true;
-  });
+  offer_newest();
   return waiting_.empty();
 }
 

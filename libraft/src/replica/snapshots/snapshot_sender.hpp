@@ -29,6 +29,10 @@ class SnapshotSender {
 
   /// A peer needs a snapshot from `minimum` on. False: there is none, and the caller must make one.
   bool send(const core::SnapshotSend& request);
+  /// As send(), but the peer waits for the next file, or until offer_newest().
+  void send_next(const core::SnapshotSend& request);
+  /// Offers the newest file to the waiting peers for which it is new enough.
+  void offer_newest();
   /// A file was finished. False: a waiting peer needs a newer one.
   bool have(const SnapshotInfo& file);
   /// The snapshot could not be made: peers that wait for one are offered another later.

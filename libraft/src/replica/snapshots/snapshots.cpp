@@ -14,6 +14,16 @@ constexpr int slices_at_once = 16;
 
 }  // namespace
 
+std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes) {
+  // The ratio of the two default limits, so that both grow alike.
+  constexpr std::size_t usual_bytes_per_entry = 128;
+  const bool is_default = retention.snapshot_log_entries == Retention{}.snapshot_log_entries;
+  const std::size_t bytes_per_entry =
+      retention.snapshot_bytes_per_entry.value_or(is_default ? usual_bytes_per_entry : 0);
+  if (bytes_per_entry == 0) return retention.snapshot_log_entries;
+  return std::max(retention.snapshot_log_entries, snapshot_bytes / bytes_per_entry);
+}
+
 /// A snapshot of this node's machine while its file is written.
 struct Snapshots::OwnSnapshot {
   std::unique_ptr<Capture> capture;
@@ -94,6 +104,7 @@ void Snapshots::tell_durable_callers() {
 
 void Snapshots::maintain(bool keeps_log, Instant now) {
   if (context_.machine.is_durable()) tell_durable_callers();
+  if (!writing_ && (!is_taking() || now >= capture_deadline_)) sender_.offer_newest();
   const lifecycle::Shortage* const lack = context_.machine.state().shortage();
   if (core_.is_restoring() && lack != nullptr) tell_callers(lack->error, context_.applied);
   const auto asking =
@@ -116,7 +127,8 @@ void Snapshots::start(std::uint64_t bytes_max) {
   if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
 
-void Snapshots::captured(Capture capture) {
+void Snapshots::captured(Capture capture, Duration took) {
+  capture_took_ = took;
   const EntryId last = capture.meta.last;
   if (last.index.value == 0) {
     bytes_max_.reset();
@@ -221,7 +233,56 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
                  std::max<std::uint64_t>(context_.options.retention.snapshot_log_bytes,
                                          newest_bytes())) ||
          exceeds(distance(last, core_.applied_index()),
-                 context_.options.retention.snapshot_log_entries);
+                 log_entries_max(context_.options.retention, newest_bytes()));
+}
+
+// --- for peers ---
+
+void Snapshots::send(const core::SnapshotSend& request) {
+  if (is_outdated_for(request) && may_refresh()) {
+    RAFT_LOG(context_.ports.log, info,
+             "node " + to_string(request.to) + " waits for a fresh snapshot: " +
+                 std::to_string(compaction_.bytes_since(newest_->meta.last.index)) +
+                 " bytes of log follow the newest one");
+    sender_.send_next(request);
+    start();
+  } else if (!sender_.send(request)) {
+    start();
+  }
+}
+
+/// Whether the newest file would do, but so much log follows it that a fresh one saves the peer
+/// many bytes. Only at the first attempt: a later one resumes the file of which the peer has a
+/// part, and a peer that keeps failing must not cause snapshot after snapshot.
+bool Snapshots::is_outdated_for(const core::SnapshotSend& request) const {
+  const core::Leader* const leader = core_.leader_state();
+  if (leader == nullptr || !newest_ || newest_->meta.last.index < request.minimum) return false;
+  const auto peer = leader->peers.find(request.to);
+  if (peer == leader->peers.end()) return false;
+  if (peer->second.was_offered || peer->second.snapshot_failures > 0) return false;
+  const std::uint64_t little = std::max<std::uint64_t>(
+      newest_->bytes / 8, context_.options.retention.snapshot_log_bytes / 64);
+  return compaction_.bytes_since(newest_->meta.last.index) > little;
+}
+
+/// Admits a snapshot that no peer strictly needs: one that is under way, or a new one that neither
+/// holds up the leader's commands nor crowds its disk.
+bool Snapshots::may_refresh() {
+  const Timing& timing = context_.options.timing;
+  const Instant now = context_.ports.driver.now();
+  if (is_taking()) {
+    return bytes_max_ == storage::plenty_bytes && (writing_ || now < capture_deadline_);
+  }
+  const Duration delay = std::max(capture_took_, core_.health().apply_delay);
+  DiskShare& share = compaction_.share();
+  if (delay >= timing.election_timeout / 2 || !may_start() || context_.shortage() ||
+      share.is_disk_short()) {
+    return false;
+  }
+  const std::uint64_t most = newest_->bytes + compaction_.bytes_since(newest_->meta.last.index);
+  if (!share.begin_write(newest_->bytes, most, now)) return false;
+  capture_deadline_ = now + timing.snapshot_patience;
+  return true;
 }
 
 // --- the files ---

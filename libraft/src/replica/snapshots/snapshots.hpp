@@ -14,6 +14,9 @@
 
 namespace raft::replica {
 
+/// The number of entries after a snapshot of `snapshot_bytes` at which the next one is due.
+std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes);
+
 class Snapshots {
  public:
   Snapshots(Context& context, Requests& requests, const lifecycle::FirstState& first,
@@ -26,7 +29,10 @@ class Snapshots {
   /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
   /// the `bytes_max` of the last call.
   void start(std::uint64_t bytes_max = storage::plenty_bytes);
-  void captured(Capture capture);
+  /// `took`: how long the machine needed for it.
+  void captured(Capture capture, Duration took);
+  /// Offers a peer the newest snapshot, or takes one for it.
+  void send(const core::SnapshotSend& request);
   /// The state is lost: its snapshots are neither finished nor offered.
   void abandon();
   /// Takes and removes what is due. Returns how far the machine gets without the log at a restart.
@@ -77,6 +83,8 @@ class Snapshots {
   void snapshot_is_there(const SnapshotInfo& file);
   void no_snapshot(const Error& error);
   bool is_due(const LogSizes& sizes) const;
+  bool is_outdated_for(const core::SnapshotSend& request) const;
+  bool may_refresh();
 
   Context& context_;
   const core::Core& core_ = context_.core;
@@ -93,6 +101,8 @@ class Snapshots {
   Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
+  Duration capture_took_{};     ///< The last one.
+  Instant capture_deadline_{};  ///< After it, peers get the newest file and wait for no fresh one.
 };
 
 }  // namespace raft::replica

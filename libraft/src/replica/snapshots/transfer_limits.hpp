@@ -6,6 +6,7 @@
 
 #include <libraft/options.hpp>
 #include "protocol/limits.hpp"
+#include "replica/snapshots/peer_window.hpp"
 
 namespace raft::replica {
 
@@ -22,7 +23,7 @@ inline constexpr std::uint32_t trickle_bytes = std::uint32_t{8} << 10;
 
 struct TransferLimits {
   std::uint32_t chunk_bytes;
-  std::uint64_t window_bytes;
+  PeerWindow::Range window;  ///< What a transfer may have asked for and not written yet.
   Duration retry;
   Duration patience;  ///< The receiver's; the sender has twice as much.
 };
@@ -32,8 +33,10 @@ inline TransferLimits transfer_limits(const GroupOptions& options) {
   TransferLimits transfer;
   transfer.chunk_bytes = static_cast<std::uint32_t>(
       std::clamp<std::size_t>(limits.snapshot_chunk_bytes, 1, chunk_bytes_max));
-  transfer.window_bytes =
+  const std::uint64_t window =
       std::max<std::uint64_t>(limits.snapshot_window_bytes, transfer.chunk_bytes);
+  const bool grows = limits.snapshot_window_bytes == Limits{}.snapshot_window_bytes;
+  transfer.window = {grows ? std::uint64_t{4} * transfer.chunk_bytes : window, window};
   transfer.retry = options.timing.snapshot_retry;
   transfer.patience = options.timing.snapshot_patience;
   return transfer;
