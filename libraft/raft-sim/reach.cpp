@@ -19,7 +19,9 @@ struct Family {
 std::vector<Family> listed() {
   return {
       {"",
-       {"allocation fails",
+       {"a peer waits for a fresh snapshot",
+        "a window grows",
+        "allocation fails",
         "allocation fails in a frame",
         "apply fails",
         "asleep",
@@ -50,6 +52,7 @@ std::vector<Family> listed() {
         "state becomes unreadable",
         "state becomes wrong",
         "stopping",
+        "the limit on entries grows",
         "transferring",
         "verdict equal",
         "verdict incomplete",

@@ -21,6 +21,7 @@ Profile draw_plain_profile(std::uint64_t seed, core::Random& random) {
   profile.group.integrity = {};
   profile.group.retention.snapshot_log_entries = random.between(200, 1000);
   profile.group.retention.snapshot_log_bytes = Retention{}.snapshot_log_bytes;
+  profile.group.retention.snapshot_bytes_per_entry.reset();
   return profile;
 }
 
@@ -67,6 +68,10 @@ Conditions draw_conditions(std::uint64_t seed) {
   drawn.where = places.at(random.between(0, places.size()));
   // A durable machine is captured only for a peer, and may copy its whole database then.
   if (kind == Kind::captures && profile.is_durable) drawn.slowness.each *= 4;
+  // Another one is captured for a peer if much log follows its snapshot, here 1 KiB.
+  if (kind == Kind::captures && !profile.is_durable) {
+    profile.group.retention.snapshot_log_bytes = std::size_t{64} << 10;
+  }
   if (drawn.is_slow(Kind::links)) profile.groups = 2;
   if (chance(25)) drawn.demand = Demand::rare;
   if (drawn.is_slow(Kind::commands) && chance(70)) drawn.demand = Demand::flood;

@@ -72,9 +72,12 @@ struct RestJudge {
   const char* files() const {
     if (node.process->identity()->joining.contains(group)) return "a mark that it joins";
     std::size_t snapshots = 0;
+    std::size_t largest_bytes = 0;
     for (const std::string& name : node.disk->files().names()) {
       const auto parsed = storage::parse_snapshot_name(name, group);
-      if (parsed && parsed->kind == storage::SnapshotName::Kind::complete) ++snapshots;
+      if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) continue;
+      ++snapshots;
+      largest_bytes = std::max(largest_bytes, node.disk->files().look_at(name)->size());
     }
     // Files that were written while another was being sent, or received and not needed, stay until
     // the next snapshot.
@@ -87,7 +90,10 @@ struct RestJudge {
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
-    const bool is_long = entries > 2 * retention.snapshot_log_entries + retention.trailing_entries;
+    const std::uint64_t per_entry = is_durable ? 0 : retention.snapshot_bytes_per_entry.value_or(0);
+    const std::uint64_t due =
+        std::max(retention.snapshot_log_entries, per_entry == 0 ? 0 : largest_bytes / per_entry);
+    const bool is_long = entries > 2 * due + retention.trailing_entries;
     return is_long ? "more of its log than the retention allows" : nullptr;
   }
 };

@@ -166,6 +166,10 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   group.thrifty = !dice.chance(25);
   profile.earlier_library =
       dice.chance(60) ? 1 : static_cast<std::uint32_t>(dice.between(2, newest_library_version + 1));
+  // Both limits of the log then follow the size of a snapshot, as the default ones do.
+  if (group.retention.snapshot_log_bytes < Retention{}.snapshot_log_bytes) {
+    group.retention.snapshot_bytes_per_entry = dice.between(4, 40);
+  }
 
   Dice limits(seed * 8 + 3);
   if (profile.has(Fault::small_limits)) draw_limits(limits, group);

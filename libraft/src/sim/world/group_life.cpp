@@ -5,6 +5,7 @@
 
 #include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
+#include "replica/snapshots/snapshots.hpp"
 #include "sim/clients/status_check.hpp"
 #include "sim/world/process.hpp"
 #include "sim/world/world.hpp"
@@ -462,6 +463,12 @@ void GroupLife::tell_restorable() {
 /// P6: a received file got its final name, and what it contains now will be restored. H9: the file
 /// that is kept of a state out of service is not a peer's.
 void GroupLife::renamed(const std::string& from, const std::string& to) {
+  const Retention& retention = hosted_.options().retention;
+  const Bytes* const file = node_.disk->files().look_at(to);
+  if (file != nullptr && !world_.profile().is_durable && storage::parse_snapshot_name(to, id_) &&
+      replica::log_entries_max(retention, file->size()) > retention.snapshot_log_entries) {
+    world_.effects().reach("the limit on entries grows");
+  }
   const auto parsed = storage::parse_snapshot_name(from, id_);
   if (!parsed) return;
   Index& received = node_.damage[id_].received;
@@ -517,7 +524,18 @@ void GroupLife::sends(const ServiceMessage& message) {
       chunk_bytes < Limits{}.snapshot_chunk_bytes) {
     world_.effects().hit(Fault::small_limits);
   }
+  if (const auto* request = std::get_if<ChunkRequest>(&message.body)) check_window(*request);
   checkers_.sends(view(), message);
+}
+
+/// D10: a receiver asks for no chunk beyond its window.
+void GroupLife::check_window(const ChunkRequest& request) {
+  const auto window = replica::transfer_limits(hosted_.options()).window;
+  if (request.offset < window.bytes_min) return;
+  const std::uint64_t written = replica()->status().receiving_bytes;
+  if (request.offset >= written + window.bytes_min) world_.effects().reach("a window grows");
+  if (request.offset < written + window.bytes_max) return;
+  world_.violated(id_, "D10", node_name(node_.id) + " asks for more of a snapshot than it may");
 }
 
 void GroupLife::gets(const ServiceMessage& message) {

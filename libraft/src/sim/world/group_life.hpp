@@ -107,6 +107,7 @@ class GroupLife final : private replica::Worker {
   void check_is_frozen();
   void tell_restorable();
   void count_limits(const Message& message);
+  void check_window(const ChunkRequest& request);
 
   World& world_;
   Node& node_;

@@ -21,6 +21,9 @@ void Voice::say(LogLevel level, std::string_view line) {
   constexpr Duration period = std::chrono::seconds(5);
   constexpr std::uint64_t repetitions_max = 40;
   if (world_.trace().prints()) world_.trace().remark(node_, "says " + std::string(line));
+  if (line.find("waits for a fresh snapshot") != std::string_view::npos) {
+    world_.effects().reach("a peer waits for a fresh snapshot");
+  }
   if (level < LogLevel::warning) return;
   ++warnings_;
   if (level == LogLevel::error) ++errors_;
