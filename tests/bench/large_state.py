@@ -8,6 +8,14 @@ Three nodes on this machine, values of 2 KiB, both stores. A node is killed unde
 second of writes, three times. Then clients write at a quarter of the highest rate that they have
 reached, for ten seconds and on until a new node is ready. Each second has its p99; shown are their
 median and the highest. The clients add up to 200 MB.
+
+With --ratio, one node with its data in memory gives one figure instead, on the last line:
+
+    window     MiB of a snapshot that reach a new node in one round trip of 70 ms
+    received   the bytes that a new node receives, against the data, when four fifths of the keys
+               were written again after the newest snapshot
+    written    the bytes written to files for a small write, from one snapshot to the next, against
+               those of an empty node; needs wrk
 """
 import argparse
 import concurrent.futures
@@ -17,9 +25,13 @@ import math
 import os
 import statistics
 import time
+from collections.abc import Iterator
 from itertools import islice
+from pathlib import Path
 
 from loaded import LoadedCluster
+from measure import MeasuredCluster, number_in
+from rig.network import LINKS, Network
 from rig.node import wait_ready
 from sampling import sampled
 
@@ -99,6 +111,69 @@ def measure(store, cluster, arguments):
           flush=True)
 
 
+@contextlib.contextmanager
+def one_node(arguments: argparse.Namespace, megabytes: int,
+             network: Network | None = None) -> Iterator[MeasuredCluster]:
+    """Its newest snapshot has all the data, and little log follows it."""
+    keys = megabytes * 1_000_000 // VALUE_BYTES
+    with MeasuredCluster.running(arguments.binary, ["--max-data=0"], size=1, network=network,
+                                 parent=arguments.folder) as cluster:
+        folder = cluster.nodes[0].data / "snapshots"
+        cluster.fill(keys, VALUE_BYTES)
+        while True:
+            time.sleep(0.2)
+            cluster.wait(lambda: not any(folder.glob("*.tmp")), "no snapshot is being written")
+            with contextlib.suppress(FileNotFoundError):
+                if sum(file.stat().st_size for file in folder.iterdir()) >= keys * VALUE_BYTES:
+                    break
+            cluster.fill(keys // 10, VALUE_BYTES)
+        yield cluster
+
+
+def window(arguments: argparse.Namespace) -> float:
+    round_trip, network = 0.07, Network()
+    network.latencies = dict.fromkeys(LINKS, round_trip / 2)
+    with one_node(arguments, arguments.megabytes, network) as cluster, \
+            concurrent.futures.ThreadPoolExecutor() as beside:
+        rate = transfer_rate(f"{cluster.folder}/node-2/snapshots", beside.submit(cluster.grow))
+    print(f"{rate:.0f} MB/s")
+    return rate * 1e6 * round_trip / 2**20
+
+
+def received(arguments: argparse.Namespace) -> float:
+    with one_node(arguments, arguments.megabytes) as cluster:
+        cluster.fill(arguments.megabytes * 800_000 // VALUE_BYTES, VALUE_BYTES)
+        print(f"ready after {seconds_of(cluster.grow):.1f} s")
+        first, new = cluster.nodes
+        return new.metric("raft_bytes_received_total") / first.status()["bytes"]
+
+
+def bytes_per_write(cluster: MeasuredCluster) -> float:
+    node = cluster.nodes[0]
+
+    def counts() -> tuple[float, int, int]:
+        io = Path(f"/proc/{node.process.pid}/io").read_text()
+        return (number_in(io, r"wchar: (\d+)"), node.status()["applied"],
+                node.metric("raft_snapshots_taken_total"))
+
+    before, in_files, writes, snapshots = counts(), 0.0, 0.0, 0.0
+    while not snapshots:
+        cluster.measure("PUT", 8, seconds=1, keys=20_000, depth=64)
+        in_files, writes, snapshots = (now - then for now, then in zip(counts(), before))
+    print(f"{in_files / writes:.0f} bytes for each of {writes} writes", flush=True)
+    return in_files / writes
+
+
+def written(arguments: argparse.Namespace) -> float:
+    with one_node(arguments, 0) as cluster:
+        empty = bytes_per_write(cluster)
+    with one_node(arguments, arguments.megabytes) as cluster:
+        return bytes_per_write(cluster) / empty
+
+
+RATIOS = {"window": window, "received": received, "written": written}
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -107,7 +182,11 @@ def main():
     parser.add_argument("--clients", type=int, default=64, help="that write beside the new node")
     parser.add_argument("--folder", default=os.getcwd(), help="on the disk to be tried")
     parser.add_argument("--profile", action="store_true", help="sample with perf meanwhile")
+    parser.add_argument("--ratio", choices=RATIOS)
     arguments = parser.parse_args()
+    if arguments.ratio:
+        print(f"{RATIOS[arguments.ratio](arguments):.2f}")
+        return
 
     print("store     filled in   back after a kill   new node   MB/s   writes/s  failed    "
           "p99 before     meanwhile   MiB a node")
