@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 #include <cstdlib>
 #include <filesystem>
+#include <future>
 #include <libraft/raft.hpp>
 
 namespace {
@@ -61,6 +62,29 @@ TEST_CASE_METHOD(OneNode, "a node runs on a thread pool, which ends when it has 
   pool.join();
   const std::string stopped = make_error_code(raft::Errc::stopped).message();
   CHECK_THROWS_WITH(propose(), Catch::Matchers::StartsWith(stopped));
+}
+
+TEST_CASE_METHOD(OneNode, "a read with a callback is refused after the pool has ended",
+                 "[compat]") {
+  start_on(pool.get_executor());
+  stop();
+  pool.join();
+  std::promise<boost::system::error_code> told;
+  group->async_read(
+      raft::ReadLevel::stale, [] { return 0; },
+      [&](boost::system::error_code error, int) { told.set_value(error); });
+  auto error = told.get_future();
+  REQUIRE(error.wait_for(30s) == std::future_status::ready);
+  CHECK(error.get() == raft::Errc::stopped);
+}
+
+TEST_CASE_METHOD(OneNode, "a node that has stopped counts as no work of its executor", "[compat]") {
+  node =
+      raft::Node::open(asio::prefer(pool.get_executor(), asio::execution::outstanding_work.tracked),
+                       {.id = {1}, .data_dir = folder, .listen = "127.0.0.1:0"})
+          .value();
+  stop();
+  CHECK_NOTHROW(pool.join());  // It would not return.
 }
 
 // On a thread of its own it would race with the program's other handlers on that strand.

@@ -134,6 +134,17 @@ TEST_CASE("a server's backup begins a new cluster, and replaces nothing but a fi
   CHECK(servers.start(2, restored).execute("three") == "3");
 }
 
+TEST_CASE("backups from several threads to one path are all whole", "[service]") {
+  test::Services servers;
+  raft::Server& one = servers.start(1, raft::bootstrap_alone());
+  const raft::Index written = one.propose(std::string(200'000, 'w')).id.index;
+  std::vector<std::future<raft::Index>> backups(8);
+  for (auto& backup : backups) {
+    backup = std::async(std::launch::async, [&] { return one.backup(servers.path("backup")); });
+  }
+  for (auto& backup : backups) CHECK(backup.get() >= written);
+}
+
 // Catches an index that is not that of the state which the read sees.
 TEST_CASE("a feed that starts over while commands go on misses and repeats none", "[service]") {
   test::Services servers;

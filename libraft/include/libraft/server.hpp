@@ -52,7 +52,7 @@ struct LIBRAFT_STD_ABI ServerOptions {
 ///
 /// **Deadlines.** A call blocks until its `deadline` from now at most: 0 means `patience`, and the
 /// maximum is half an hour. Until then it waits for a leader, and tries again after an error that
-/// may pass, such as `busy`.
+/// may pass, such as `busy`. A function that holds up the node's thread delays deadlines too.
 ///
 /// **Errors** are thrown as Failure, a std::runtime_error whose what() says what has happened and
 /// why. After the code() unknown_outcome the request may still take effect. After any other, it

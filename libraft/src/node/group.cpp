@@ -38,6 +38,7 @@ replica::Done Group::Impl::done_changing(node::Call<> call) {
 
 template <class Start, class... Args>
 void Group::Impl::initiate(detail::Completion<Args...> done, Instant deadline, Start start) {
+  const auto work = strand().work();
   node::Call<Args...> call(std::move(done), node_.strand_for_call());
   if (alive_.expired()) return call.complete_later(node::node_stopped(), Args{}...);
   // Only calls that can be cancelled need a ticket.
@@ -78,6 +79,11 @@ void Group::Impl::initiate(detail::Completion<Args...> done, Instant deadline, S
     early_.emplace(number, Early{deadline, std::move(go_on)});
   };
   to_strand(std::move(arrive), is_on_strand && !is_next);
+}
+
+boost::asio::any_io_executor Group::Impl::executor_for_call() const {
+  const auto work = strand().work();
+  return work && !alive_.expired() ? work : node_.strand_for_call().executor();
 }
 
 /// One function for all kinds of calls: each would else compile its own copy of Asio's queueing.
@@ -149,7 +155,7 @@ void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& i
 Group::Group(Impl& impl) : impl_(impl) {}
 Group::~Group() = default;
 
-boost::asio::any_io_executor Group::default_executor() const { return impl_.strand().executor(); }
+boost::asio::any_io_executor Group::default_executor() const { return impl_.executor_for_call(); }
 std::unique_ptr<SnapshotReader> Group::back_up() { return impl_.replica_of_reads().back_up(); }
 Status Group::status() const { return impl_.status(); }
 GroupId Group::id() const { return impl_.id(); }

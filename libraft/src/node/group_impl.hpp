@@ -61,6 +61,8 @@ class Group::Impl final {
   GroupId id() const { return id_; }
   Group& handle() { return handle_; }
   const node::Strand& strand() const;
+  /// For a handler that names none. It runs the handler even if the node stops meanwhile.
+  boost::asio::any_io_executor executor_for_call() const;
 
  private:
   /// A node that is to be added, and is first asked for its identity.

@@ -91,6 +91,7 @@ Group* Node::group(GroupId id) const { return impl_->running_group(id); }
 Result<std::vector<GroupId>> Node::stored_groups() const { return impl_->stored_groups(); }
 
 void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grace) {
+  const auto work = impl_->strand().work();
   node::Call<> call(std::move(done), impl_->strand_for_call());
   if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
   impl_->strand().post(
@@ -101,6 +102,7 @@ void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grac
 }
 
 void Node::start_stop(detail::Completion<> done, Duration grace) {
+  const auto work = impl_->strand().work();
   node::Call<> call(std::move(done), impl_->strand_for_call());
   if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
   auto stop = [impl = impl_.get(), alive = impl_->alive(), grace,

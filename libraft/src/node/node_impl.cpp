@@ -85,6 +85,8 @@ bool Node::Impl::recognizes(unsigned char first_byte) const {
 Result<void> Node::Impl::adopt(int descriptor) {
   auto socket = net::stream_of(strand_.executor(), descriptor);
   if (!socket) return socket.error();
+  const auto work = strand_.work();
+  if (alive_.expired()) return {};
   strand_.post([this, alive = alive_, socket = *std::move(socket)]() mutable {
     if (!alive.expired()) transport_.accepted(std::move(socket));
   });

@@ -105,7 +105,9 @@ class Server::Impl {
 
   Applied propose(const Bytes& command, ProposeOptions options);
   void add(Member member, Duration deadline);
-  Status status();
+  Index write_backup(SnapshotReader& backup, const std::string& path);
+  Status status(Duration wait);
+  Status status() { return status(patience_); }
   Group& group() { return *group_; }
   Node& node() { return *node_; }
 
@@ -122,6 +124,8 @@ class Server::Impl {
 
   util::Mutex mutex_;
   SessionPool sessions_ RAFT_GUARDED_BY(mutex_);
+
+  util::Mutex backups_;  // Two backups to one path would share their temporary file.
 
   std::thread thread_;
 };
@@ -211,13 +215,23 @@ void Server::Impl::add(Member member, Duration deadline) {
   value_of(retried(until, attempt,
                    [](Errc code) { return may_retry(code) || code == Errc::timed_out; }));
   if (!member.promote) return;
+  const auto not_voting = [&](const Error& why) {
+    return explained({Errc::unknown_outcome, "node " + to_string(member.id) +
+                                                 " was added, but does not vote yet" +
+                                                 (why.detail.empty() ? "" : ": " + why.detail)});
+  };
+  // The leader's answer may reach a follower before the entry that adds the member.
+  const auto current = retried(until, [&] {
+    return group_
+        ->async_read_barrier(ReadLevel::linearizable, time_until(until),
+                             as_result(asio::use_future))
+        .get();
+  });
+  if (!current) throw not_voting(current.error());
   for (Index known = status().membership.index.prev();;) {
     const auto next = wait<LoggedMembership>(
         until, [&](auto token) { group_->async_await_membership(known, std::move(token)); });
-    if (!next) {
-      throw explained({Errc::unknown_outcome,
-                       "node " + to_string(member.id) + " was added, but does not vote yet"});
-    }
+    if (!next) throw not_voting(next.error());
     const Membership& members = *next->membership;
     if (members.is_voter(member.id) && !members.is_joint()) return;
     if (members.find(member.id) == nullptr) {
@@ -227,17 +241,23 @@ void Server::Impl::add(Member member, Duration deadline) {
   }
 }
 
+Index Server::Impl::write_backup(SnapshotReader& backup, const std::string& path) {
+  const util::MutexLock lock(backups_);
+  restore_file(backup, path).value();
+  return verify_backup(path).value().last.index;
+}
+
 // Off the executor, Group::status() may not show a call that has just returned.
-Status Server::Impl::status() {
+Status Server::Impl::status(Duration wait) {
   if (is_own_thread()) return group_->status();
   auto exact = asio::post(node_->executor(), asio::use_future([this] { return group_->status(); }));
-  return exact.wait_for(patience_) == std::future_status::ready ? exact.get() : group_->status();
+  return exact.wait_for(wait) == std::future_status::ready ? exact.get() : group_->status();
 }
 
 /// The code says whether the request was carried out; the text adds why it failed, for example
 /// which nodes cannot be reached.
 Failure Server::Impl::explained(const Error& error) {
-  const Status now = status();
+  const Status now = status(std::chrono::milliseconds(100));
   if (now.failure) {
     const bool is_open = error.code == Errc::unknown_outcome;
     return Failure(
@@ -360,8 +380,7 @@ Index Server::backup(const std::string& path, Duration deadline) {
         .get();
   };
   const auto reader = impl_->value_of(retried(until, attempt));
-  restore_file(*reader, path).value();
-  return verify_backup(path).value().last.index;
+  return impl_->write_backup(*reader, path);
 }
 
 Group& Server::group() { return impl_->group(); }

@@ -1,6 +1,8 @@
 #include "node/strand.hpp"
 
 #include <boost/asio/execution/context.hpp>
+#include <boost/asio/execution/outstanding_work.hpp>
+#include <boost/asio/prefer.hpp>
 #include <boost/asio/query.hpp>
 #include <boost/asio/thread_pool.hpp>
 
@@ -28,10 +30,13 @@ class LateCalls final : public asio::execution_context::service {
 }  // namespace
 
 Strand::Strand(const asio::any_io_executor& executor) {
-  if (const auto* const of_context = executor.target<asio::io_context::executor_type>()) {
+  // A node that has stopped must not keep its context running.
+  const asio::any_io_executor idle =
+      asio::prefer(executor, asio::execution::outstanding_work.untracked);
+  if (const auto* const of_context = idle.target<asio::io_context::executor_type>()) {
     direct_.emplace(*of_context);
   } else {
-    erased_ = std::make_shared<const Erased>(executor);
+    erased_ = std::make_shared<const Erased>(idle);
   }
 }
 
@@ -43,6 +48,11 @@ asio::any_io_executor Strand::executor() const {
 asio::any_completion_executor Strand::completion_executor() const {
   if (direct_) return *direct_;
   return *erased_;
+}
+
+asio::any_io_executor Strand::work() const {
+  if (direct_) return {};
+  return asio::prefer(*erased_, asio::execution::outstanding_work.tracked);
 }
 
 Strand Strand::for_late_calls() const {

@@ -43,6 +43,9 @@ class Strand {
     return other != nullptr && direct_ && *other == *direct_;
   }
 
+  /// Keeps a thread pool from ending. A caller holds it from before it sees the node alive until
+  /// it has posted, or the node could stop in between. Empty for an io_context.
+  boost::asio::any_io_executor work() const;
   /// Where to refuse calls once the node has stopped. An io_context can be run again, but a thread
   /// pool that was joined cannot, so a thread that lives as long as its context does that.
   Strand for_late_calls() const;
