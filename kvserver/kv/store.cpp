@@ -24,6 +24,12 @@ constexpr std::size_t repacked_records_max = 256;
 constexpr std::size_t repacked_bytes_max = std::size_t{512} << 10;
 constexpr std::size_t repacked_value_bytes_max = std::size_t{32} << 10;
 
+bool may_copy(std::size_t bytes, Glance* glance) {
+  if (glance == nullptr || bytes <= glance->bytes_max) return true;
+  glance->needed = bytes;
+  return false;
+}
+
 // A snapshot that lacks records must neither leave this node nor be installed.
 Result<std::uint64_t> count_records(BytesView key, BytesView value) {
   if (key != state_key) return std::uint64_t{0};
@@ -205,12 +211,13 @@ class DurableMachine final : public raft::DurableStateMachine {
 Store::Store(std::unique_ptr<raft::OrderedMap> map, std::size_t history_bytes)
     : map_(std::move(map)), history_(history_bytes), machine_(*map_, history_) {}
 
-Result<std::optional<Item>> Store::get(BytesView key) const {
+Result<std::optional<Item>> Store::get(BytesView key, Glance* glance) const {
   Bytes record;
   set_data_key(key, record);
   std::optional<Item> item;
-  const auto read = map_->get({&record, 1}, [&item](BytesView, BytesView bytes) {
-    item = copy(read_item(bytes));
+  const auto read = get_records({&record, 1}, glance, [&item, glance](BytesView, BytesView bytes) {
+    const ItemView found = read_item(bytes);
+    if (may_copy(found.value.size(), glance)) item = copy(found);
     return true;
   });
   if (!read) return read.error();
@@ -219,19 +226,20 @@ Result<std::optional<Item>> Store::get(BytesView key) const {
   if (!may_be_over) return item;
   if (!machine().may_block()) return std::optional<Item>();
   // Entries are applied beside this: it may have been renewed before its time was over.
-  auto again = get(std::vector<Bytes>{Bytes(key)});
+  auto again = get(std::vector<Bytes>{Bytes(key)}, glance);
   if (!again) return again.error();
   return std::move(again->front());
 }
 
-Result<std::vector<std::optional<Item>>> Store::get(const std::vector<Bytes>& keys) const {
+Result<std::vector<std::optional<Item>>> Store::get(const std::vector<Bytes>& keys,
+                                                    Glance* glance) const {
   std::vector<Bytes> records(keys.size() + 1, Bytes(state_key));
   for (std::size_t at = 0; at < keys.size(); ++at) set_data_key(keys[at], records[at + 1]);
   std::vector<std::optional<Item>> items(keys.size());
   Result<State> known = state();
   std::size_t at = 0;
   std::size_t total = 0;
-  const auto read = map_->get(records, [&](BytesView key, BytesView bytes) {
+  const auto read = get_records(records, glance, [&](BytesView key, BytesView bytes) {
     if (key == state_key) return take_state(bytes, known);
     while (records[at + 1] != key) ++at;  // Those before are absent.
     const ItemView item = read_item(bytes);
@@ -239,13 +247,22 @@ Result<std::vector<std::optional<Item>>> Store::get(const std::vector<Bytes>& ke
     if (known->is_over(item.expires)) return true;
     total += item.value.size();
     if (total > values_read_max) return false;
-    here = copy(item);
+    if (may_copy(total, glance)) here = copy(item);
     return true;
   });
+  if (total > values_read_max) return raft::Error{raft::Errc::too_large, too_much_read};
   if (!read) return read.error();
   if (!known) return known.error();
-  if (total > values_read_max) return raft::Error{raft::Errc::too_large, too_much_read};
   return items;
+}
+
+Result<void> Store::get_records(std::span<const Bytes> records, Glance* glance,
+                                const raft::OrderedMap::Visitor& visit) const {
+  if (glance == nullptr) return map_->get(records, visit);
+  auto read = map_->get_cached(records, visit);
+  if (!read) glance->needed.reset();  // It is only the size of some values.
+  if (glance->needed) return raft::Errc::busy;
+  return read;
 }
 
 Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit) const {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,13 @@ using Range = raft::OrderedMap::Range;
 
 /// Returns false to end the visit. The views are valid during the call.
 using ItemVisitor = std::function<bool(BytesView key, const ItemView& item)>;
+
+/// Keeps a read short, for the thread that serves Raft. Such a read ends with `busy` where it would
+/// wait for a disk or copy too much.
+struct Glance {
+  std::size_t bytes_max;                ///< Of the values that it may copy.
+  std::optional<std::size_t> needed{};  ///< The size of the values, if that is why it has ended.
+};
 
 /// A key is gone as soon as its time is over, also where its bytes are still to be removed.
 ///
@@ -48,9 +56,10 @@ class Store {
   raft::StateMachine& machine() const { return *face_; }
 
   /// Absent: no such key. Errors: corrupt, storage_failed; never with a memory store.
-  Result<std::optional<Item>> get(BytesView key) const;
+  Result<std::optional<Item>> get(BytesView key, Glance* glance = nullptr) const;
   /// Several, in their order, as of one moment. Errors also: too_large, above `values_read_max`.
-  Result<std::vector<std::optional<Item>>> get(const std::vector<Bytes>& keys) const;
+  Result<std::vector<std::optional<Item>>> get(const std::vector<Bytes>& keys,
+                                               Glance* glance = nullptr) const;
 
   /// Visits the keys of a range in its order, all as of one moment, until `visit` returns false.
   /// Do not call the store from within. Keys whose time is over are passed over. After 50,000 of
@@ -87,6 +96,8 @@ class Store {
  private:
   Store(std::unique_ptr<raft::OrderedMap> map, std::size_t history_bytes);
 
+  Result<void> get_records(std::span<const Bytes> records, Glance* glance,
+                           const raft::OrderedMap::Visitor& visit) const;
   bool take_state(BytesView bytes, Result<State>& known) const;
 
   const std::unique_ptr<raft::OrderedMap> map_;

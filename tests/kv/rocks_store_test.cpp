@@ -124,6 +124,34 @@ TEST_CASE("a store that was closed in good order has lost nothing", "[kv][rocks]
   CHECK(test::contents_of(reopened.driver.store()) == reopened.model);
 }
 
+// Catches a key that seems absent or empty because its block is not in the cache.
+TEST_CASE("a glance reads only what is cached and small", "[kv][rocks]") {
+  const TemporaryFolder folder;
+  const Bytes value(1000, 'v');
+  {
+    Driver driver(test::open_store(folder / "kv"));
+    for (std::uint64_t key = 1; key <= 500; ++key) {
+      const Bytes name = std::to_string(key);
+      driver.apply(put_command(name, value), {key});
+    }
+    driver.commit({500});
+  }
+  const auto store = test::open_store(folder / "kv");
+  const std::vector<Bytes> keys{"100", "300"};
+  Glance cold{2000};
+  CHECK(store->get(keys[0], &cold).code() == raft::Errc::busy);
+  REQUIRE(store->get(keys[0]));
+  CHECK(store->get(keys[0], &cold).value().value().value == value);
+  CHECK(store->get(keys, &cold).code() == raft::Errc::busy);
+  CHECK_FALSE(cold.needed);
+
+  REQUIRE(store->get(keys));
+  CHECK(store->get(keys, &cold).value().back().value().value == value);
+  Glance narrow{1999};
+  CHECK(store->get(keys, &narrow).code() == raft::Errc::busy);
+  CHECK(narrow.needed == 2000);
+}
+
 // The log is shortened up to the durable index, so flushes that nobody asked for must raise it too.
 TEST_CASE("the durable index rises by itself when memory is full", "[kv][rocks]") {
   const TemporaryFolder folder;

@@ -109,6 +109,11 @@ class OrderedMap {
   /// Both visit what is there as of one moment.
   virtual Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const = 0;
   virtual Result<void> scan(const Range& range, const Visitor& visit) const = 0;
+  /// As get(), for a thread that must not wait for a disk. Errors also: busy, where get() is
+  /// needed; some keys may have been visited by then.
+  virtual Result<void> get_cached(std::span<const Bytes> keys, const Visitor& visit) const {
+    return get(keys, visit);
+  }
 };
 
 /// Reads belong to the writer's thread; a replacement may be built and finished on another one
@@ -132,6 +137,11 @@ class DurableMap : public OrderedMap {
   /// Begins to compact the files in the background, which frees the space of erased and overwritten
   /// records. It rewrites the live records beside them, so call it when much is dead. Any thread.
   virtual void request_compaction() {}
+
+  /// A map that does not override it has no cache.
+  Result<void> get_cached(std::span<const Bytes>, const Visitor&) const override {
+    return Errc::busy;
+  }
 };
 
 /// Memory in bytes. Most users should leave that alone.

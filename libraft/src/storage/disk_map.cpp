@@ -161,15 +161,14 @@ class DiskMap final : public DurableMap {
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     const std::shared_lock lock(mutex_);
-    if (is_quarantined_) return set_aside();
-    std::optional<rocksdb::ManagedSnapshot> moment;
-    if (keys.size() > 1) moment.emplace(database_->get());
-    for (const Bytes& key : keys) {
-      const Result<bool> goes_on = look_up(key, moment ? moment->snapshot() : nullptr, visit);
-      if (!goes_on) return goes_on.error();
-      if (!*goes_on) break;
-    }
-    return {};
+    return look_up_all(keys, rocksdb::kReadAllTier, visit);
+  }
+
+  Result<void> get_cached(std::span<const Bytes> keys, const Visitor& visit) const override {
+    // A replacement writes while it holds the mutex.
+    const std::shared_lock lock(mutex_, std::try_to_lock);
+    if (!lock) return Errc::busy;
+    return look_up_all(keys, rocksdb::kBlockCacheTier, visit);
   }
 
   Result<void> scan(const Range& range, const Visitor& visit) const override {
@@ -183,7 +182,8 @@ class DiskMap final : public DurableMap {
       if (!range.before.empty()) moment.emplace(database_->get());
       at.emplace(*database_, generation_, range, moment ? moment->snapshot() : nullptr);
       if (moment) {
-        const Result<bool> goes_on = look_up(range.before, moment->snapshot(), visit);
+        const Result<bool> goes_on =
+            look_up(range.before, moment->snapshot(), rocksdb::kReadAllTier, visit);
         if (!goes_on) return goes_on.error();
         if (!*goes_on) return {};
       }
@@ -276,15 +276,34 @@ class DiskMap final : public DurableMap {
     Bytes key_;
   };
 
+  /// Under the mutex.
+  Result<void> look_up_all(std::span<const Bytes> keys, rocksdb::ReadTier tier,
+                           const Visitor& visit) const {
+    if (is_quarantined_) return set_aside();
+    std::optional<rocksdb::ManagedSnapshot> moment;
+    if (keys.size() > 1) moment.emplace(database_->get());
+    for (const Bytes& key : keys) {
+      const Result<bool> goes_on = look_up(key, moment ? moment->snapshot() : nullptr, tier, visit);
+      if (!goes_on) return goes_on.error();
+      if (!*goes_on) break;
+    }
+    return {};
+  }
+
   /// What the visitor says; true if the key is absent. Under the mutex.
-  Result<bool> look_up(BytesView key, const rocksdb::Snapshot* moment, const Visitor& visit) const {
+  Result<bool> look_up(BytesView key, const rocksdb::Snapshot* moment, rocksdb::ReadTier tier,
+                       const Visitor& visit) const {
     rocksdb::ReadOptions options;
     options.snapshot = moment;
+    options.read_tier = tier;
     rocksdb::PinnableSlice bytes;
     const Status status = (*database_)
                               ->Get(options, (*database_)->DefaultColumnFamily(),
                                     Bytes(generation_).append(key), &bytes);
     if (status.IsNotFound()) return true;
+    // For a table that is not open, RocksDB reports success with an empty value.
+    const bool is_missed = status.IsIncomplete() || (status.ok() && bytes.empty());
+    if (tier == rocksdb::kBlockCacheTier && is_missed) return Errc::busy;
     if (!status.ok()) return database_->error_of(status);
     return visit(key, to_view(bytes));
   }
