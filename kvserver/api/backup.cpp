@@ -12,12 +12,14 @@ namespace asio = boost::asio;
 
 constexpr std::size_t part_bytes = std::size_t{64} << 10;
 
-// Reads one part after the other on another thread, since the store may be on a disk. A part that
+// Reads one part after the other on a worker, since the store may be on a disk. A part that
 // is being read when the client leaves is not waited for: that disk may hang.
 class BackupStream final : public BodyStream, public std::enable_shared_from_this<BackupStream> {
  public:
-  BackupStream(Backend& backend, Backup backup)
-      : executor_(backend.executor()), readers_(backend.readers()), backup_(std::move(backup)) {}
+  BackupStream(Cache& cache, Backup backup)
+      : executor_(cache.backend().executor()),
+        workers_(cache.scheduler().workers()),
+        backup_(std::move(backup)) {}
 
   void start(std::function<void()> wake) override {
     wake_ = std::move(wake);
@@ -39,7 +41,7 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 
  private:
   void fetch() {
-    asio::post(readers_, [executor = executor_, backup = backup_.bytes, weak = weak_from_this()] {
+    asio::post(workers_, [executor = executor_, backup = backup_.bytes, weak = weak_from_this()] {
       asio::post(executor, [weak, part = backup->read(part_bytes)] {
         const auto self = weak.lock();
         if (!self) return;
@@ -50,7 +52,7 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
   }
 
   const asio::any_io_executor executor_;
-  asio::thread_pool& readers_;
+  asio::thread_pool& workers_;
   const Backup backup_;
   std::function<void()> wake_;
   std::optional<Result<Bytes>> part_;  // Absent while it is read.
@@ -58,11 +60,11 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 
 }  // namespace
 
-Answer back_up(Service& service, Call& call) {
+Answer back_up(Service& service, Call& call, Job) {
   Backup backup = co_await service.cache().back_up(call.reading());
   Response response;
   response.content_type = octet_stream;
-  response.stream = std::make_shared<BackupStream>(service.cache().backend(), std::move(backup));
+  response.stream = std::make_shared<BackupStream>(service.cache(), std::move(backup));
   co_return response;
 }
 

@@ -1,7 +1,6 @@
 // Several operations as one: all or none, as of one moment.
 #include <algorithm>
 #include <boost/json/array.hpp>
-#include <boost/json/serialize.hpp>
 #include <list>
 #include <set>
 
@@ -77,25 +76,31 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   return operation;
 }
 
-Response results_of(const Replies& replies) {
+Answer results_of(Job& job, const Replies& replies) {
   static constexpr const char* outcomes[] = {"created", "replaced", "deleted", "found",
                                              "not_found"};
-  json::array results;
+  std::string text = "{\"results\":[";
   for (const Reply& reply : replies) {
-    json::object result;
-    result["outcome"] = outcomes[static_cast<std::size_t>(reply.outcome) - 1];
-    if (reply.change_index.value != 0) result["change_index"] = reply.change_index.value;
-    if (reply.outcome == Outcome::found) add_bytes(result, "value", reply.value);
-    if (reply.ttl.count() != 0) result["ttl"] = seconds_of(reply.ttl);
-    results.push_back(std::move(result));
+    if (job.spend(reply.value.size())) co_await job.turn();
+    text.append("{\"outcome\":\"")
+        .append(outcomes[static_cast<std::size_t>(reply.outcome) - 1])
+        .push_back('"');
+    if (reply.change_index.value != 0)
+      append_number(text, "change_index", reply.change_index.value);
+    if (reply.outcome == Outcome::found) append_bytes(text.append(","), "value", reply.value);
+    if (reply.ttl.count() != 0) append_number(text, "ttl", seconds_of(reply.ttl));
+    text.append("},");
   }
-  return json_response(200, json::serialize(json::object{{"results", std::move(results)}}) + "\n");
+  text.back() = ']';
+  co_return json_response(200, std::move(text.append("}\n")));
 }
 
 }  // namespace
 
-Answer batch(Service& service, Call& call) {
+Answer batch(Service& service, Call& call, Job job) {
   call.check_unconditional();
+  call.reading();
+  co_await job.reserve(call.request.body.size());
   const json::value body = parse_body(call.request.body);
   const std::size_t size = body.is_array() ? body.get_array().size() : 0;
   if (size == 0 || size > operations_max) {
@@ -105,6 +110,7 @@ Answer batch(Service& service, Call& call) {
   std::list<Bytes> texts;
   Command command;
   std::set<BytesView> keys;
+  if (job.spend(call.request.body.size())) co_await job.turn();
   for (const json::value& value : body.get_array()) {
     try {
       command.push_back(parse_operation(service.cache(), call, value, texts));
@@ -115,9 +121,11 @@ Answer batch(Service& service, Call& call) {
     if (!keys.insert(command.back().key).second) {
       throw bad_request("each operation of a batch needs a key of its own");
     }
+    if (job.spend(command.back().value.size())) co_await job.turn();
   }
   try {
-    co_return results_of(co_await service.write(call, command));
+    const Replies replies = co_await service.write(call, job, command);
+    co_return co_await results_of(job, replies);
   } catch (const Refusal& refusal) {
     using Cause = Refusal::Cause;
     if (refusal.cause != Cause::condition && refusal.cause != Cause::too_large) throw;

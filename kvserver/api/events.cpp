@@ -2,16 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/json/object.hpp>
-#include <boost/json/serialize.hpp>
 #include <utility>
 
 #include "kvserver/api/json_text.hpp"
 
 namespace kv {
 namespace {
-
-namespace json = boost::json;
 
 // Below that it is quicker to encode a value than to look for it.
 constexpr std::size_t value_bytes_min = 4096;
@@ -29,26 +25,23 @@ void append_id(std::string& out, Index id, EventFormat format) {
 }
 
 // No line of JSON holds a line break, so it is one field of an event as it is.
-std::string text_of(std::string_view event, json::object data, EventFormat format) {
-  if (format == EventFormat::sse) {
-    return "event: " + std::string(event) + "\ndata: " + json::serialize(data) + "\n\n";
-  }
-  data["event"] = json::string_view(event.data(), event.size());
-  return json::serialize(data).substr(1) + "\n";
+std::string text_of(std::string_view event, const std::string& members, EventFormat format) {
+  if (format == EventFormat::sse)
+    return "event: " + std::string(event) + "\ndata: {" + members + "}\n\n";
+  return members + ",\"event\":\"" + std::string(event) + "\"}\n";
 }
 
 std::string text_of(const Change& change, Index index, EventFormat format, bool with_value = true) {
   static constexpr std::array<std::string_view, 4> names{"put", "delete", "expire", "evict"};
-  json::object data;
-  data["index"] = index.value;
-  add_bytes(data, "key", change.key);
+  std::string members = "\"index\":" + raft::to_string(index);
+  append_bytes(members.append(","), "key", change.key);
   if (change.event == Event::put) {
     const ItemView item = read_item(change.item);
-    if (with_value) add_bytes(data, "value", item.value);
-    data["create_index"] = item.create_index.value;
-    data["version"] = item.version;
+    if (with_value) append_bytes(members.append(","), "value", item.value);
+    append_number(members, "create_index", item.create_index.value);
+    append_number(members, "version", item.version);
   }
-  return text_of(names[static_cast<std::size_t>(change.event)], std::move(data), format);
+  return text_of(names[static_cast<std::size_t>(change.event)], members, format);
 }
 
 }  // namespace
@@ -59,13 +52,14 @@ std::string_view content_type(EventFormat format) {
 
 void append_overflow(std::string& out, const ChangeHistory& history, EventFormat format) {
   append_id(out, history.next().prev(), format);
-  out.append(text_of("overflow", {{"oldest", history.oldest().value}}, format));
+  out.append(text_of("overflow", "\"oldest\":" + raft::to_string(history.oldest()), format));
 }
 
 void append_progress(std::string& out, Index index, EventFormat format) {
   append_id(out, index, format);
-  out.append(format == EventFormat::sse ? "\n"
-                                        : text_of("progress", {{"index", index.value}}, format));
+  out.append(format == EventFormat::sse
+                 ? "\n"
+                 : text_of("progress", "\"index\":" + raft::to_string(index), format));
 }
 
 void append_event_head(std::string& out, std::optional<Index> id, EventFormat format) {

@@ -8,18 +8,19 @@
 namespace kv {
 
 // keys.cpp
-Handler plain_set, get_value, put_value, update_value, delete_value;
+Handler plain_set, put_value, delete_value;
+LongHandler get_value, update_value;
 // lists.cpp
-Handler list_keys, delete_prefix;
+LongHandler list_keys, delete_prefix;
 // batch.cpp
-Handler batch;
+LongHandler batch;
 // watch.cpp
-Handler watch_changes;
+LongHandler watch_changes;
 // cluster.cpp
 Handler add_member, replace_voters, remove_member, transfer_leadership;
 Handler compare_replicas, trust_replica;
 // backup.cpp
-Handler back_up;
+LongHandler back_up;
 // help.cpp
 Handler show_help, show_version, show_openapi;
 // ui/dashboard.cpp

@@ -1,12 +1,12 @@
 #include "kvserver/api/json_text.hpp"
 
+#include <openssl/evp.h>
+
 #include <algorithm>
 #include <array>
-#include <boost/archive/iterators/base64_from_binary.hpp>
-#include <boost/archive/iterators/binary_from_base64.hpp>
-#include <boost/archive/iterators/transform_width.hpp>
 #include <boost/json/parser.hpp>
 #include <boost/json/serialize.hpp>
+#include <boost/json/serializer.hpp>
 #include <boost/locale/utf.hpp>
 #include <charconv>
 #include <cmath>
@@ -22,7 +22,6 @@ namespace kv {
 namespace {
 
 namespace json = boost::json;
-namespace iterators = boost::archive::iterators;
 using raft::Bytes;
 using raft::BytesView;
 
@@ -34,42 +33,57 @@ bool is_utf8(BytesView bytes) {
   return true;
 }
 
-// Boost pads its input with zeros, and leaves the "=" to us.
-std::string base64(BytesView bytes) {
-  using Encoder =
-      iterators::base64_from_binary<iterators::transform_width<BytesView::const_iterator, 6, 8>>;
-  std::string text(Encoder(bytes.begin()), Encoder(bytes.end()));
-  text.append((4 - text.size() % 4) % 4, '=');
-  return text;
+unsigned char* bytes_at(std::string& text, std::size_t at) {
+  return reinterpret_cast<unsigned char*>(text.data() + at);
+}
+
+void append_base64(std::string& text, BytesView bytes) {
+  const std::size_t at = text.size();
+  text.resize(at + (bytes.size() + 2) / 3 * 4 + 1);  // OpenSSL ends it with a zero.
+  ::EVP_EncodeBlock(bytes_at(text, at), reinterpret_cast<const unsigned char*>(bytes.data()),
+                    static_cast<int>(bytes.size()));
+  text.pop_back();
+}
+
+void append_string(std::string& text, BytesView bytes) {
+  json::serializer serializer;
+  serializer.reset(json::string_view(bytes.data(), bytes.size()));
+  std::array<char, 4096> part;
+  while (!serializer.done()) {
+    const json::string_view written = serializer.read(part.data(), part.size());
+    text.append(written.data(), written.size());
+  }
 }
 
 }  // namespace
 
-void add_bytes(json::object& object, const std::string& name, BytesView bytes) {
-  if (is_utf8(bytes)) {
-    object[name] = json::string_view(bytes.data(), bytes.size());
-  } else {
-    object[name + "_base64"] = base64(bytes);
-  }
+void append_bytes(std::string& text, std::string_view name, BytesView bytes) {
+  text.append("\"").append(name);
+  if (is_utf8(bytes)) return append_string(text.append("\":"), bytes);
+  append_base64(text.append("_base64\":\""), bytes);
+  text.push_back('"');
+}
+
+void append_number(std::string& text, std::string_view name, std::uint64_t number) {
+  text.append(",\"").append(name).append("\":").append(std::to_string(number));
 }
 
 std::optional<Bytes> from_base64(BytesView given) {
-  using Decoder =
-      iterators::transform_width<iterators::binary_from_base64<Bytes::const_iterator>, 8, 6>;
   Bytes text(given.substr(0, given.find_last_not_of('=') + 1));
   const std::size_t padding = given.size() - text.size();
   const bool is_padded_well = padding == 0 || (padding <= 2 && given.size() % 4 == 0);
   if (!is_padded_well || text.size() % 4 == 1 || text.find('=') != text.npos) return std::nullopt;
   std::replace(text.begin(), text.end(), '-', '+');
   std::replace(text.begin(), text.end(), '_', '/');
-  Bytes bytes;
-  try {
-    // Without its padding the text ends in the middle of a byte, which is none.
-    Decoder at(text.cbegin());
-    for (std::size_t left = text.size() * 6 / 8; left > 0; --left) bytes.push_back(*at++);
-  } catch (const iterators::dataflow_exception&) {
-    return std::nullopt;
-  }
+  // OpenSSL takes whole groups of four only. It skips blanks at both ends, which shows in its
+  // count.
+  const std::size_t size = text.size() * 6 / 8;
+  text.append((4 - text.size() % 4) % 4, 'A');
+  Bytes bytes(text.size() / 4 * 3, '\0');
+  const int count =
+      ::EVP_DecodeBlock(bytes_at(bytes, 0), bytes_at(text, 0), static_cast<int>(text.size()));
+  if (count != static_cast<int>(bytes.size())) return std::nullopt;
+  bytes.resize(size);
   return bytes;
 }
 

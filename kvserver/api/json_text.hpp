@@ -13,8 +13,11 @@
 
 namespace kv {
 
-/// Text if they are UTF-8, else base64 (RFC 4648 4) under the name with "_base64" behind it.
-void add_bytes(boost::json::object& object, const std::string& name, raft::BytesView bytes);
+/// Appends a member to the text of an object: a string if the bytes are UTF-8, else base64 (RFC
+/// 4648 4) under the name with "_base64" after it. The name needs no escapes.
+void append_bytes(std::string& text, std::string_view name, raft::BytesView bytes);
+/// Appends a comma and a member.
+void append_number(std::string& text, std::string_view name, std::uint64_t number);
 /// With or without padding, in the usual alphabet or that for URLs. Absent: it is no base64.
 std::optional<raft::Bytes> from_base64(raft::BytesView given);
 
@@ -24,7 +27,7 @@ const boost::json::value* member_of(const boost::json::object& object, std::stri
 std::string scalar_text(const boost::json::value& value);
 
 // These throw bad_request.
-/// What add_bytes() has written. Absent: there is neither member.
+/// What append_bytes() has written. Absent: there is neither member.
 std::optional<raft::Bytes> take_bytes(const boost::json::object& object, const std::string& name);
 boost::json::value parse_body(std::string_view body);
 /// An object without other members than these: a misspelt one must not be taken for an absent one.

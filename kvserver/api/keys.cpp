@@ -48,12 +48,12 @@ Response found_response(Service& service, Style style, const std::vector<Index>&
   return response;
 }
 
-boost::asio::awaitable<void> poll_value(Service& service, Call& call, Lookup& lookup, Index after,
-                                        raft::Duration wait) {
+boost::asio::awaitable<void> poll_value(Service& service, Call& call, Job& job, Lookup& lookup,
+                                        Index after, raft::Duration wait) {
   const Poll poll{after, wait, [&call](std::function<void()> leave) {
                     return call.client.on_leaving(std::move(leave));
                   }};
-  co_await service.cache().poll(lookup, poll);
+  co_await service.cache().poll(lookup, job, poll);
   // The token may have been revoked meanwhile.
   call.permit = service.authorize(Right::read, call.request.headers.authorization.value_or(""));
   call.check_key(lookup.key);
@@ -66,8 +66,8 @@ Answer put(Service& service, Call& call, BytesView value) {
   call.check_value(value);
   const std::optional<raft::Duration> asked = call.ttl();
   const raft::Duration ttl = service.cache().ttl_of(asked);
-  const Command command{{Kind::put, key, value, condition, ttl, !asked}};
-  const Replies replies = co_await service.write(call, command);
+  const Operation operation{Kind::put, key, value, condition, ttl, !asked};
+  const Replies replies = co_await service.write(call, operation);
   Response response;
   if (call.style == Style::text) {
     response = text_response(200, "ok\n");
@@ -81,7 +81,7 @@ Answer put(Service& service, Call& call, BytesView value) {
 
 }  // namespace
 
-Answer get_value(Service& service, Call& call) {
+Answer get_value(Service& service, Call& call, Job job) {
   Lookup lookup{call.access, call.key()};
   const std::vector<Index> known = call.known_changes();
   const auto after = call.index("index");
@@ -93,9 +93,9 @@ Answer get_value(Service& service, Call& call) {
   }
   call.reading();
   if (after) {
-    co_await poll_value(service, call, lookup, *after, wait);
+    co_await poll_value(service, call, job, lookup, *after, wait);
   } else {
-    co_await service.cache().get(lookup);
+    co_await service.cache().get(lookup, job);
   }
   if (lookup.item) call.check_if_match(lookup.item->change_index);
   Response response = lookup.item
@@ -125,7 +125,7 @@ Answer plain_set(Service& service, Call& call) {
   return put(service, call, *value);
 }
 
-Answer update_value(Service& service, Call& call) {
+Answer update_value(Service& service, Call& call, Job job) {
   const std::string* op = call.text("op");
   const std::string* by = call.text("by");
   const bool counts = op != nullptr && input::word(*op) == "incr";
@@ -144,7 +144,7 @@ Answer update_value(Service& service, Call& call) {
   const Command command{{counts ? Kind::increment : Kind::touch, key,
                          counts ? BytesView(amount) : BytesView(), call.condition(),
                          service.cache().ttl_of(call.ttl()), !call.ttl()}};
-  Replies replies = co_await service.write(call, command);
+  Replies replies = co_await service.write(call, job, command);
   Reply& reply = replies.front();
   if (reply.outcome == Outcome::not_found) throw no_such_key();
   Response response =
@@ -157,8 +157,8 @@ Answer delete_value(Service& service, Call& call) {
   const Bytes key = call.key();
   call.check_no_body();
   const bool is_strict = call.flag("strict");
-  const Command command{{Kind::erase, key, {}, call.condition()}};
-  const Replies replies = co_await service.write(call, command);
+  const Operation operation{Kind::erase, key, {}, call.condition()};
+  const Replies replies = co_await service.write(call, operation);
   if (is_strict && replies.front().outcome == Outcome::not_found) throw no_such_key();
   if (call.style == Style::text) co_return text_response(200, "ok\n");
   Response response;

@@ -1,9 +1,6 @@
 // Reading and deleting many keys: pages of a list, several by name, all under a prefix.
 #include <algorithm>
 #include <boost/algorithm/hex.hpp>
-#include <boost/asio/deferred.hpp>
-#include <boost/asio/post.hpp>
-#include <boost/json/serialize.hpp>
 #include <iterator>
 
 #include "kvserver/api/handlers.hpp"
@@ -13,66 +10,62 @@
 namespace kv {
 namespace {
 
-namespace asio = boost::asio;
-namespace json = boost::json;
-
 using Shown = Listing::Shown;
 
 // Others do not have to wait for long while so many keys are counted.
 constexpr std::size_t counted_max = 50'000;
 
-json::object object_of(BytesView key, const Item& item, LogTime now) {
-  json::object object;
-  add_bytes(object, "key", key);
-  add_bytes(object, "value", item.value);
-  object["create_index"] = item.create_index.value;
-  object["change_index"] = item.change_index.value;
-  object["version"] = item.version;
-  if (item.expires != LogTime{}) object["ttl"] = seconds_of(left_until(item.expires, now));
-  return object;
+void append_ttl(std::string& text, LogTime expires, LogTime now) {
+  if (expires != LogTime{}) append_number(text, "ttl", seconds_of(left_until(expires, now)));
 }
 
-std::string text_of(const Listing& listing, std::size_t at, LogTime now, bool with_sizes) {
-  if (listing.shown == Shown::items && !listing.items[at]) return "null";
+void append_item(std::string& text, const Listing& listing, std::size_t at, LogTime now,
+                 bool with_sizes) {
+  if (listing.shown == Shown::items && !listing.items[at]) {
+    text.append("null");
+    return;
+  }
+  append_bytes(text.append("{"), "key", listing.keys[at]);
   if (listing.shown == Shown::items) {
-    return json::serialize(object_of(listing.keys[at], *listing.items[at], now));
+    const Item& item = *listing.items[at];
+    append_bytes(text.append(","), "value", item.value);
+    append_number(text, "create_index", item.create_index.value);
+    append_number(text, "change_index", item.change_index.value);
+    append_number(text, "version", item.version);
+    append_ttl(text, item.expires, now);
+  } else if (with_sizes) {
+    append_number(text, "size", listing.sizes[at].bytes);
+    append_ttl(text, listing.sizes[at].expires, now);
   }
-  json::object object;
-  add_bytes(object, "key", listing.keys[at]);
-  if (with_sizes) {
-    const auto& [bytes, expires] = listing.sizes[at];
-    object["size"] = bytes;
-    if (expires != LogTime{}) object["ttl"] = seconds_of(left_until(expires, now));
-  }
-  return json::serialize(object);
+  text.push_back('}');
 }
 
-// A thousand items take milliseconds to write: others on the strand have their turn in between.
-Answer show(Service& service, const Call& call, const Listing& listing) {
+Answer show(Service& service, const Call& call, Job& job, const Listing& listing) {
   const LogTime now = service.cache().now();
   std::string body = "{\"index\":" + raft::to_string(*call.access.as_of);
-  body.append(",\"count\":").append(std::to_string(listing.count));
+  append_number(body, "count", listing.count);
   const bool with_sizes = call.flag("sizes");
   if (with_sizes) {
-    body.append(",\"bytes\":").append(std::to_string(listing.bytes));
-    body.append(",\"keys_with_ttl\":").append(std::to_string(listing.expiring));
+    append_number(body, "bytes", listing.bytes);
+    append_number(body, "keys_with_ttl", listing.expiring);
   }
   if (listing.shown != Shown::count) body.append(",\"items\":[");
-  auto until = Access::Clock::now() + turn;
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     if (at != 0) body.push_back(',');
-    body.append(text_of(listing, at, now, with_sizes));
-    if (Access::Clock::now() < until) continue;
-    co_await asio::post(service.cache().backend().executor(), asio::deferred);
-    until = Access::Clock::now() + turn;
+    const std::size_t before = body.size();
+    append_item(body, listing, at, now, with_sizes);
+    if (job.spend(body.size() - before)) co_await job.turn();
   }
   if (listing.shown != Shown::count) body.push_back(']');
   if (call.text("delimiter") != nullptr) {
-    json::array folders;
+    body.append(",\"prefixes\":[");
     for (const Bytes& folder : listing.folders) {
-      add_bytes(folders.emplace_back(json::object()).get_object(), "prefix", folder);
+      const std::size_t before = body.size();
+      append_bytes(body.append(body.back() == '[' ? "{" : ",{"), "prefix", folder);
+      body.push_back('}');
+      if (job.spend(body.size() - before)) co_await job.turn();
     }
-    body.append(",\"prefixes\":").append(json::serialize(folders));
+    body.push_back(']');
   }
   if (listing.next) {
     // In hexadecimal digits it stays the same, whatever it goes through.
@@ -80,12 +73,12 @@ Answer show(Service& service, const Call& call, const Listing& listing) {
     boost::algorithm::hex_lower(*listing.next, std::back_inserter(body));
     body.push_back('"');
   }
-  Response response = json_response(200, body + "}\n");
+  Response response = json_response(200, std::move(body.append("}\n")));
   add_freshness(response, call.access);
   co_return response;
 }
 
-Answer get_several(Service& service, Call& call) {
+Answer get_several(Service& service, Call& call, Job& job) {
   std::vector<Bytes> keys;
   for (const auto& [name, value] : call.query.parameters()) {
     if (name == "key") {
@@ -95,14 +88,14 @@ Answer get_several(Service& service, Call& call) {
       throw bad_request("key=A&key=B asks for these keys alone, without " + name);
     }
   }
-  const Listing listing = co_await service.cache().get(call.reading(), std::move(keys));
-  co_return co_await show(service, call, listing);
+  const Listing listing = co_await service.cache().get(call.reading(), job, std::move(keys));
+  co_return co_await show(service, call, job, listing);
 }
 
 }  // namespace
 
-Answer list_keys(Service& service, Call& call) {
-  if (call.text("key") != nullptr) co_return co_await get_several(service, call);
+Answer list_keys(Service& service, Call& call, Job job) {
+  if (call.text("key") != nullptr) co_return co_await get_several(service, call, job);
   const Bytes prefix = call.prefix();
   Range range{prefix, std::nullopt, call.flag("reverse")};
   std::size_t limit = call.number("limit", call.limits.page_keys, call.limits.page_keys_max);
@@ -129,11 +122,11 @@ Answer list_keys(Service& service, Call& call) {
     range.after = after;
   }
   const Listing listing =
-      co_await service.cache().list(call.reading(), range, shown, limit, delimiter);
-  co_return co_await show(service, call, listing);
+      co_await service.cache().list(call.reading(), job, range, shown, limit, delimiter);
+  co_return co_await show(service, call, job, listing);
 }
 
-Answer delete_prefix(Service& service, Call& call) {
+Answer delete_prefix(Service& service, Call& call, Job job) {
   call.check_unconditional();
   call.check_no_body();
   const std::string* confirm = call.text("confirm");
@@ -144,7 +137,7 @@ Answer delete_prefix(Service& service, Call& call) {
   if (call.request.headers.idempotency_key) {
     throw bad_request("a prefix is deleted in several steps, without Idempotency-Key");
   }
-  const std::int64_t count = co_await service.cache().erase_prefix(call.reading(), prefix);
+  const std::int64_t count = co_await service.cache().erase_prefix(call.reading(), job, prefix);
   co_return json_response(200, "{\"deleted\":" + std::to_string(count) + "}\n");
 }
 

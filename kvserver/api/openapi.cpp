@@ -181,6 +181,7 @@ json::object operation_of(const Route& route, const std::string& method) {
   json::object operation;
   operation["operationId"] = id;
   operation["summary"] = std::string(route.summary);
+  operation["x-cost"] = std::holds_alternative<Bounded>(route.cost) ? "bounded" : "unbounded";
   operation["parameters"] = parameters_of(route);
   if (!route.takes.empty()) {
     operation["requestBody"] = object_with_one("content", content_of_body(route.takes));

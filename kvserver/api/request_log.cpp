@@ -9,7 +9,9 @@ namespace kv {
 namespace {
 
 bool deletes_all_keys(const Call& call) {
-  if (call.matched->handle != delete_prefix || call.text("confirm") == nullptr) return false;
+  const auto* const route = std::get_if<Unbounded>(&call.matched->cost);
+  if (route == nullptr || route->handle != delete_prefix) return false;
+  if (call.text("confirm") == nullptr) return false;
   const std::string* const prefix = call.text("prefix");
   return prefix == nullptr || prefix->empty();
 }

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "kvserver/http/http_counters.hpp"
@@ -15,11 +16,24 @@
 namespace kv {
 
 class Call;
+class Job;
 class Service;
 struct Response;
 using Answer = boost::asio::awaitable<Response>;
 /// The type of a function that carries an operation out.
 using Handler = Answer(Service&, Call&);
+/// The same for an operation that may do long work. The job ends with the handler.
+using LongHandler = Answer(Service&, Call&, Job);
+
+/// A request costs little time, and its reply little memory, whatever it says and the store holds.
+struct Bounded {
+  Handler* handle;
+};
+/// The cost grows with the request, its result or a backlog. Only such a route gets a Job, without
+/// which the cache does no long work.
+struct Unbounded {
+  LongHandler* handle;
+};
 
 /// What a client must be allowed to do.
 enum class Right : std::uint8_t { none, read, write, admin };
@@ -31,7 +45,7 @@ struct Route {
   Right right;
   std::string_view parameters;  ///< Names, a space behind each; one with "*" may occur repeatedly.
   std::string_view summary;
-  Handler* handle;
+  std::variant<Bounded, Unbounded> cost;  ///< With the handler.
   // For /openapi.json. A body is "bytes", "text", or the name of a schema there; empty: none.
   std::string_view gives = "text";
   std::string_view statuses = "200";  ///< Of success, separated by blanks.

@@ -4,6 +4,7 @@
 #include <boost/algorithm/hex.hpp>
 #include <iterator>
 #include <optional>
+#include <stdexcept>
 #include <utility>
 #include <vector>
 
@@ -70,7 +71,7 @@ class ServiceDialog final : public Dialog {
     if (access.as_of) position.index = *access.as_of;
     if (access.entry) position.term = access.entry->term;
     if (access.entry) position.index = access.entry->index;
-    return {call.group, call.style, access.entry.has_value(), position};
+    return {call.group, call.style, position};
   }
 
  private:
@@ -87,11 +88,22 @@ class ServiceDialog final : public Dialog {
 Answer Service::serve(Call& call) {
   const Route& route = call.find_route();
   call.matched = &route;
+  // A late write must not take effect. A late read is harmless, so it does not pay for a client
+  // that reads slowly.
+  call.access.begun = call.request.arrived;
+  if (route.right == Right::read)
+    call.access.begun = std::max(call.access.begun, call.client.resumed_at());
   check_page(call.request, route.right, host_names_);
   call.permit = authorize(route.right, call.request.headers.authorization.value_or(""));
   // Every node may give a stale answer, so there is no better one to redirect to.
   const bool may_redirect = call.redirects(route) && call.level() != raft::ReadLevel::stale;
-  return may_redirect ? serve_or_redirect(call, route) : route.handle(*this, call);
+  return may_redirect ? serve_or_redirect(call, route) : handle(call, route);
+}
+
+Answer Service::handle(Call& call, const Route& route) {
+  if (const auto* const bounded = std::get_if<Bounded>(&route.cost))
+    return bounded->handle(*this, call);
+  return std::get<Unbounded>(route.cost).handle(*this, call, Job(cache_.scheduler(), call.access));
 }
 
 // The client does not want to be forwarded: what is for the leader, it asks the leader itself.
@@ -100,14 +112,25 @@ Answer Service::serve_or_redirect(Call& call, const Route& route) {
   if (!backend.position().leader) co_await cache_.members(call.reading());  // Waits for a leader.
   const Position position = backend.position();
   if (position.leader && position.leader == position.self) {
-    co_return co_await route.handle(*this, call);
+    co_return co_await handle(call, route);
   }
   const std::string leader = position.leader ? backend.client_address(position.leader) : "";
   if (leader.empty()) throw Refusal({raft::Errc::no_leader}, Attempt{});
   co_return redirect_to(leader, call);
 }
 
-boost::asio::awaitable<Replies> Service::write(Call& call, const Command& command) {
+boost::asio::awaitable<Replies> Service::write(Call& call, const Operation& operation) {
+  if (reads_value(operation)) throw std::logic_error("a write that reads a value needs a job");
+  return write_now(call, {operation});
+}
+
+boost::asio::awaitable<Replies> Service::write(Call& call, Job& job, const Command& command) {
+  call.reading();
+  co_await cache_.reserve_replies(job, command);
+  co_return co_await write_now(call, command);
+}
+
+boost::asio::awaitable<Replies> Service::write_now(Call& call, const Command& command) {
   auto written = cache_.write(call.writing(command), command, call.expected);
   std::string().swap(call.request.body);  // It may be large, and the cache has a copy now.
   return written;
@@ -132,10 +155,19 @@ bool Service::is_health_check(std::string_view target) const {
   return path == "/livez" || path == "/readyz";
 }
 
-bool Service::is_write(const Request& request) const {
+Pipelining Service::pipelining_of(const Request& request) const {
   const auto target = split_target(request.target);
   const Route* const route = target ? match_route(request.method, target->path) : nullptr;
-  return route != nullptr && route->right == Right::write;
+  if (route == nullptr) return Pipelining::in_order;
+  if (route->right == Right::write) return Pipelining::write;
+  if (route->group == RouteClass::watch) return Pipelining::waits;
+  if (target->query.empty()) return Pipelining::in_order;
+  const auto query = Query::parse(target->query);
+  return query && query->find("index") != nullptr ? Pipelining::waits : Pipelining::in_order;
+}
+
+void Service::schedule(std::function<void()> step) {
+  cache_.scheduler().post(Scheduler::Queue::watchers, std::move(step));
 }
 
 RaftFields Service::position() const {

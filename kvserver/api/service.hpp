@@ -25,7 +25,9 @@ class Service final : public Responder {
         limits_(std::move(limits)),
         counters_(counters),
         log_(log),
-        host_names_(limits_.host_names) {}
+        host_names_(limits_.host_names) {
+    cache.scheduler().count_unread_replies(counters.reply_bytes_unsent);
+  }
 
   /// Call and service outlive it. What goes wrong is thrown as a Problem or a Refusal, here or
   /// while it is awaited.
@@ -43,14 +45,18 @@ class Service final : public Responder {
 
   std::unique_ptr<Dialog> connect(Client& client) override;
   bool is_health_check(std::string_view target) const override;
-  bool is_write(const Request& request) const override;
+  Pipelining pipelining_of(const Request& request) const override;
+  void schedule(std::function<void()> step) override;
   RaftFields position() const override;
   bool draining() const override { return cache_.draining(); }
 
   // For the handlers.
 
-  /// Cache::write() on the call's terms. Frees the request's body, which the command may view.
-  boost::asio::awaitable<Replies> write(Call& call, const Command& command);
+  /// Cache::write() on the call's terms, of one operation that reads no value. Frees the request's
+  /// body, which the command may view.
+  boost::asio::awaitable<Replies> write(Call& call, const Operation& operation);
+  /// The same for any command, once the job has room for the replies.
+  boost::asio::awaitable<Replies> write(Call& call, Job& job, const Command& command);
   /// See Tokens::demand().
   Permit authorize(Right needed, std::string_view authorization) const {
     return tokens_ ? tokens_->demand(needed, authorization) : Permit{};
@@ -61,6 +67,8 @@ class Service final : public Responder {
   const HttpCounters& counters() const { return counters_; }
 
  private:
+  Answer handle(Call& call, const Route& route);
+  boost::asio::awaitable<Replies> write_now(Call& call, const Command& command);
   Answer serve_or_redirect(Call& call, const Route& route);
 
   Cache& cache_;

@@ -114,7 +114,8 @@ class WatchStream final : public BodyStream {
 
 }  // namespace
 
-Answer watch_changes(Service& service, Call& call) {
+// The job is not needed: the connection reads every stream in the scheduler's turns.
+Answer watch_changes(Service& service, Call& call, Job) {
   const RequestHeaders& headers = call.request.headers;
   KeyFilter filter{call.prefix(), true};
   auto from = call.index("from");

@@ -21,6 +21,7 @@ class Access {
   /// For an opaque key: the client's name below cluster version 3, if that is another one.
   raft::Bytes former_client;
   raft::Duration timeout = std::chrono::seconds(5);
+  Clock::time_point begun{};    ///< The timeout counts from here. 0: from the next time_left().
   WriteOrder* order = nullptr;  ///< Null: the client has one write under way at a time.
   /// The `as_of` of the client's last operation, if that was a read whose barrier began after this
   /// one had arrived. This one then needs no barrier of its own.
@@ -30,19 +31,13 @@ class Access {
   std::optional<raft::EntryId> entry;  ///< The entry that has carried out the write.
   std::optional<raft::Index> as_of;    ///< What was read shows at least all changes up to here.
 
-  /// The time until the deadline, which the first call sets. Never 0, which libraft takes for its
-  /// default.
+  /// The time until the deadline. Never 0, which libraft takes for its default.
   raft::Duration time_left() {
     const auto now = Clock::now();
-    if (deadline_ == Clock::time_point{}) deadline_ = now + timeout;
-    return std::max(deadline_ - now, raft::Duration(1));
+    if (begun == Clock::time_point{}) begun = now;
+    return std::max(begun + timeout - now, raft::Duration(1));
   }
-  bool is_late() const { return Clock::now() >= deadline_; }
-  /// The next time_left() sets a new deadline.
-  void restart() { deadline_ = {}; }
-
- private:
-  Clock::time_point deadline_{};
+  bool is_late() const { return begun != Clock::time_point{} && Clock::now() >= begun + timeout; }
 };
 
 }  // namespace kv

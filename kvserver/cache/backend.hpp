@@ -40,7 +40,7 @@ class Backend {
   virtual ~Backend() = default;
 
   virtual boost::asio::any_io_executor executor() const = 0;
-  /// Threads for reads that may wait for a disk, so that neither peers nor writes wait for them.
+  /// Threads for small reads that wait for a disk, so that neither peers nor writes wait for them.
   virtual boost::asio::thread_pool& readers() = 0;
 
   /// Whether writes that are proposed together take effect in order. An earlier release as the

@@ -6,19 +6,13 @@
 #include <utility>
 
 namespace kv {
-namespace {
-
-// Each takes turns on the thread that serves Raft, and holds its items and their text.
-constexpr std::size_t listings_max = 4;
-
-}  // namespace
 
 Cache::Cache(Backend& backend, const CacheLimits& limits)
     : backend_(backend),
       store_(backend.store()),
       limits_(limits),
       watchers_(backend.executor(), store_.changes()),
-      listings_(backend.executor(), listings_max) {}
+      scheduler_(std::make_shared<Scheduler>(backend.executor(), limits.reply_bytes_max)) {}
 
 Cache::~Cache() {
   backend_.readers().stop();

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <atomic>
 #include <bitset>
 #include <boost/asio/awaitable.hpp>
 #include <cstddef>
@@ -19,8 +18,8 @@
 #include "kvserver/cache/access.hpp"
 #include "kvserver/cache/backend.hpp"
 #include "kvserver/cache/facts.hpp"
+#include "kvserver/cache/job.hpp"
 #include "kvserver/cache/read_marks.hpp"
-#include "kvserver/cache/turnstile.hpp"
 #include "kvserver/cache/unapplied.hpp"
 #include "kvserver/cache/watchers.hpp"
 #include "kvserver/kv/features.hpp"
@@ -35,6 +34,8 @@ struct CacheLimits {
   std::uint64_t former_bytes_max = 0;
   /// Watches and long polls end when the node has been without a leader, or healing, for so long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
+  /// Large requests wait while unread replies and the values for further ones take so much.
+  std::size_t reply_bytes_max = std::size_t{64} << 20;
 
   /// What this node puts in force as the leader. A default never evicts what version 1 has
   /// admitted.
@@ -45,6 +46,11 @@ struct CacheLimits {
     return holds_more ? std::min(state.limit, former_bytes_max) : data_bytes_max;
   }
 };
+
+/// Whether the reply to the operation has a stored value.
+inline bool reads_value(const Operation& operation) {
+  return operation.kind == Kind::get || operation.kind == Kind::touch;
+}
 
 /// A read of one key.
 struct Lookup {
@@ -81,7 +87,6 @@ struct Listing {
   std::optional<Bytes> next;               ///< There are more keys after this one.
   LogTime first_deadline{};                ///< Of a page; 0: no key expires.
   std::vector<Bytes> folders;  ///< Of a page with a delimiter: each stands for all keys in it.
-  Turnstile::Pass pass;        ///< Of a page: only a few exist at a time.
 };
 
 /// All data as the bytes of a file. Reading them may block.
@@ -91,7 +96,8 @@ struct Backup {
 };
 
 /// Used on the backend's executor only. Arguments that are references or views outlive the
-/// operation unless it says otherwise. Every operation may throw a Refusal.
+/// operation unless it says otherwise. Every operation may throw a Refusal. One whose cost is not
+/// bounded takes a Job, which then holds the memory of its result.
 class Cache {
  public:
   template <class T = void>
@@ -99,20 +105,20 @@ class Cache {
 
   /// The backend outlives it.
   Cache(Backend& backend, const CacheLimits& limits);
-  /// Ends the backend's reader threads, which count their reads here.
+  /// Ends the backend's reader threads, whose looks may use the cache.
   ~Cache();
 
   // Reads: reads.cpp.
 
-  Awaitable<> get(Lookup& lookup);
+  Awaitable<> get(Lookup& lookup, Job& job);
   /// As get(), once the key has changed, the wait is over or the client has left. The wait does not
   /// count against the timeout.
-  Awaitable<> poll(Lookup& lookup, const Poll& poll);
+  Awaitable<> poll(Lookup& lookup, Job& job, const Poll& poll);
   /// The keys by name, in their order.
-  Awaitable<Listing> get(Access& access, std::vector<Bytes> keys);
+  Awaitable<Listing> get(Access& access, Job& job, std::vector<Bytes> keys);
   /// A page of at most `limit` keys and folders, or about a mebibyte. A folder is the beginning of
   /// a key up to the first `delimiter` after the prefix; without a delimiter there are none.
-  Awaitable<Listing> list(Access& access, const Range& range, Listing::Shown shown,
+  Awaitable<Listing> list(Access& access, Job& job, const Range& range, Listing::Shown shown,
                           std::size_t limit, BytesView delimiter = {});
   /// Admits a watcher of the changes from an entry on, or from now on, and returns that entry. The
   /// watcher then registers with watchers() and reads their history.
@@ -130,8 +136,10 @@ class Cache {
   /// holds when the key's last change is one of them.
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
+  /// Reserves memory for the values that the command will read, by their present size.
+  Awaitable<> reserve_replies(Job& job, const Command& command);
   /// In several entries, so that none takes long to apply. Returns the number of keys erased.
-  Awaitable<std::int64_t> erase_prefix(Access& access, BytesView prefix);
+  Awaitable<std::int64_t> erase_prefix(Access& access, Job& job, BytesView prefix);
 
   /// Whether this node has lately refused an evictable key that did not fit beside the keys that
   /// may not be evicted, and the data has not shrunk since.
@@ -163,6 +171,7 @@ class Cache {
   LogTime now() const { return store_.now(); }
   const CacheLimits& limits() const { return limits_; }
   Watchers& watchers() { return watchers_; }
+  Scheduler& scheduler() { return *scheduler_; }
   ReadMarks& read_marks() { return read_marks_; }
   Backend& backend() const { return backend_; }
 
@@ -199,10 +208,14 @@ class Cache {
     Access::Clock::time_point shown_until{};
   };
 
+  /// Whether a read is the one that its client gets, or only decides whether a long poll waits.
+  enum class Purpose : std::uint8_t { reply, check };
+
   raft::ReadLevel level_for(const Access& access) const;
+  Awaitable<> read_key(Lookup& lookup, Job& job, raft::ReadLevel level, Purpose purpose);
   void count_lookup(const Bytes& key, const std::optional<Item>& item);
-  Awaitable<> scan(Access& access, const Look& look);
-  Awaitable<> wait_for_key(const Bytes& key, Index from, const Poll& poll);
+  Awaitable<> look_at_length(Access& access, Job& job, const Look& look);
+  Awaitable<> wait_for_key(Job& job, const Bytes& key, Index from, const Poll& poll);
   void admit_watcher(const Access& access, Index from) const;
   bool is_foreign(const Access& access, Index index) const;
   void refuse_if_draining() const;
@@ -237,10 +250,8 @@ class Cache {
   const Access::Clock::time_point started_ = Access::Clock::now();
   Access::Clock::time_point last_in_touch_ = started_;
   Watchers watchers_;
-  Turnstile listings_;
-  // A store on disk is read, and its reads are counted, on other threads.
-  std::atomic<std::uint64_t> hits_{0};
-  std::atomic<std::uint64_t> misses_{0};
+  std::uint64_t hits_ = 0;
+  std::uint64_t misses_ = 0;
   ReadMarks read_marks_;
   // Evictable keys that entries up to `last_reader_` have read, until they are in `read_marks_`.
   std::vector<Bytes> unmarked_;
@@ -249,11 +260,11 @@ class Cache {
   raft::SessionPool sessions_;
   std::optional<raft::Duration> renamed_by_;  // A log time at which version 3 was in force.
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
-  Access::Clock::time_point next_scan_;
   Room room_;
   const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
-  mutable std::optional<Index> first_commit_;  // That facts() has seen with a leader.
+  mutable std::optional<Index> first_commit_;   // That facts() has seen with a leader.
+  const std::shared_ptr<Scheduler> scheduler_;  // The last, so that its workers end first.
 };
 
 /// For a person: why writes that add data are refused, and what helps.

@@ -101,8 +101,9 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
 /// Where it may wait for the disk. A look that has not begun by then is given up.
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
-  struct Job {
-    Job(const asio::any_io_executor& executor, Clock::time_point until) : timer(executor, until) {}
+  struct Pending {
+    Pending(const asio::any_io_executor& executor, Clock::time_point until)
+        : timer(executor, until) {}
 
     asio::steady_timer timer;
     std::atomic_flag is_taken{};
@@ -110,27 +111,27 @@ asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& loo
     raft::Result<void> result{};
     std::exception_ptr thrown{};
   };
-  const auto job = std::make_shared<Job>(executor_, until);
-  asio::post(readers_, [this, job, &look] {
-    if (job->is_taken.test_and_set()) return;
+  const auto pending = std::make_shared<Pending>(executor_, until);
+  asio::post(readers_, [this, pending, &look] {
+    if (pending->is_taken.test_and_set()) return;
     try {
-      job->result = look(store_);
+      pending->result = look(store_);
     } catch (...) {
-      job->thrown = std::current_exception();
+      pending->thrown = std::current_exception();
     }
-    asio::post(executor_, [job] {
-      job->is_done = true;
-      job->timer.cancel();
+    asio::post(executor_, [pending] {
+      pending->is_done = true;
+      pending->timer.cancel();
     });
   });
-  while (!job->is_done) {
-    const auto [cancelled] = co_await job->timer.async_wait(as_results);
+  while (!pending->is_done) {
+    const auto [cancelled] = co_await pending->timer.async_wait(as_results);
     if (cancelled) continue;
-    if (!job->is_taken.test_and_set()) co_return raft::Errc::timed_out;
-    job->timer.expires_at(Clock::time_point::max());
+    if (!pending->is_taken.test_and_set()) co_return raft::Errc::timed_out;
+    pending->timer.expires_at(Clock::time_point::max());
   }
-  if (job->thrown) std::rethrow_exception(job->thrown);
-  co_return job->result;
+  if (pending->thrown) std::rethrow_exception(pending->thrown);
+  co_return pending->result;
 }
 
 asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(

@@ -204,7 +204,7 @@ asio::awaitable<void> Housekeeper::reclaim_memory() {
       pause = std::min(9 * (std::chrono::steady_clock::now() - begun), look_interval);
     } else if (next == SpareMemory::Next::trim) {
       *is_trimming = true;
-      asio::post(backend_.readers(), [is_trimming] {
+      asio::post(cache_.scheduler().workers(), [is_trimming] {
         trim_heap();
         *is_trimming = false;
       });

@@ -41,6 +41,8 @@ Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape)
 
 // The command must be with libraft before the caller suspends, so nothing here waits first.
 Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {
+  // Its client may have given up, and written a newer value through another node.
+  if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {.deadline_passed = true});
   raft::ProposeOptions options(access.session, access.time_left());
   options.machine_version = shape.version;
   options.frees_space = shape.frees_space;
@@ -97,7 +99,6 @@ Cache::Awaitable<> Cache::read_after_earlier_writes(Access& access, const Look& 
     boost::asio::steady_timer timer(backend_.executor(), Access::Clock::time_point::max());
     access.order->on_all_answered = [&timer] { timer.cancel(); };
     co_await timer.async_wait(boost::asio::as_tuple(boost::asio::deferred));
-    access.restart();
   }
   co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), look);
 }

@@ -14,23 +14,15 @@ constexpr std::size_t command_bytes_max = std::size_t{64} << 10;
 }  // namespace
 
 void ReadMarks::add(const Bytes& key, LogTime expires) {
-  const std::lock_guard lock(mutex_);
   if (bytes_ >= held_bytes_max) return;
   if (deadlines_.insert_or_assign(key, expires).second) bytes_ += bytes_per_mark + key.size();
 }
 
-bool ReadMarks::is_full() const {
-  const std::lock_guard lock(mutex_);
-  return bytes_ >= held_bytes_max;
-}
+bool ReadMarks::is_full() const { return bytes_ >= held_bytes_max; }
 
 std::vector<Bytes> ReadMarks::take() {
-  std::unordered_map<Bytes, LogTime> taken;
-  {
-    const std::lock_guard lock(mutex_);
-    taken.swap(deadlines_);
-    bytes_ = 0;
-  }
+  const auto taken = std::exchange(deadlines_, {});
+  bytes_ = 0;
   std::vector<Bytes> commands;
   for (auto next = taken.begin(); next != taken.end();) {
     Bytes marks;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <mutex>
 #include <unordered_map>
 #include <vector>
 
@@ -10,7 +9,7 @@
 
 namespace kv {
 
-/// Any thread. Its memory is bounded: when more keys are read than the log takes marks for, it
+/// Its memory is bounded: when more keys are read than the log takes marks for, it
 /// holds a sample, in which a key is the likelier the more often it is read.
 class ReadMarks {
  public:
@@ -20,7 +19,6 @@ class ReadMarks {
   std::vector<Bytes> take();
 
  private:
-  mutable std::mutex mutex_;
   std::unordered_map<Bytes, LogTime> deadlines_;
   std::size_t bytes_ = 0;
 };

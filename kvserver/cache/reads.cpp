@@ -4,7 +4,6 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <utility>
 
@@ -23,6 +22,8 @@ constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
 // Beyond so many keys that wait for their read marks, further ones get none.
 constexpr std::size_t unmarked_max = 1024;
 constexpr auto marking_patience = std::chrono::seconds(1);
+// A look-up in the store takes as long as encoding so many bytes.
+constexpr std::size_t lookup_bytes = 1024;
 
 // A page ends when it has passed over so many keys in folders, and the next one skips the rest.
 constexpr std::size_t folded_max = 10'000;
@@ -97,13 +98,19 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
   return {};
 }
 
-raft::Result<void> look_up(const Store& store, Lookup& lookup) {
+raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance* glance = nullptr) {
   const Index applied = store.applied();
-  auto found = store.get(lookup.key);
+  auto found = store.get(lookup.key, glance);
   if (!found) return found.error();
   lookup.item = *std::move(found);
   lookup.access.as_of = lookup.item ? std::max(applied, lookup.item->change_index) : applied;
   return {};
+}
+
+// False: the glance was not enough.
+bool has_succeeded(const raft::Result<void>& looked) {
+  if (looked || looked.code() == raft::Errc::busy) return looked.has_value();
+  throw Refusal(looked.error(), {.is_write = false});
 }
 
 }  // namespace
@@ -114,26 +121,36 @@ raft::ReadLevel Cache::level_for(const Access& access) const {
   return is_fresh ? raft::ReadLevel::stale : access.level;
 }
 
-// No coroutine, and a closure that std::function holds without an allocation: each would make a
-// read about a tenth dearer.
-Cache::Awaitable<> Cache::get(Lookup& lookup) {
-  Access& access = lookup.access;
-  return backend_.read(level_for(access), access.time_left(), [this, &lookup](const Store& store) {
-    auto found = look_up(store, lookup);
-    if (found && lookup.item) refuse_if_overdue(lookup.item->expires);
-    if (found) count_lookup(lookup.key, lookup.item);
-    return found;
-  });
+Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
+  return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
+// A small value that is in memory or in a cache is read at once. A large one is read again when the
+// job has room for it.
+Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel level,
+                                   Purpose purpose) {
   Access& access = lookup.access;
-  Index next;
-  const Look look = [&](const Store& store) {
-    next = watchers_.history().next();  // First: later changes are found by waiting.
-    return look_up(store, lookup);
-  };
-  co_await backend_.read(access.level, access.time_left(), look);
+  for (;; level = raft::ReadLevel::stale) {
+    co_await backend_.read(level, access.time_left(), {});
+    Glance glance{job.bytes()};
+    if (has_succeeded(look_up(store_, lookup, &glance))) break;
+    if (!glance.needed) {
+      const Look look = [&lookup](const Store& store) { return look_up(store, lookup); };
+      co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+      glance.needed = lookup.item ? lookup.item->value.size() : 0;
+      if (job.try_reserve(*glance.needed)) break;
+      lookup.item.reset();
+    }
+    co_await job.reserve(*glance.needed);
+  }
+  if (purpose == Purpose::reply) count_lookup(lookup.key, lookup.item);
+}
+
+Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
+  Access& access = lookup.access;
+  co_await backend_.read(access.level, access.time_left(), {});
+  const Index next = watchers_.history().next();  // First: later changes are found by waiting.
+  co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::check);
   const std::optional<Item>& item = lookup.item;
   // The client may have seen a change of a former cluster that this one has never had.
   // Data of version 1 has no founded_at, but only a skip takes indexes beyond 2^50.
@@ -141,23 +158,23 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, const Poll& poll) {
   const Index skipped{state.applied.value >> 50 != 0 ? std::uint64_t{1} << 50 : 0};
   const bool may_be_lost =
       item && item->change_index < poll.after && poll.after < std::max(state.founded_at, skipped);
-  if (!may_be_lost && !is_foreign(access, poll.after) &&
-      !(item && item->change_index > poll.after)) {
-    // A key that is there tells its last change itself. Of one that is not, only the history knows
-    // whether it was deleted since.
-    const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
-    admit_watcher(access, from);
-    co_await wait_for_key(lookup.key, from, poll);
-    refuse_if_draining();
-    refuse_if_cut_off();
-    access.restart();
-    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
+  if (may_be_lost || is_foreign(access, poll.after) || (item && item->change_index > poll.after)) {
+    co_return count_lookup(lookup.key, item);
   }
-  if (item) refuse_if_overdue(item->expires);
-  count_lookup(lookup.key, item);
+  // A key that is there tells its last change itself. Of one that is not, only the history knows
+  // whether it was deleted since.
+  const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
+  admit_watcher(access, from);
+  lookup.item.reset();
+  job.release();
+  co_await wait_for_key(job, lookup.key, from, poll);
+  refuse_if_draining();
+  refuse_if_cut_off();
+  access.begun = {};
+  co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::reply);
 }
 
-Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll& poll) {
+Cache::Awaitable<> Cache::wait_for_key(Job& job, const Bytes& key, Index from, const Poll& poll) {
   const KeyFilter filter{key};
   asio::steady_timer timer(backend_.executor(), poll.wait);
   const auto registration = watchers_.add([&timer] { timer.cancel(); });
@@ -167,34 +184,44 @@ Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll&
     timer.cancel();
   };
   if (!poll.on_leaving(leave)) co_return;
-  while (!is_over && !draining() && !is_cut_off()) {
+  for (;;) {
+    co_await job.turn(Scheduler::Queue::watchers);
+    if (is_over || draining() || is_cut_off()) break;
     const auto page = watchers_.history().read(from, filter, 1);
     if (!page || !page->entries.empty()) break;
     from = page->next;
-    if (!page->at_end) {
-      // Others have their turn between two parts of the history.
-      co_await asio::post(backend_.executor(), asio::deferred);
-      continue;
-    }
+    if (!page->at_end) continue;
     const auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::deferred));
     is_over = is_over || !cancelled;
   }
   poll.on_leaving(nullptr);
 }
 
-Cache::Awaitable<Listing> Cache::get(Access& access, std::vector<Bytes> keys) {
+Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes> keys) {
   Listing listing;
   listing.keys = std::move(keys);
-  const Look look = [&](const Store& store) -> raft::Result<void> {
+  const auto read = [&](const Store& store, Glance* glance) -> raft::Result<void> {
     access.as_of = store.applied();
-    auto items = store.get(listing.keys);
+    auto items = store.get(listing.keys, glance);
     if (!items) return items.error();
     listing.items = *std::move(items);
     return {};
   };
-  co_await backend_.read(level_for(access), access.time_left(), look);
+  co_await backend_.read(level_for(access), access.time_left(), {});
+  for (std::size_t bytes = 0;;) {
+    co_await job.reserve(bytes);
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
+    Glance glance{job.bytes()};
+    if (has_succeeded(read(store_, &glance))) break;
+    if (!glance.needed) {
+      co_await job.reserve(values_read_max);
+      const Look look = [&read](const Store& store) { return read(store, nullptr); };
+      co_await look_at_length(access, job, look);
+      break;
+    }
+    bytes = *glance.needed;
+  }
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
-    if (const auto& item = listing.items[at]) refuse_if_overdue(item->expires);
     count_lookup(listing.keys[at], listing.items[at]);
     if (listing.items[at]) ++listing.count;
   }
@@ -214,7 +241,8 @@ void Cache::refuse_if_overdue(LogTime expires) const {
 
 // Lists do not come here: they are no sign that a key is wanted.
 void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
-  (item ? hits_ : misses_).fetch_add(1, std::memory_order_relaxed);
+  if (item) refuse_if_overdue(item->expires);
+  ++(item ? hits_ : misses_);
   if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
@@ -232,25 +260,21 @@ void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry)
 // A mark names its key's deadline, which a follower's store has only a moment after the reply. One
 // that is lost only makes a key look less used.
 Cache::Awaitable<> Cache::mark_read_keys() {
+  Access access;
+  Job job(*scheduler_, access);
   while (!unmarked_.empty()) {
     const std::vector<Bytes> keys = std::exchange(unmarked_, {});
     try {
       if (store_.applied() < last_reader_) {
         co_await backend_.read(raft::ReadLevel::linearizable, marking_patience, {});
       }
-      auto until = Access::Clock::now() + turn;
       for (const Bytes& key : keys) {
-        const Look look = [this, &key](const Store& store) -> raft::Result<void> {
-          const auto found = store.get(key);
-          if (!found) return found.error();
-          const std::optional<Item>& item = *found;
-          if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
-          return {};
-        };
+        Lookup lookup{access, key};
+        const Look look = [&lookup](const Store& store) { return look_up(store, lookup); };
         co_await backend_.read(raft::ReadLevel::stale, marking_patience, look);
-        if (Access::Clock::now() < until) continue;
-        co_await asio::post(backend_.executor(), asio::deferred);
-        until = Access::Clock::now() + turn;
+        const std::optional<Item>& item = lookup.item;
+        if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
+        if (job.spend(lookup_bytes + (item ? item->value.size() : 0))) co_await job.turn();
       }
     } catch (const Refusal&) {
       unmarked_.clear();
@@ -259,37 +283,51 @@ Cache::Awaitable<> Cache::mark_read_keys() {
   is_marking_ = false;
 }
 
-Cache::Awaitable<Listing> Cache::list(Access& access, const Range& range, Listing::Shown shown,
-                                      std::size_t limit, BytesView delimiter) {
+Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& range,
+                                      Listing::Shown shown, std::size_t limit,
+                                      BytesView delimiter) {
   if (level_for(access) != raft::ReadLevel::stale) {
     co_await backend_.read(access.level, access.time_left(), {});
   }
   Listing listing;
   listing.shown = shown;
-  listing.pass = co_await listings_.enter(access.time_left());
-  if (!listing.pass) throw Refusal(Refusal::Cause::crowded, "too many lists are being read");
+  co_await job.reserve(2 * page_bytes);  // The last value may exceed the page.
   const Look look = [&](const Store& store) {
     access.as_of = store.applied();
     return fill(store, range, limit, delimiter, listing);
   };
-  co_await scan(access, look);
+  co_await look_at_length(access, job, look);
   refuse_if_overdue(listing.first_deadline);
   co_return listing;
 }
 
-// A store in memory is read on the node's own thread. After a look that took milliseconds, peers
-// and other clients get as much time before the next one.
-Cache::Awaitable<> Cache::scan(Access& access, const Look& look) {
-  if (store_.machine().may_block()) {
+// For a look that may take milliseconds, in the job's turn.
+Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& look) {
+  if (!store_.machine().may_block()) {
     co_return co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
   }
-  while (Access::Clock::now() < next_scan_) {
-    co_await asio::post(backend_.executor(), asio::deferred);
+  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
+  const std::function<void()> work = [&] {
+    if (const auto looked = look(store_); !looked)
+      throw Refusal(looked.error(), {.is_write = false});
+  };
+  co_await job.run_on_worker(work);
+  co_await job.turn();
+}
+
+// Only an estimate, since other entries may be applied first. A value of unknown size counts as a
+// mebibyte.
+Cache::Awaitable<> Cache::reserve_replies(Job& job, const Command& command) {
+  std::vector<Bytes> keys;
+  for (const Operation& operation : command) {
+    if (reads_value(operation)) keys.emplace_back(operation.key);
   }
-  const auto begun = Access::Clock::now();
-  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-  const auto ended = Access::Clock::now();
-  if (ended - begun > turn / 10) next_scan_ = ended + (ended - begun);
+  if (keys.empty()) co_return;
+  co_await job.turn();
+  Glance glance{job.bytes()};
+  const bool is_readable = backend_.has_group() && !backend_.position().is_healing;
+  if (is_readable && store_.get(keys, &glance)) co_return;
+  co_await job.reserve(glance.needed.value_or(keys.size() << 20));
 }
 
 // Every node applies the same changes in the same order. But only the leader knows where "from now

@@ -3,7 +3,6 @@
 
 #include <atomic>
 #include <boost/asio/any_io_executor.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -13,9 +12,6 @@
 #include "kvserver/kv/history.hpp"
 
 namespace kv {
-
-/// How long watchers, or one request, are served before others on the executor have their turn.
-inline constexpr auto turn = std::chrono::milliseconds(1);
 
 /// Used on one executor, which runs no handler after this is destroyed. The writer of the history
 /// may be on any thread: it pays a look at a number while nothing watches, and one handler on the
@@ -33,8 +29,7 @@ class Watchers {
   const ChangeHistory& history() const { return history_; }
 
   /// Called after changes were published, until the result is destroyed; not from within any call
-  /// made here. Many are woken in turns, so that whatever else runs on the executor does not wait
-  /// for all of them.
+  /// made here. All are woken together, so `wake` only asks the scheduler for a turn.
   std::shared_ptr<const Wake> add(Wake wake);
   std::size_t size() const;
 
@@ -49,18 +44,12 @@ class Watchers {
   std::uint64_t overflows() const { return overflows_; }
 
  private:
-  void serve();
-
   const boost::asio::any_io_executor executor_;
   ChangeHistory& history_;
   std::atomic<bool> has_watchers_{false};
   std::atomic<bool> is_notified_{false};
 
-  // Woken round and round, from `next_` on, until `due_` have been.
   std::vector<std::weak_ptr<const Wake>> watchers_;
-  std::size_t next_ = 0;
-  std::size_t due_ = 0;
-
   std::uint64_t overflows_ = 0;
   bool closed_ = false;
 };

@@ -31,6 +31,9 @@ std::uint64_t pinned_bytes_of(const Operation& operation) {
   return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
 }
 
+// An entry that erases a prefix counts as so many bytes, so that only a few are applied in a row.
+constexpr std::size_t erasure_bytes = std::size_t{2} << 20;
+
 // The last reply says why nothing has changed.
 Refusal refusal_of(const Replies& replies) {
   const Reply reply = replies.empty() ? Reply{} : replies.back();
@@ -114,9 +117,7 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
     shape.increments[at] = operation.kind == Kind::increment;
     shape.is_evictable = shape.is_evictable || operation.ttl > protected_time;
     shape.pinned_bytes += pinned_bytes_of(operation);
-    if (operation.kind == Kind::get || operation.kind == Kind::touch) {
-      shape.reads.emplace_back(at, operation.key);
-    }
+    if (reads_value(operation)) shape.reads.emplace_back(at, operation.key);
     if (!shape.reads.empty() || operation.kind == Kind::erase_prefix) shape.lets_next_begin = false;
   }
   if (!access.session.client.empty()) {
@@ -235,12 +236,14 @@ Cache::Awaitable<> Cache::read_values_again(Access& access, const Shape& shape, 
                 "an earlier attempt was carried out, and a value that it read has changed since");
 }
 
-Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, BytesView prefix) {
+Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, BytesView prefix) {
   const Command command{{Kind::erase_prefix, prefix}};
   std::int64_t count = 0;
   try {
     for (Index left{1}; left != Index{};) {
+      co_await job.reserve(erasure_bytes);
       const Replies replies = co_await write(access, command);
+      job.release();
       count += parse_integer(replies.front().value).value_or(0);
       left = replies.front().change_index;
     }

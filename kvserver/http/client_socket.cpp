@@ -119,6 +119,7 @@ void ClientSocket::received(const error_code& error, std::size_t bytes) {
     held_ += more;
     bytes += more;
   }
+  if (bytes != 0) received_at_ = HttpShared::Clock::now();
   setup_.counters.bytes_received += bytes;
 }
 

@@ -44,6 +44,8 @@ class ClientSocket {
   /// What has arrived and is not consumed yet.
   std::string_view input() const { return {in_.get() + taken_, held_ - taken_}; }
   void consume(std::size_t bytes) { taken_ += bytes; }
+  /// When the newest input arrived.
+  HttpShared::Clock::time_point received_at() const { return received_at_; }
   /// Asks for more input. `is_body`: much is expected.
   void receive(bool is_body);
   /// Set once nothing more arrives.
@@ -93,6 +95,7 @@ class ClientSocket {
   std::size_t capacity_ = 0;
   std::size_t taken_ = 0;
   std::size_t held_ = 0;
+  HttpShared::Clock::time_point received_at_;
   bool is_receiving_ = false;
   boost::system::error_code input_error_;
 

@@ -50,7 +50,7 @@ struct Exchange {
   std::optional<Problem> problem;  ///< There is no request, and this is the reply.
   bool is_head = false;
   bool is_http_1_0 = false;
-  bool is_write = false;     ///< See Responder::is_write(). Set only in a run of several.
+  bool is_write = false;     ///< See Pipelining. Set only if other requests came with it.
   bool keeps_alive = false;  ///< The pipeline may withdraw that.
   Charge body_bytes;
   Charge pipelined;

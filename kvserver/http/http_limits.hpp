@@ -20,9 +20,8 @@ struct HttpLimits {
   std::size_t inflight_body_bytes_max = std::size_t{64} << 20;  ///< Over all connections.
   std::size_t reply_bytes_max = std::size_t{256} << 10;  ///< Unsent beyond: no further request is
                                                          ///< read until some are.
-  /// Unsent over all connections. Beyond, large replies wait for the clients that do not read
-  /// theirs, until these are cut off.
-  std::size_t all_reply_bytes_max = std::size_t{64} << 20;
+  /// Unsent over all connections. Beyond, a client may leave less unread, and for less long.
+  std::size_t crowded_bytes = std::size_t{32} << 20;
   /// A run is the requests of one connection that have arrived together and are served together. A
   /// session of libraft has at most 64 requests under way.
   std::size_t run_requests_max = 64;
@@ -44,7 +43,7 @@ struct HttpLimits {
   raft::Duration body_grace = std::chrono::seconds(5);
   raft::Duration write_grace = std::chrono::seconds(10);
   /// The kernel hides a reader's progress until it has taken 150 kB or more, so a reply gets so
-  /// many times `write_grace`, unless unread replies take half of `all_reply_bytes_max`.
+  /// many times `write_grace`, unless unread replies exceed `crowded_bytes`.
   int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
   /// Load balancers keep connections for a minute; this side is to be the more patient one.
@@ -57,9 +56,8 @@ struct HttpLimits {
   raft::Duration sweep = std::chrono::milliseconds(100);
 };
 
-/// Whether unread replies take half of what they may.
 inline bool is_crowded(const HttpLimits& limits, const HttpCounters& counters) {
-  return counters.reply_bytes_unsent > limits.all_reply_bytes_max / 2;
+  return counters.reply_bytes_unsent > limits.crowded_bytes;
 }
 
 /// How much one client may leave unread now: little, if all together leave too much.

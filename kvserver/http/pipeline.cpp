@@ -1,11 +1,9 @@
 #include "kvserver/http/pipeline.hpp"
 
-#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <utility>
 
 namespace kv {
@@ -14,11 +12,9 @@ namespace {
 namespace asio = boost::asio;
 
 // A stream holds one part until its client has read it. With 1,024 stalled watchers that is half of
-// HttpLimits::all_reply_bytes_max, so streams need not wait for room, and leave some to replies.
+// the limit on unread replies, so streams need not wait for room, and leave some to replies.
 constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
-// How long a run is served before others on the executor have their turn.
-constexpr auto run_turn = std::chrono::milliseconds(1);
 // The client reads so many replies while the next ones are made.
 constexpr std::size_t replies_at_once = 24;
 
@@ -51,21 +47,15 @@ void Pipeline::start() {
 void Pipeline::submit() {
   size_ = run_->size();
   begun_ = delivered_ = reply_bytes_ = 0;
+  resumed_at_ = Clock::now();
   wake();
 }
 
 // One coroutine serves all requests but overlapping writes: a further one would make each dearer.
 asio::awaitable<void> Pipeline::work() {
-  Clock::time_point turn_ends;
   while (!is_closed_) {
     if (!may_begin()) {
       co_await sleep_in(sleeper_);
-      continue;
-    }
-    if (begun_ == 0 && size_ > 1) turn_ends = Clock::now() + run_turn;
-    if (begun_ > 0 && Clock::now() > turn_ends) {
-      co_await asio::post(setup_->executor, asio::deferred);
-      turn_ends = Clock::now() + run_turn;
       continue;
     }
     const std::size_t place = begun_++;
@@ -82,24 +72,13 @@ asio::awaitable<void> Pipeline::work() {
       asio::co_spawn(setup_->executor, serve_overlapped(place, shared_from_this()), asio::detached);
       continue;
     }
-    // A large reply for which there is no room is thrown away, and made again once there is.
-    for (Clock::time_point until;;) {
-      Response response;
-      try {
-        response = co_await dialog_->serve(place, exchange.reader.request());
-      } catch (...) {
-        response = explain(place, std::current_exception());
-      }
-      const std::size_t bytes = response.body.size();
-      const bool waits = is_too_much(bytes) && !dialog_->receipt(place).has_written;
-      if (waits && until == Clock::time_point{}) until = Clock::now() + setup_->limits.write_grace;
-      if (!waits || is_closed_ || Clock::now() > until) {
-        answer(place, std::move(response));
-        break;
-      }
-      std::string().swap(response.body);
-      co_await wait_for_room(bytes, until);
+    Response response;
+    try {
+      response = co_await dialog_->serve(place, exchange.reader.request());
+    } catch (...) {
+      response = explain(place, std::current_exception());
     }
+    answer(place, std::move(response));
   }
 }
 
@@ -125,19 +104,6 @@ void Pipeline::let_next_write_begin() {
   if (sleeper_) asio::post(setup_->executor, [self = shared_from_this()] { self->wake(); });
 }
 
-asio::awaitable<void> Pipeline::wait_for_room(std::size_t bytes, Clock::time_point until) {
-  asio::steady_timer pause(setup_->executor);
-  while (!is_closed_ && is_too_much(bytes) && Clock::now() <= until) {
-    pause.expires_after(setup_->limits.sweep);
-    co_await pause.async_wait(asio::as_tuple(asio::deferred));
-  }
-}
-
-bool Pipeline::is_too_much(std::size_t bytes) const {
-  return bytes > small_bytes_max &&
-         setup_->counters.reply_bytes_unsent + bytes > setup_->limits.all_reply_bytes_max;
-}
-
 Response Pipeline::explain(std::size_t place, const std::exception_ptr& thrown) const {
   const Style style = dialog_->receipt(place).style;
   try {
@@ -158,11 +124,6 @@ void Pipeline::answer(std::size_t place, Response response) {
   // A browser would ask for a password itself, and send it with other sites' requests.
   if (response.status == 401 && !is_browser(at(place).reader.request().headers)) {
     response.add("WWW-Authenticate", "Basic realm=\"kvserver\"");
-  }
-  if (is_too_much(response.body.size())) {
-    const Effect effect = receipt.has_written ? Effect::yes : Effect::no;
-    const Problem unread{ProblemCode::overloaded, "too many replies are not read", effect};
-    response = to_response(unread, Style::json);
   }
   dialog_->answered(place, response.status);
   finish(place, std::move(response), receipt);
@@ -192,7 +153,7 @@ void Pipeline::finish(std::size_t place, Response response, const Dialog::Receip
       const auto self = weak.lock();
       if (!self) return;
       self->may_have_part_ = true;
-      self->read_stream();
+      self->schedule_part();
     });
   }
   if (response.body.size() > small_bytes_max) exchange.reply_bytes.set(response.body.size());
@@ -232,13 +193,22 @@ void Pipeline::deliver_soon() {
 void Pipeline::resume() {
   is_paused_ = false;
   reply_bytes_ = 0;
-  if (stream_) return read_stream();
+  resumed_at_ = Clock::now();
+  if (stream_) return schedule_part();
   wake();
 }
 
 // --- streams ---
 
+void Pipeline::schedule_part() {
+  if (is_paused_ || !may_have_part_ || std::exchange(is_part_scheduled_, true)) return;
+  setup_->service.schedule([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->read_stream();
+  });
+}
+
 void Pipeline::read_stream() {
+  is_part_scheduled_ = false;
   if (!stream_ || is_paused_ || !may_have_part_) return;
   std::string part;
   const BodyStream::More more = stream_->read(part, stream_part_bytes);

@@ -49,6 +49,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
 
   bool on_leaving(std::function<void()> leave) override;
   void let_next_write_begin() override;
+  std::chrono::steady_clock::time_point resumed_at() const override { return resumed_at_; }
   std::string_view address() const override { return address_; }
 
  private:
@@ -57,13 +58,12 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   boost::asio::awaitable<void> work();
   bool may_begin() const;
   boost::asio::awaitable<void> serve_overlapped(std::size_t place, std::shared_ptr<Pipeline> self);
-  boost::asio::awaitable<void> wait_for_room(std::size_t bytes, Clock::time_point until);
-  bool is_too_much(std::size_t bytes) const;
   Response explain(std::size_t place, const std::exception_ptr& thrown) const;
   void answer(std::size_t place, Response response);
   void finish(std::size_t place, Response response, const Dialog::Receipt& receipt);
   void deliver();
   void deliver_soon();
+  void schedule_part();
   void read_stream();
   void deliver_part(std::string part, BodyStream::More more);
   void wake();
@@ -90,9 +90,11 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   // A client gets only so many bytes before it has to show that it reads them.
   std::size_t reply_bytes_ = 0;
   bool is_paused_ = false;
+  Clock::time_point resumed_at_;
 
   std::shared_ptr<BodyStream> stream_;
   bool may_have_part_ = false;
+  bool is_part_scheduled_ = false;
 
   std::function<void()> leave_;  // Ends a request that waits for a change.
   bool has_left_ = false;

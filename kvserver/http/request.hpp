@@ -1,6 +1,7 @@
 // One HTTP request as routes see it, without a socket.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -46,7 +47,8 @@ struct Request {
   std::string_view target;  ///< As received, still percent-encoded.
   RequestHeaders headers;
   std::string body;
-  bool is_encrypted = false;  ///< It came over TLS.
+  bool is_encrypted = false;                        ///< It came over TLS.
+  std::chrono::steady_clock::time_point arrived{};  ///< It had been received completely by then.
 };
 
 /// The connection that a request came from, as its handler sees it.
@@ -59,6 +61,8 @@ class Client {
   /// The present write has its place in the order of writes, so the client's next one may begin
   /// once the handler suspends.
   virtual void let_next_write_begin() {}
+  /// When the connection last stopped waiting for this client, or for an earlier run.
+  virtual std::chrono::steady_clock::time_point resumed_at() const { return {}; }
   /// Its IP address, for the log.
   virtual std::string_view address() const { return "an unknown address"; }
 };

@@ -3,7 +3,9 @@
 
 #include <boost/asio/awaitable.hpp>
 #include <cstddef>
+#include <cstdint>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -24,7 +26,6 @@ class Dialog {
   struct Receipt {
     RouteClass group = RouteClass::other;
     Style style = Style::json;  ///< Of an error's reply.
-    bool has_written = false;   ///< Then it must not be served again.
     RaftFields position{};
   };
 
@@ -43,6 +44,13 @@ class Dialog {
   virtual void end_run() = 0;
 };
 
+/// How a request relates to the others of its connection.
+enum class Pipelining : std::uint8_t {
+  in_order,  ///< It begins when all earlier ones are answered.
+  write,     ///< It may begin while earlier writes are under way.
+  waits,     ///< It may wait for a change, so it is the last of its run.
+};
+
 /// Used on the server's executor only, unless a function says otherwise.
 class Responder {
  public:
@@ -52,8 +60,10 @@ class Responder {
   virtual std::unique_ptr<Dialog> connect(Client& client) = 0;
   /// Whether a request is answered even when there are too many connections. Any thread.
   virtual bool is_health_check(std::string_view target) const = 0;
-  /// Whether a request may begin while earlier writes are under way. Any thread.
-  virtual bool is_write(const Request& request) const = 0;
+  /// Any thread.
+  virtual Pipelining pipelining_of(const Request& request) const = 0;
+  /// Runs a step of long work when that delays nothing urgent, and never within this call.
+  virtual void schedule(std::function<void()> step) = 0;
   /// For replies to what is no request.
   virtual RaftFields position() const = 0;
   /// Whether connections are to end with their present reply.

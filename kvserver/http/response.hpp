@@ -34,8 +34,8 @@ class BodyStream {
   /// there may be more to read.
   virtual void start(std::function<void()> wake) = 0;
 
-  /// Appends the next part and does not take long. It stops once it has `bytes` of it, which the
-  /// last piece may exceed.
+  /// Appends the next part, as a step of Responder::schedule(). It stops once it has `bytes` of it,
+  /// which the last piece may exceed.
   virtual More read(std::string& out, std::size_t bytes) = 0;
 
   /// Appends something that changes nothing, so that both sides notice if the other one is gone. It

@@ -154,8 +154,11 @@ class Session final : public HttpSession,
     const std::size_t held = socket_.input().size();
     while (read_request()) {
       if (!run_->empty()) next_->pipelined.set(1);
+      const Pipelining pipelining = pipelining_of(*next_);
+      next_->is_write = pipelining == Pipelining::write;
       run_->push_back(std::move(next_));
-      if (!run_->back()->keeps_alive || run_->size() >= limits_.run_requests_max ||
+      if (!run_->back()->keeps_alive || pipelining == Pipelining::waits ||
+          run_->size() >= limits_.run_requests_max ||
           held - socket_.input().size() >= limits_.run_bytes_max ||
           counters_.requests_pipelined >= limits_.all_pipelined_max) {
         break;
@@ -171,6 +174,12 @@ class Session final : public HttpSession,
       if (has_head() && !std::exchange(awaits_body_, true)) await_body();
       socket_.receive(has_head());
     }
+  }
+
+  // Most requests come alone, and then it does not matter.
+  Pipelining pipelining_of(Exchange& exchange) const {
+    if (exchange.problem || (run_->empty() && socket_.input().empty())) return Pipelining::in_order;
+    return service_.pipelining_of(exchange.reader.request());
   }
 
   // Takes what has come into `next_`. False: more is needed.
@@ -191,6 +200,7 @@ class Session final : public HttpSession,
     }
     if (!reader.is_complete()) return false;
     reader.request().is_encrypted = socket_.is_encrypted();
+    reader.request().arrived = socket_.received_at();
     next_->keeps_alive = reader.keeps_alive() && !is_spare_;
     return true;
   }
@@ -204,11 +214,6 @@ class Session final : public HttpSession,
   }
 
   void submit() {
-    if (run_->size() > 1) {
-      for (const auto& exchange : *run_) {
-        exchange->is_write = !exchange->problem && service_.is_write(exchange->reader.request());
-      }
-    }
     phase_ = Phase::waiting;
     replied_ = 0;
     awaits_body_ = false;

@@ -21,6 +21,7 @@ raft_test(http_test QUICK
     request_reader_test.cpp
     room_test.cpp
     routes_test.cpp
+    scheduler_test.cpp
     server_fixture.cpp
     service_test.cpp
     store_choice_test.cpp

@@ -42,6 +42,7 @@ struct CacheFixture {
   FakeBackend backend{context};
   Cache cache;
   Access access;
+  Job job{cache.scheduler(), access};
 };
 
 }  // namespace
@@ -52,8 +53,8 @@ TEST_CASE("the wait of a long poll does not count against its timeout", "[http][
   f.access.timeout = 5ms;
   Lookup lookup{f.access, "k"};
   const Poll poll{{40}, 20ms, [](const std::function<void()>&) { return true; }};
-  f.run(f.cache.poll(lookup, poll));
-  CHECK(f.backend.read_deadlines == std::vector<raft::Duration>{5ms, 5ms});
+  f.run(f.cache.poll(lookup, f.job, poll));
+  CHECK(f.backend.read_deadlines.back() == 5ms);
 }
 
 // A store on disk publishes an entry before libraft counts it as applied.
@@ -67,7 +68,7 @@ TEST_CASE("the newest entry of the store is not taken for another cluster's", "[
   bool has_waited = false;
   Lookup lookup{f.access, "k"};
   const Poll poll{{41}, 1ms, [&](const std::function<void()>&) { return has_waited = true; }};
-  f.run(f.cache.poll(lookup, poll));
+  f.run(f.cache.poll(lookup, f.job, poll));
   CHECK(has_waited);
 }
 
@@ -139,7 +140,7 @@ TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http
   if (is_near) f.backend.put("lasting", std::string(5000, 'v'));
   for (const char* key : {"k", "lasting", "absent", "k"}) {
     Lookup lookup{f.access, key};
-    f.run(f.cache.get(lookup));
+    f.run(f.cache.get(lookup, f.job));
   }
   CHECK(f.backend.commands.empty());  // A read waits for no entry.
   Housekeeper housekeeper(f.cache, 0);

@@ -92,7 +92,7 @@ TEST_CASE("a reader may pause for longer while few replies are unread", "[http][
   limits.write_grace = std::chrono::milliseconds(100);
   const bool is_crowded = GENERATE(false, true);
   if (is_crowded) {
-    limits.all_reply_bytes_max = std::size_t{5} << 20;
+    limits.crowded_bytes = std::size_t{5} << 19;
     limits.write_periods = 10'000;
   }
   const auto begun = std::chrono::steady_clock::now();
@@ -131,11 +131,13 @@ TEST_CASE("the server notices a client that reads 10 kB a second", "[http][limit
 // Would catch: a thousand clients that ask for large values and read nothing, and all memory gone.
 TEST_CASE("what clients do not read is bounded over all of them", "[http][limits][H03]") {
   kv::HttpLimits limits = impatient();
-  limits.all_reply_bytes_max = std::size_t{4} << 20;
+  constexpr std::size_t value_bytes = std::size_t{1} << 20;
+  const kv::CacheLimits bounds{.reply_bytes_max = 3 * value_bytes};
+  limits.crowded_bytes = 2 * value_bytes;
   limits.write_grace = std::chrono::milliseconds(300);
   limits.idle = limits.linger_pause = std::chrono::minutes(1);
-  ServerFixture f(limits);
-  f.backend.put("k", std::string(std::size_t{1} << 20, 'v'));
+  ServerFixture f(limits, bounds);
+  f.backend.put("k", std::string(value_bytes, 'v'));
   std::vector<RawClient> silent;
   for (int i = 0; i < 20; ++i) {
     silent.push_back(f.client());
@@ -149,7 +151,7 @@ TEST_CASE("what clients do not read is bounded over all of them", "[http][limits
     most = std::max<std::size_t>(most, f.counters.reply_bytes_unsent);
     return f.counters.connections_slow > 3;
   }));
-  CHECK(most < limits.all_reply_bytes_max + 20 * 1024);
+  CHECK(most < bounds.reply_bytes_max + value_bytes + 20 * 1024);
   silent.clear();
   // A busy machine may keep this client from reading for as long as the silent ones: then it is cut
   // off, too, and asks again.

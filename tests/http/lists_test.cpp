@@ -54,15 +54,8 @@ TEST_CASE("a page does not pass over all keys of a large folder", "[http][list]"
 // Catches lists that keep the node from its peers, since each gets its turn before a heartbeat.
 TEST_CASE("only a few pages exist at a time, and other lists wait for their turn", "[http][list]") {
   Fixture f;
-  std::vector<Listing> held;
-  const auto hold = [&]() -> boost::asio::awaitable<void> {
-    Access access;
-    const Range all;
-    held.push_back(co_await f.cache.list(access, all, Listing::Shown::keys, 1));
-  };
-  for (int i = 0; i < 4; ++i) boost::asio::co_spawn(f.context, hold, boost::asio::detached);
-  REQUIRE(run_until(f.context, [&] { return held.size() == 4; }));
-
+  std::vector<Scheduler::Reservation> held(4);
+  for (auto& page : held) REQUIRE((page = f.cache.scheduler().try_reserve(std::size_t{2} << 20)));
   const auto list = [&] { return f.begin({Method::get, "/v1/kv?timeout=10m", {}, {}}); };
   const auto first = list();
   CHECK(code(f.serve(Method::get, "/v1/kv?timeout=1ms")) == "overloaded");

@@ -1,5 +1,6 @@
 // Requests that arrive together on one connection: what runs together, and in which order.
 #include <catch2/catch.hpp>
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -315,6 +316,44 @@ TEST_CASE("watches and long polls keep their place in a pipeline", "[http][pipel
     CHECK(f.run_until([&] { return f.cache.facts().watchers == 0; }));
     CHECK(f.proposed() == "a");
   }
+}
+
+// Catches waiting requests that use up the places of all pipelines.
+TEST_CASE("a watch or long poll is the last request of its run", "[http][pipeline][watch]") {
+  Piped f;
+  const std::string target = GENERATE("/v1/watch", "/v1/kv/k?wait=10m&%69ndex=40");
+  f.connection.send(get(target) + times(9, get_k()));
+  REQUIRE(f.run_until([&] { return f.cache.facts().watchers == 1; }));
+  CHECK(f.counters.requests_pipelined == 0);
+}
+
+// Catches an old write that replaces what its client has written since through another node.
+TEST_CASE("a write whose timeout has passed in a pipeline is never proposed", "[http][pipeline]") {
+  Piped f;
+  f.backend.holding = true;
+  const std::string write = put("/v1/kv/k?timeout=1ms", "old");
+  const bool is_in_same_run = GENERATE(true, false);
+  f.connection.send(get_k() + (is_in_same_run ? write : ""));
+  REQUIRE(f.held_after(1) == 1);
+  if (!is_in_same_run) f.connection.send(write);
+  REQUIRE(f.run_until([&] { return f.counters.bytes_received == (get_k() + write).size(); }));
+  const auto late = std::chrono::steady_clock::now() + std::chrono::milliseconds(1);
+  REQUIRE(f.run_until([&] { return std::chrono::steady_clock::now() > late; }));
+  f.release_all();
+  CHECK(f.replies(1) == "404");
+  const RawReply refused = f.connection.receive();
+  CHECK(refused.status == 504);
+  CHECK(refused.field("X-KV-Applied") == "no");
+  CHECK(f.backend.commands.empty());
+}
+
+TEST_CASE("reads that arrive together share the start of their timeouts", "[http][pipeline]") {
+  Piped f;
+  f.backend.failure = raft::Errc::no_leader;
+  f.connection.send(times(3, get_k()));
+  CHECK(f.replies(3) == "503 503 503");
+  CHECK(f.backend.read_deadlines.at(0) > f.backend.read_deadlines.at(1));
+  CHECK(f.backend.read_deadlines.at(1) > f.backend.read_deadlines.at(2));
 }
 
 TEST_CASE("a server can be destroyed in the middle of a run", "[http][pipeline]") {

@@ -251,27 +251,31 @@ TEST_CASE("a batch is an array of operations", "[http][routes][batch]") {
   std::string many = "[";
   for (int i = 0; i < 129; ++i) many += R"({"op":"get","key":")" + std::to_string(i) + "\"},";
   many.back() = ']';
-  for (const std::string& bad : {std::string(),
-                                 std::string("[]"),
-                                 std::string("{}"),
-                                 std::string("[1]"),
-                                 many,
-                                 std::string(R"([{"op":"put","key":"a"}])"),
-                                 std::string(R"([{"op":"get"}])"),
-                                 std::string(R"([{"op":"get","key":""}])"),
-                                 std::string(R"([{"op":"set","key":"a"}])"),
-                                 std::string(R"([{"op":"get","key":"a","value":"1"}])"),
-                                 std::string(R"([{"op":"get","key":"a","vaule":"1"}])"),
-                                 std::string(R"([{"op":"get","key":"a"},{"op":"get","key":"a"}])"),
-                                 std::string(R"([{"op":"put","key":"a","value":"1","ttl":true}])"),
-                                 std::string(R"([{"op":"put","key":"a","value_base64":"!!!!"}])"),
-                                 std::string(R"([{"op":"incr","key":"a","by":"x"}])"),
-                                 std::string(R"([{"op":"incr","key":"a","by":1.5}])"),
-                                 std::string(R"([{"op":"incr","key":"a","value":5}])"),
-                                 std::string(R"([{"op":"get","key":"a","ttl":60}])"),
-                                 std::string(R"([{"op":"delete","key":"a","ttl":60}])"),
-                                 std::string(R"([{"op":"delete","key":"a","cas":null}])"),
-                                 std::string(R"([{"op":"put","key":"a","value":"1","cas":-1}])")}) {
+  for (const std::string& bad :
+       {std::string(),
+        std::string("[]"),
+        std::string("{}"),
+        std::string("[1]"),
+        many,
+        std::string(R"([{"op":"put","key":"a"}])"),
+        std::string(R"([{"op":"get"}])"),
+        std::string(R"([{"op":"get","key":""}])"),
+        std::string(R"([{"op":"set","key":"a"}])"),
+        std::string(R"([{"op":"get","key":"a","value":"1"}])"),
+        std::string(R"([{"op":"get","key":"a","vaule":"1"}])"),
+        std::string(R"([{"op":"get","key":"a"},{"op":"get","key":"a"}])"),
+        std::string(R"([{"op":"put","key":"a","value":"1","ttl":true}])"),
+        std::string(R"([{"op":"put","key":"a","value_base64":"!!!!"}])"),
+        std::string(R"([{"op":"put","key":"a","value_base64":"    YWJj"}])"),
+        std::string(R"([{"op":"put","key":"a","value_base64":"YWJj    "}])"),
+        std::string(R"([{"op":"put","key":"a","value_base64":"YW j"}])"),
+        std::string(R"([{"op":"incr","key":"a","by":"x"}])"),
+        std::string(R"([{"op":"incr","key":"a","by":1.5}])"),
+        std::string(R"([{"op":"incr","key":"a","value":5}])"),
+        std::string(R"([{"op":"get","key":"a","ttl":60}])"),
+        std::string(R"([{"op":"delete","key":"a","ttl":60}])"),
+        std::string(R"([{"op":"delete","key":"a","cas":null}])"),
+        std::string(R"([{"op":"put","key":"a","value":"1","cas":-1}])")}) {
     INFO(bad.substr(0, 100));
     CHECK(post(bad).empty());
   }

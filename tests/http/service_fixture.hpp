@@ -39,7 +39,7 @@ struct Fixture {
     auto client = std::make_shared<PatientClient>(std::move(request), service.limits());
     boost::asio::co_spawn(context, answer(client), boost::asio::detached);
     context.restart();
-    turns = context.poll();
+    context.poll();
     return client;
   }
   boost::asio::awaitable<void> answer(std::shared_ptr<PatientClient> client) {
@@ -61,7 +61,6 @@ struct Fixture {
   }
 
   boost::asio::io_context context;
-  std::size_t turns = 0;  ///< Of the context, in the last begin().
   FakeBackend backend{context};
   HttpCounters counters;
   Cache cache;

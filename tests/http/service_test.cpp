@@ -248,13 +248,21 @@ TEST_CASE("a page ends with a mebibyte, and counting with 50,000 keys", "[http][
 }
 
 // Heartbeats are sent where it is written.
-TEST_CASE("a long list is written in several turns", "[http][service][list]") {
+TEST_CASE("a long list is written in several steps", "[http][service][list]") {
   Fixture f;
   for (int i = 0; i < 10'000; ++i) f.backend.put(std::to_string(i), "");
-  REQUIRE(f.begin({Method::get, "/v1/kv?limit=1", {}, {}})->response);
-  const std::size_t turns = f.turns;
-  REQUIRE(f.begin({Method::get, "/v1/kv?limit=10000", {}, {}})->response);
-  CHECK(f.turns > turns);
+  const auto client = std::make_shared<PatientClient>(
+      Request{Method::get, "/v1/kv?limit=10000", {}, {}}, f.service.limits());
+  int steps_between = 0;
+  const std::function<void()> other_work = [&] {
+    if (client->response) return;
+    if (client->call.access.as_of) ++steps_between;  // The page has been read.
+    f.cache.scheduler().post(Scheduler::Queue::requests, other_work);
+  };
+  other_work();
+  boost::asio::co_spawn(f.context, f.answer(client), boost::asio::detached);
+  f.finish(client);
+  CHECK(steps_between >= 2);
 }
 
 TEST_CASE("each level of reading asks for its barrier", "[http][service]") {

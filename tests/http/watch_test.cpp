@@ -107,6 +107,7 @@ TEST_CASE("changes come as server-sent events", "[http][watch]") {
   CHECK(reply.field("Transfer-Encoding") == "chunked");
   CHECK(reply.field("X-KV-Watch-From") == "41");
   CHECK_FALSE(reply.has_field("Content-Length"));
+  read_until(f, client, "id: 40\n\n");
   f.put("a/1", "line\nbreak");
   f.put("b", "not asked for");
   f.erase("a/1");
@@ -304,9 +305,9 @@ TEST_CASE("a watch of what rarely changes tells how far it has got", "[http][wat
 // Catches stalled watchers that each hold a copy of a large event, and so fill the node's budget.
 TEST_CASE("stalled watchers hold up neither other watchers nor large replies", "[http][watch]") {
   kv::HttpLimits limits;
-  limits.all_reply_bytes_max = std::size_t{4} << 20;
+  limits.crowded_bytes = std::size_t{2} << 20;
   limits.write_grace = std::chrono::minutes(10);
-  Watched f(limits, {}, GENERATE(0U, 2U));
+  Watched f(limits, {.reply_bytes_max = std::size_t{4} << 20}, GENERATE(0U, 2U));
   std::vector<std::unique_ptr<RawClient>> silent;
   for (int i = 0; i < 30; ++i) {
     silent.push_back(std::make_unique<RawClient>(f.client()));

@@ -1,0 +1,50 @@
+#include "kvserver/cache/job.hpp"
+
+#include <algorithm>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/use_awaitable.hpp>
+
+#include "kvserver/cache/refusal.hpp"
+#include "kvserver/kv/command.hpp"
+
+namespace kv {
+namespace {
+
+namespace asio = boost::asio;
+
+constexpr std::size_t step_bytes = std::size_t{256} << 10;  // They take about a millisecond.
+
+}  // namespace
+
+asio::awaitable<void> Job::reserve(std::size_t wanted) {
+  if (try_reserve(wanted)) co_return co_await turn();
+  reservation_ = co_await scheduler_.reserve(reserved_, Access::Clock::now() + access_.time_left());
+  if (reservation_) co_return;
+  throw Refusal(Refusal::Cause::crowded, "too many large requests or unread replies are under way");
+}
+
+bool Job::try_reserve(std::size_t wanted) {
+  wanted = std::min(wanted, values_read_max);
+  if (wanted <= bytes()) return true;
+  release();
+  reserved_ = wanted;
+  reservation_ = scheduler_.try_reserve(wanted);
+  return reservation_ != nullptr;
+}
+
+bool Job::spend(std::size_t count) {
+  spent_ += count;
+  if (spent_ < step_bytes) return false;
+  spent_ = 0;
+  return true;
+}
+
+asio::awaitable<void> Job::run_on_worker(const std::function<void()>& work) {
+  const auto run = [&work]() -> asio::awaitable<void> {
+    work();
+    co_return;
+  };
+  co_await asio::co_spawn(scheduler_.workers(), run, asio::use_awaitable);
+}
+
+}  // namespace kv
