@@ -65,6 +65,7 @@ std::uint64_t SpareMemory::measure() const {
 // A trim locks the heap, so it comes after each margin's worth and not once at the end. What trims
 // do not return lies in gaps of less than a page, which repacking closes.
 SpareMemory::Next SpareMemory::step() {
+  if (has_data_shrunk()) return Next::trim;
   const std::uint64_t spare = measure();
   const bool has_trimmed = !lowest_;
   lowest_ = std::min(lowest_.value_or(spare), spare);
@@ -88,6 +89,15 @@ SpareMemory::Next SpareMemory::step() {
     moved_ = 0;
   }
   return next;
+}
+
+// One trim of a whole allowance would lock the heap for tens of milliseconds.
+bool SpareMemory::has_data_shrunk() {
+  const std::uint64_t bytes = store_.state().bytes;
+  data_peak_ = std::max(data_peak_, bytes);
+  if (data_peak_ - bytes < margin_ / 4) return false;
+  data_peak_ = bytes;
+  return true;
 }
 
 SpareMemory::Next SpareMemory::repack() {

@@ -40,7 +40,7 @@ class SpareMemory {
     trim,   ///< Call trim_heap() before the next step.
   };
 
-  /// Nothing is done while the process takes at most `allowance` bytes more than the data.
+  /// Nothing is repacked while the process takes at most `allowance` bytes more than the data.
   explicit SpareMemory(Store& store, std::uint64_t allowance = std::uint64_t{160} << 20)
       : store_(store), allowance_(allowance), margin_(allowance / 5) {}
 
@@ -50,6 +50,7 @@ class SpareMemory {
   Next step();
 
  private:
+  bool has_data_shrunk();
   Next repack();
 
   Store& store_;
@@ -62,6 +63,7 @@ class SpareMemory {
   std::uint64_t moved_ = 0;      // By repacking, since the last trim.
   std::uint64_t settled_ = 0;    // What was spare when it last changed by the margin,
   unsigned passes_ = 0;          // and the passes that have begun since.
+  std::uint64_t data_peak_ = 0;  // Since has_data_shrunk() last returned true.
 };
 
 /// Used on the backend's executor only, which runs no handler after this is destroyed.

@@ -55,6 +55,28 @@ TEST_CASE("memory follows the data when values grow or shrink", "[kv][memory]") 
   CHECK(reclaim(spare) == 0);
 }
 
+// Catches one trim of all that was freed, for which the thread that serves Raft would wait.
+TEST_CASE("the memory of data that shrinks is returned in small steps", "[kv][memory]") {
+  Driver driver(Store::in_memory(history_bytes));
+  trim_heap();
+  const Bytes value(2000, 'v');
+  const std::uint64_t keys = data_bytes / value.size();
+  Index index;
+  for (std::uint64_t key = 0; key < keys; ++key) {
+    driver.apply_bytes(encode(Command{{Kind::put, name(key), value}}), index = index.next());
+  }
+  SpareMemory spare(driver.store(), data_bytes);
+  const std::uint64_t before = spare.measure();
+  std::uint64_t most = 0;
+  for (std::uint64_t key = 0; key < keys; ++key) {
+    driver.apply_bytes(encode(Command{{Kind::erase, name(key)}}), index = index.next());
+    if (key % 100 != 0) continue;
+    most = std::max(most, spare.measure());
+    reclaim(spare);
+  }
+  CHECK(most <= before + data_bytes / 4);
+}
+
 TEST_CASE("memory that cannot be returned is not worked on for ever", "[kv][memory]") {
   Bounded cache(false, 0);
   cache.fill(0, 1000);
