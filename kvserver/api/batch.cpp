@@ -1,8 +1,8 @@
 // Several operations as one: all or none, as of one moment.
 #include <algorithm>
 #include <boost/json/array.hpp>
+#include <boost/json/monotonic_resource.hpp>
 #include <list>
-#include <set>
 
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
@@ -24,7 +24,26 @@ constexpr NamedKind kinds[] = {{"put", Kind::put},
                                {"touch", Kind::touch},
                                {"get", Kind::get}};
 
-// The operation is a view of strings that are added to `texts`.
+// What append_bytes() writes. Absent: the object has neither member.
+std::optional<BytesView> bytes_of(const json::object& object, std::string_view encoded_name,
+                                  std::list<Bytes>& texts) {
+  const std::string_view name = encoded_name.substr(0, encoded_name.find('_'));
+  const json::value* const text = member_of(object, name);
+  const json::value* const encoded = member_of(object, encoded_name);
+  if (text == nullptr && encoded == nullptr) return std::nullopt;
+  if (text != nullptr && encoded != nullptr) {
+    throw bad_request("give " + Bytes(name) + " or " + Bytes(encoded_name) + ", not both");
+  }
+  const json::string* const string = (text != nullptr ? text : encoded)->if_string();
+  if (string == nullptr) throw bad_request(Bytes(name) + " is a string");
+  const BytesView bytes(string->data(), string->size());
+  if (text != nullptr) return bytes;
+  auto decoded = from_base64(bytes);
+  if (!decoded) throw bad_request(Bytes(encoded_name) + " is no base64");
+  return texts.emplace_back(*std::move(decoded));
+}
+
+// The operation is a view of `value`, and of strings that are added to `texts`.
 Operation parse_operation(const Cache& cache, const Call& call, const json::value& value,
                           std::list<Bytes>& texts) {
   const json::object& object =
@@ -36,23 +55,23 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   if (named == std::end(kinds)) throw bad_request("op is put, delete, incr, touch or get");
   Operation operation{named->kind};
 
-  auto key = take_bytes(object, "key");
+  const auto key = bytes_of(object, "key_base64", texts);
   if (!key) throw bad_request("key is needed, a string");
-  operation.key = texts.emplace_back(*std::move(key));
+  operation.key = *key;
   call.check_key(operation.key);
 
-  auto content = take_bytes(object, "value");
+  auto content = bytes_of(object, "value_base64", texts);
   if (content.has_value() != (operation.kind == Kind::put)) {
     throw bad_request("put needs a value, a string; no other op has one");
   }
   const json::value* const by = member_of(object, "by");
   if (operation.kind == Kind::increment) {
-    content = by != nullptr ? scalar_text(*by) : "1";
+    content = texts.emplace_back(by != nullptr ? scalar_text(*by) : "1");
     if (!parse_integer(*content)) throw bad_request("by is a whole number");
   } else if (by != nullptr) {
     throw bad_request("by is for incr");
   }
-  if (content) operation.value = texts.emplace_back(*std::move(content));
+  if (content) operation.value = *content;
   call.check_value(operation.value);
 
   if (const json::value* const ttl = member_of(object, "ttl")) {
@@ -74,6 +93,13 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
     operation.condition = Unchanged{{*cas}};
   }
   return operation;
+}
+
+bool has_distinct_keys(const Command& command) {
+  std::vector<BytesView> keys(command.size());
+  std::ranges::transform(command, keys.begin(), &Operation::key);
+  std::ranges::sort(keys);
+  return std::ranges::adjacent_find(keys) == keys.end();
 }
 
 Answer results_of(Job& job, const Replies& replies) {
@@ -101,7 +127,8 @@ Answer batch(Service& service, Call& call, Job job) {
   call.check_unconditional();
   call.reading();
   co_await job.reserve(call.request.body.size());
-  const json::value body = parse_body(call.request.body);
+  json::monotonic_resource arena;
+  const json::value body = parse_body(call.request.body, &arena);
   const std::size_t size = body.is_array() ? body.get_array().size() : 0;
   if (size == 0 || size > operations_max) {
     throw bad_request("a batch is an array of 1 to " + std::to_string(operations_max) +
@@ -109,7 +136,7 @@ Answer batch(Service& service, Call& call, Job job) {
   }
   std::list<Bytes> texts;
   Command command;
-  std::set<BytesView> keys;
+  command.reserve(size);
   if (job.spend(call.request.body.size())) co_await job.turn();
   for (const json::value& value : body.get_array()) {
     try {
@@ -118,11 +145,10 @@ Answer batch(Service& service, Call& call, Job job) {
       problem.detail.insert(0, "operation " + std::to_string(command.size()) + ": ");
       throw;
     }
-    if (!keys.insert(command.back().key).second) {
-      throw bad_request("each operation of a batch needs a key of its own");
-    }
     if (job.spend(command.back().value.size())) co_await job.turn();
   }
+  if (!has_distinct_keys(command))
+    throw bad_request("each operation of a batch needs a key of its own");
   try {
     const Replies replies = co_await service.write(call, job, command);
     co_return co_await results_of(job, replies);

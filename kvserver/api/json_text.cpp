@@ -92,21 +92,6 @@ const json::value* member_of(const json::object& object, std::string_view name) 
   return value != nullptr && !value->is_null() ? value : nullptr;
 }
 
-std::optional<Bytes> take_bytes(const json::object& object, const std::string& name) {
-  const json::value* const text = member_of(object, name);
-  const json::value* const encoded = member_of(object, name + "_base64");
-  if (text == nullptr && encoded == nullptr) return std::nullopt;
-  if (text != nullptr && encoded != nullptr)
-    throw bad_request("give " + name + " or " + name + "_base64, not both");
-  const json::string* const string = (text != nullptr ? text : encoded)->if_string();
-  if (string == nullptr) throw bad_request(name + " is a string");
-  const BytesView bytes(string->data(), string->size());
-  if (text != nullptr) return Bytes(bytes);
-  auto decoded = from_base64(bytes);
-  if (!decoded) throw bad_request(name + "_base64 is no base64");
-  return decoded;
-}
-
 // The quote that closes the one at `at`, or the end of the body.
 std::size_t end_of_string(std::string_view body, std::size_t at) {
   while ((at = body.find('"', at + 1)) != body.npos) {
@@ -117,13 +102,19 @@ std::size_t end_of_string(std::string_view body, std::size_t at) {
 }
 
 // Outside of strings.
-std::size_t count_sign(std::string_view body, char sign) {
-  std::size_t count = 0;
+struct Signs {
+  std::size_t commas = 0;
+  std::size_t colons = 0;
+};
+
+Signs count_signs(std::string_view body) {
+  Signs signs;
   for (std::size_t at = 0; at < body.size(); ++at) {
-    if (body[at] == sign) ++count;
+    if (body[at] == ',') ++signs.commas;
+    if (body[at] == ':') ++signs.colons;
     if (body[at] == '"') at = end_of_string(body, at);
   }
-  return count;
+  return signs;
 }
 
 // Of all objects in it.
@@ -137,11 +128,12 @@ std::size_t count_fields(const json::value& value) {
   return count;
 }
 
-json::value parse_body(std::string_view body) {
+json::value parse_body(std::string_view body, json::storage_ptr memory) {
   // More values than a request can have would only cost time: the names of an object may be chosen
   // so that each is compared with all others.
   constexpr std::size_t commas_max = 8 * operations_max;
-  if (count_sign(body, ',') > commas_max) {
+  const Signs signs = count_signs(body);
+  if (signs.commas > commas_max) {
     throw bad_request("the body has too many values; a batch has at most " +
                       std::to_string(operations_max) + " operations");
   }
@@ -150,6 +142,7 @@ json::value parse_body(std::string_view body) {
   json::parse_options options;
   options.max_depth = 4;
   json::parser parser({}, options);
+  parser.reset(std::move(memory));
   const std::size_t read = parser.write(text.data(), text.size(), error);
   if (error == json::error::too_deep)
     throw bad_request("the body is nested deeper than any request");
@@ -161,8 +154,7 @@ json::value parse_body(std::string_view body) {
   }
   json::value value = parser.release();
   // The parser keeps the last of two fields with one name.
-  if (count_fields(value) != count_sign(text, ':'))
-    throw bad_request("an object has a field twice");
+  if (count_fields(value) != signs.colons) throw bad_request("an object has a field twice");
   return value;
 }
 

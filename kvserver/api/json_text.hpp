@@ -27,9 +27,7 @@ const boost::json::value* member_of(const boost::json::object& object, std::stri
 std::string scalar_text(const boost::json::value& value);
 
 // These throw bad_request.
-/// What append_bytes() has written. Absent: there is neither member.
-std::optional<raft::Bytes> take_bytes(const boost::json::object& object, const std::string& name);
-boost::json::value parse_body(std::string_view body);
+boost::json::value parse_body(std::string_view body, boost::json::storage_ptr memory = {});
 /// An object without other members than these: a misspelt one must not be taken for an absent one.
 const boost::json::object& object_with(const boost::json::value& value,
                                        std::initializer_list<std::string_view> names);
