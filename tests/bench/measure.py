@@ -25,11 +25,19 @@ COLUMNS, ROWS = 32, 64
 # The requests are made beforehand, so that wrk takes little of the processor.
 SCRIPT = """
 local all, at = {{}}, 0
+local function make(key, value)
+  if {batch} == 0 then return wrk.format('{method}', '/v1/kv/k' .. key % {keys}, nil, value) end
+  local puts = {{}}
+  for each = key * {batch}, (key + 1) * {batch} - 1 do
+    puts[#puts + 1] = '{{"op":"put","key":"k' .. each % {keys} .. '","value":"' .. value .. '"}}'
+  end
+  return wrk.format('{method}', '/v1/batch', nil, '[' .. table.concat(puts, ',') .. ']')
+end
 init = function()
   for first = 0, {keys} - 1, {depth} do
     local some = {{}}
     for key = first, first + {depth} - 1 do
-      some[#some + 1] = wrk.format('{method}', '/v1/kv/k' .. key % {keys}, nil, {body})
+      some[#some + 1] = make(key, {body})
     end
     all[#all + 1] = table.concat(some)
   end
@@ -89,14 +97,17 @@ class MeasuredCluster(LoadedCluster):
         return used
 
     def measure(self, method: str, connections: int, *, seconds: int = 2, value_bytes: int = 128,
-                keys: int = 1000, depth: int = 1, on_follower: bool = False) -> Result:
-        """Sends `depth` requests at a time on each connection. A GET needs an earlier PUT."""
+                keys: int = 1000, depth: int = 1, batch: int = 0,
+                on_follower: bool = False) -> Result:
+        """Sends `depth` requests at a time on each connection. A GET needs an earlier PUT, and a
+        POST is a batch of `batch` writes."""
         leader = self.leader()
         target = self.nodes[leader.number % len(self.nodes)] if on_follower else leader
         scheme = "https" if any(flag.startswith("--tls-cert") for flag in self.flags) else "http"
-        body = f"string.rep('v', {value_bytes})" if method == "PUT" else "nil"
+        body = f"string.rep('v', {value_bytes})" if method != "GET" else "nil"
         script = Path(self.folder, "load.lua")
-        script.write_text(SCRIPT.format(method=method, keys=keys, depth=depth, body=body))
+        script.write_text(SCRIPT.format(method=method, keys=keys, depth=depth, body=body,
+                                        batch=batch))
         before = {node: self.used(node) for node in self.nodes}
         report = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "-s",
                                           str(script), f"{scheme}://{target.http}"], text=True)
