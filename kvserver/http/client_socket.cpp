@@ -111,7 +111,7 @@ void ClientSocket::received(const error_code& error, std::size_t bytes) {
   input_error_ = error;
   held_ += bytes;
   // A pipeline that fills a small buffer would else be served as two runs.
-  if (!error && !tls_ && held_ == capacity_ && capacity_ < bulk_read_bytes) {
+  if (!error && !tls_ && held_ == capacity_ && capacity_ < bulk_read_bytes && !are_uploads_many()) {
     make_room(bulk_read_bytes);
     const auto room = asio::buffer(in_.get() + held_, capacity_ - held_);
     const std::size_t more = socket_.read_some(room, input_error_);
@@ -135,19 +135,24 @@ std::string& ClientSocket::output() {
 }
 
 // After an error the kernel has taken nothing, and flush() meets the error again.
-void ClientSocket::append_body(std::string_view body) {
+void ClientSocket::append_body(std::string body) {
   if (!tls_ && !is_sending_ && body.size() > small_bytes_max) {
-    const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(body)};
+    const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(std::as_const(body))};
     error_code ignored;
     const std::size_t bytes = socket_.write_some(buffers, ignored);
     setup_.counters.bytes_sent += bytes;
     const std::size_t of_out = std::min(bytes, out_.size());
     out_.erase(0, of_out);
-    body.remove_prefix(bytes - of_out);
+    body.erase(0, bytes - of_out);
   }
-  out_.append(body);
+  const bool is_large = body.size() > small_bytes_max;
+  if (is_large && out_.empty()) {
+    out_ = std::move(body);
+  } else {
+    out_.append(body);
+  }
   // The pipeline's charge for a large body ends now.
-  if (body.size() > small_bytes_max) unsent_.set(unsent());
+  if (is_large) unsent_.set(unsent());
 }
 
 void ClientSocket::flush() {

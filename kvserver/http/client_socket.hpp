@@ -48,6 +48,10 @@ class ClientSocket {
   HttpShared::Clock::time_point received_at() const { return received_at_; }
   /// Asks for more input. `is_body`: much is expected.
   void receive(bool is_body);
+  /// Whether the bodies of all connections take an eighth of their limit.
+  bool are_uploads_many() const {
+    return setup_.counters.body_bytes_inflight > setup_.limits.inflight_body_bytes_max / 8;
+  }
   /// Set once nothing more arrives.
   const boost::system::error_code& input_error() const { return input_error_; }
   /// Whether that is because the client has closed its sending side.
@@ -55,8 +59,8 @@ class ClientSocket {
 
   /// To append to. flush() sends it.
   std::string& output();
-  /// As appending to output(), but a large body is copied only as far as the kernel refuses it.
-  void append_body(std::string_view body);
+  /// As appending to output(), but a large body is not copied unless other bytes are unsent.
+  void append_body(std::string body);
   void flush();
   bool is_sending() const { return is_sending_; }
   std::size_t unsent() const { return out_.size() + sending_.size() - sent_; }

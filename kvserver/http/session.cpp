@@ -17,6 +17,8 @@ using asio::ip::tcp;
 
 // While replies are under way a client may ask for so much in advance, and the rest stays unread.
 constexpr std::size_t advance_bytes_max = std::size_t{8} << 10;
+// A body that is incomplete after so many bytes counts as an upload.
+constexpr std::size_t upload_bytes_min = std::size_t{4} << 10;
 
 // A state machine without a timer of its own: its loop looks at all deadlines now and then. One run
 // of requests is served at a time; further ones wait unread in the buffer or in the kernel.
@@ -140,10 +142,25 @@ class Session final : public HttpSession,
       if (socket_.input_error()) socket_.close();
     }
     if (socket_.is_closed()) return close();
-    if (phase_ != Phase::ending && socket_.input().size() < advance_bytes_max) {
-      socket_.receive(phase_ == Phase::reading && has_head());
-    }
+    if (phase_ != Phase::ending && socket_.input().size() < advance_bytes_max) receive();
     is_resting_ = is_idle();
+  }
+
+  // Without I/O threads, many large uploads are long work for the service's thread. So are those
+  // that were rejected.
+  void receive() {
+    const bool is_body = phase_ == Phase::reading && has_head();
+    const bool is_upload =
+        is_body && body_bytes() >= upload_bytes_min && socket_.are_uploads_many();
+    const bool is_bulk = is_upload || phase_ == Phase::lingering;
+    if (!is_bulk || executor_ != shared_->setup->executor) return socket_.receive(is_body);
+    if (std::exchange(is_receive_scheduled_, true)) return;
+    shared_->setup->service.schedule([weak = weak_from_this(), is_body] {
+      const auto self = weak.lock();
+      if (!self) return;
+      self->is_receive_scheduled_ = false;
+      self->socket_.receive(is_body);
+    });
   }
 
   // --- requests ---
@@ -172,7 +189,7 @@ class Session final : public HttpSession,
       socket_.lose(socket_.input_error());
     } else {
       if (has_head() && !std::exchange(awaits_body_, true)) await_body();
-      socket_.receive(has_head());
+      receive();
     }
   }
 
@@ -275,7 +292,7 @@ class Session final : public HttpSession,
       phase_ = Phase::ending;
       return;
     }
-    const Response response = std::exchange(exchange.response, {});
+    Response response = std::exchange(exchange.response, {});
     const bool is_large = !exchange.is_head && response.body.size() > small_bytes_max;
     Envelope envelope;
     envelope.position = exchange.position;
@@ -288,7 +305,7 @@ class Session final : public HttpSession,
       envelope.keep_alive = std::chrono::floor<std::chrono::seconds>(limits_.idle);
     }
     append_response(socket_.output(), response, envelope);
-    if (is_large) socket_.append_body(response.body);
+    if (is_large) socket_.append_body(std::move(response.body));
     exchange.release();
     if (envelope.has_stream) {
       phase_ = Phase::streaming;
@@ -384,6 +401,7 @@ class Session final : public HttpSession,
   // The request that is being read; null or cleared before its first byte.
   std::unique_ptr<Exchange> next_;
   bool awaits_body_ = false;
+  bool is_receive_scheduled_ = false;
   Pace body_pace_{limits_.bytes_per_second_min, limits_.body_grace};
 
   // Both are null once the connection ends. The pipeline is only ever named in messages to it.
