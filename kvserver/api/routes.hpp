@@ -1,5 +1,5 @@
 // The table of operations, one row for each. From it come routing, the checks of parameters, Allow,
-// rights, the help page, /openapi.json and the table in docs/http-api.md.
+// rights, the help page, /openapi.json and the table in docs/server/http-api.md.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>

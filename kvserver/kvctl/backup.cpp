@@ -16,7 +16,7 @@
 namespace kvctl {
 namespace {
 
-// Checks the magic and the trailing checksum of a snapshot: see docs/storage-format.md.
+// Checks the magic and the trailing checksum of a snapshot: see docs/internals/storage-format.md.
 class Verifier {
  public:
   void add(std::string_view part) {

@@ -1,4 +1,4 @@
-// How kvctl ends. docs/kvctl.md lists the codes, and scripts rely on them.
+// How kvctl ends. docs/server/kvctl.md lists the codes, and scripts rely on them.
 #pragma once
 
 #include <cstdint>

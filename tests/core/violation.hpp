@@ -8,8 +8,8 @@
 
 namespace raft::test {
 
-/// The text begins with the invariant's id in docs/invariants.md. Fails the test wherever it is
-/// thrown.
+/// The text begins with the invariant's id in docs/internals/invariants.md. Fails the test wherever
+/// it is thrown.
 struct Violation : std::logic_error {
   using std::logic_error::logic_error;
 };

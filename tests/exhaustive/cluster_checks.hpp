@@ -1,5 +1,5 @@
-// What must hold between nodes. The ids are those of docs/invariants.md; decision 24 says why
-// these rules are not the simulator's.
+// What must hold between nodes. The ids are those of docs/internals/invariants.md; decision 24 says
+// why these rules are not the simulator's.
 #pragma once
 
 #include <cstddef>

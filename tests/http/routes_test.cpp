@@ -37,7 +37,7 @@ class Routes : public Fixture {
 
 constexpr auto second = std::chrono::seconds(1);
 
-/// The table in docs/http-api.md.
+/// The table in docs/server/http-api.md.
 std::string routes_in_markdown() {
   std::string table = "| methods | route | parameters | meaning |\n|---|---|---|---|\n";
   for (const Route& route : routes()) {
@@ -614,7 +614,7 @@ TEST_CASE("every operation is told to people and programs", "[http][routes][tabl
   }
   std::ifstream file(HTTP_API_DOCUMENT);
   const std::string text{std::istreambuf_iterator<char>(file), {}};
-  INFO("docs/http-api.md has to say:\n" << routes_in_markdown());
+  INFO("docs/server/http-api.md has to say:\n" << routes_in_markdown());
   CHECK(text.find(routes_in_markdown()) != std::string::npos);
 }
 

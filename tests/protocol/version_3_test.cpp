@@ -1,4 +1,4 @@
-// The fields that version 3 appends, spelled out as in docs/wire-format.md.
+// The fields that version 3 appends, spelled out as in docs/internals/wire-format.md.
 #include <catch2/catch.hpp>
 
 #include <libraft/bytes.hpp>

@@ -8,7 +8,7 @@ namespace system_test {
 const char* kvserver_program();
 /// The example with a cluster in forty lines.
 const char* three_nodes_program();
-/// The client of docs/clients.md in C++, at work.
+/// The client of docs/server/clients.md in C++, at work.
 const char* client_program();
 /// The root of the source tree.
 const char* repository();

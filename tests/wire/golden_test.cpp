@@ -1,5 +1,6 @@
-// Frames byte by byte, put together by hand from docs/wire-format.md. Catches any change of the
-// format that does not come with another version: nodes of both kinds would cut each other off.
+// Frames byte by byte, put together by hand from docs/internals/wire-format.md. Catches any change
+// of the format that does not come with another version: nodes of both kinds would cut each other
+// off.
 #include <catch2/catch.hpp>
 
 #include "protocol/encoding.hpp"

@@ -83,8 +83,8 @@ TEST_CASE("the largest membership fits a frame, in an entry, an offer and a chan
   CHECK(bytes_of(ServiceBody{ChangeRequest{{}, change}}) <= frame_bytes_max);
 }
 
-// Would catch a field that makes a hundred silent groups more expensive; docs/decisions/0009 gives
-// these numbers.
+// Would catch a field that makes a hundred silent groups more expensive;
+// docs/internals/decisions/0009 gives these numbers.
 TEST_CASE("a heartbeat takes 81 bytes and its reply 74", "[wire][limits]") {
   CHECK(wire::frame_header_bytes + bytes_of(MessageBody{Heartbeat{}}) == 81);
   CHECK(wire::frame_header_bytes + bytes_of(MessageBody{HeartbeatReply{}}) == 74);

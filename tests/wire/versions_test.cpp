@@ -42,7 +42,7 @@ std::string payload_of(const ServiceBody& body) {
 
 }  // namespace
 
-// The samples are put together from docs/wire-format.md. A change needs a new version.
+// The samples are put together from docs/internals/wire-format.md. A change needs a new version.
 TEST_CASE("the bytes of service messages in version 2", "[wire][golden]") {
   const RequestId id{{4}, 5};
   const Expiry expiry{{6}, Duration{7}};

@@ -112,7 +112,7 @@ struct LogTime {
 };
 
 /// The rules and formats that all members of a group follow. The leader raises the version by an
-/// entry in the log once every member can run it, and it never falls. See docs/upgrading.md.
+/// entry in the log once every member can run it, and it never falls. See docs/server/upgrading.md.
 struct ClusterVersion {
   std::uint32_t library = 1;  ///< Of libraft's own protocol and files.
   std::uint32_t machine = 1;  ///< Of the user's state machine. Above 1 only from library 2 on.

@@ -1,6 +1,6 @@
 // All that libraft sends and stores as bytes: one form of each value in each version, on the wire
 // and on disk.
-// docs/wire-format.md has the layout.
+// docs/internals/wire-format.md has the layout.
 #pragma once
 
 #include <cstdint>

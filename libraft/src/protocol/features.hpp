@@ -1,4 +1,5 @@
-// What each version of the library has added. docs/upgrading.md says how a version is raised.
+// What each version of the library has added. docs/server/upgrading.md says how a version is
+// raised.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 #include <iostream>
 
 #include "../../../kvserver/clients/cache.hpp"
-#include "clients.hpp"  // The example, which the build takes from docs/clients.md.
+#include "clients.hpp"  // The example, which the build takes from docs/server/clients.md.
 
 namespace {
 

@@ -1,5 +1,5 @@
 // What may be done to a replica's state machine, and what is done to it next. Without I/O:
-// machine_runner.hpp carries the jobs out. docs/architecture.md has the table of states.
+// machine_runner.hpp carries the jobs out. docs/internals/architecture.md has the table of states.
 #pragma once
 
 #include <algorithm>

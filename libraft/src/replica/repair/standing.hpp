@@ -1,5 +1,5 @@
 // How far a replica's state can be relied on, what changes that, and its marks on disk. Without
-// I/O. docs/architecture.md has the table.
+// I/O. docs/internals/architecture.md has the table.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // All invariants of the protocol that can be observed from outside, checked after every step
-// against the state of all nodes. Their ids are those of docs/invariants.md.
+// against the state of all nodes. Their ids are those of docs/internals/invariants.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The checks, by the file that contains them. The ids are those of docs/invariants.md.
+// The checks, by the file that contains them. The ids are those of docs/internals/invariants.md.
 #pragma once
 
 #include "protocol/message.hpp"

@@ -11,7 +11,7 @@
 namespace raft::sim {
 
 struct Violation {
-  std::string invariant;  ///< Its id in docs/invariants.md: "C2".
+  std::string invariant;  ///< Its id in docs/internals/invariants.md: "C2".
   std::string what;       ///< One line of text.
   Duration at{0};         ///< In true time.
 };
