@@ -95,4 +95,15 @@ TEST_CASE("what is compacted is an error that says where to go on", "[log-readin
   CHECK(reading.page->next == t.status(t.follower).first_index);
 }
 
+// A reader that is told to go on with an entry that it has read would read in circles.
+TEST_CASE("a read goes on after its entry if only the disk knows of the compaction",
+          "[log-reading]") {
+  Texts t(false, {});
+  t.group.node(t.follower).storage.has_lost_entries = true;
+  const Index last = t.status(t.follower).applied;
+  const Reading reading(t, t.follower, last);
+  CHECK(t.await(reading.told).code() == Errc::compacted);
+  CHECK(reading.page->next == last.next());
+}
+
 }  // namespace raft::test::log_reading_cases
