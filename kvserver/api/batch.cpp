@@ -126,7 +126,7 @@ Answer results_of(Job& job, const Replies& replies) {
 Answer batch(Service& service, Call& call, Job job) {
   call.check_unconditional();
   call.reading();
-  co_await job.reserve(call.request.body.size());
+  co_await job.reserve(call.request.body.size(), Job::Use::proposal);
   json::monotonic_resource arena;
   const json::value body = parse_body(call.request.body, &arena);
   const std::size_t size = body.is_array() ? body.get_array().size() : 0;

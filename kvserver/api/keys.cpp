@@ -84,6 +84,7 @@ Answer put(Service& service, Call& call, BytesView value) {
 Answer get_value(Service& service, Call& call, Job job) {
   Lookup lookup{call.access, call.key()};
   const std::vector<Index> known = call.known_changes();
+  lookup.known = known;
   const auto after = call.index("index");
   const raft::Duration wait = call.duration("wait", call.limits.wait, {});
   if (!after && call.text("wait") != nullptr) {

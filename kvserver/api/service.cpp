@@ -125,8 +125,7 @@ boost::asio::awaitable<Replies> Service::write(Call& call, const Operation& oper
 }
 
 boost::asio::awaitable<Replies> Service::write(Call& call, Job& job, const Command& command) {
-  call.reading();
-  co_await cache_.reserve_replies(job, command);
+  co_await cache_.reserve_replies(call.reading(), job, command);
   co_return co_await write_now(call, command);
 }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <libraft/settings.hpp>
 #include "kvserver/cache/cache.hpp"
@@ -24,16 +25,19 @@ constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
 // What a command would add to State::bytes; 0 if it would not grow.
 raft::Result<std::uint64_t> growth_in(const Store& store, const Command& command) {
   std::int64_t growth = 0;
+  std::vector<const Operation*> writes;
+  std::vector<Bytes> keys;
   for (const Operation& operation : command) {
     if (operation.kind >= Kind::get) continue;  // These add nothing.
-    const auto found = store.get(operation.key);
-    if (!found) return found.error();
-    std::optional<ItemView> old;
-    if (const std::optional<Item>& item = *found) {
-      old = ItemView{.value = item->value, .expires = item->expires};
-    }
-    growth += growth_of(operation, old);
+    writes.push_back(&operation);
+    keys.emplace_back(operation.key);
+    growth += growth_of(operation, std::nullopt);
   }
+  const auto read = store.inspect(keys, [&](std::size_t at, const ItemView& old) {
+    growth += growth_of(*writes[at], old) - growth_of(*writes[at], std::nullopt);
+    return true;
+  });
+  if (!read) return read.error();
   return static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
 }
 

@@ -56,7 +56,8 @@ inline bool reads_value(const Operation& operation) {
 struct Lookup {
   Access& access;
   Bytes key;
-  std::optional<Item> item{};  ///< The result. Absent: no such key.
+  std::span<const Index> known{};  ///< See Glance::known.
+  std::optional<Item> item{};      ///< The result. Absent: no such key.
 };
 
 /// What a long poll waits for.
@@ -137,7 +138,7 @@ class Cache {
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
   /// Reserves memory for the values that the command will read, by their present size.
-  Awaitable<> reserve_replies(Job& job, const Command& command);
+  Awaitable<> reserve_replies(Access& access, Job& job, const Command& command);
   /// In several entries, so that none takes long to apply. Returns the number of keys erased.
   Awaitable<std::int64_t> erase_prefix(Access& access, Job& job, BytesView prefix);
 
@@ -177,6 +178,7 @@ class Cache {
 
  private:
   using Look = Backend::Look;
+  using Read = std::function<raft::Result<void>(const Store&, Glance&)>;
 
   /// What has to be known of an encoded command to propose it and to read its replies.
   struct Shape {
@@ -214,6 +216,9 @@ class Cache {
   raft::ReadLevel level_for(const Access& access) const;
   Awaitable<> read_key(Lookup& lookup, Job& job, raft::ReadLevel level, Purpose purpose);
   void count_lookup(const Bytes& key, const std::optional<Item>& item);
+  Awaitable<> finish_read(Access& access, Job& job, Glance glance, bool is_long, const Read& read);
+  Awaitable<> read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
+                             const Read& read);
   Awaitable<> look_at_length(Access& access, Job& job, const Look& look);
   Awaitable<> wait_for_key(Job& job, const Bytes& key, Index from, const Poll& poll);
   void admit_watcher(const Access& access, Index from) const;

@@ -16,19 +16,22 @@ constexpr std::size_t step_bytes = std::size_t{256} << 10;  // They take about a
 
 }  // namespace
 
-asio::awaitable<void> Job::reserve(std::size_t wanted) {
-  if (try_reserve(wanted)) co_return co_await turn();
-  reservation_ = co_await scheduler_.reserve(reserved_, Access::Clock::now() + access_.time_left());
+asio::awaitable<void> Job::reserve(std::size_t wanted, Use use) {
+  if (wanted <= small_bytes) co_return;
+  if (try_reserve(wanted, use)) co_return co_await turn();
+  const auto deadline = Access::Clock::now() + access_.time_left();
+  reservation_ = co_await scheduler_.reserve(reserved_, use, deadline);
   if (reservation_) co_return;
   throw Refusal(Refusal::Cause::crowded, "too many large requests or unread replies are under way");
 }
 
-bool Job::try_reserve(std::size_t wanted) {
+bool Job::try_reserve(std::size_t wanted, Use use) {
   wanted = std::min(wanted, values_read_max);
-  if (wanted <= bytes()) return true;
+  if (wanted <= (use == use_ ? bytes() : small_bytes)) return true;
   release();
   reserved_ = wanted;
-  reservation_ = scheduler_.try_reserve(wanted);
+  use_ = use;
+  reservation_ = scheduler_.try_reserve(wanted, use);
   return reservation_ != nullptr;
 }
 

@@ -14,7 +14,9 @@ namespace kv {
 /// holds its memory until it is destroyed.
 class Job {
  public:
-  /// So many bytes of values need no reservation.
+  using Use = Scheduler::Use;
+
+  /// So many bytes of values need neither a reservation nor a turn.
   static constexpr std::size_t small_bytes = std::size_t{16} << 10;
 
   /// Both outlive its use. The job waits for memory until the deadline of `access`.
@@ -23,11 +25,12 @@ class Job {
 
   /// How many bytes of values it may hold now.
   std::size_t bytes() const { return reservation_ ? reserved_ : small_bytes; }
-  /// Waits until it may hold so many, or `values_read_max`, and then for a turn. It gives up a
-  /// smaller reservation first, so that two jobs never wait for each other. Throws a Refusal.
-  boost::asio::awaitable<void> reserve(std::size_t wanted);
+  /// Waits until it may hold so many, or `values_read_max`, and then for a turn, unless they are
+  /// `small_bytes` at most. It gives up another reservation first, so that two jobs never wait for
+  /// each other. Throws a Refusal.
+  boost::asio::awaitable<void> reserve(std::size_t wanted, Use use);
   /// The same without waiting, and without a turn. False: there is no room now.
-  bool try_reserve(std::size_t wanted);
+  bool try_reserve(std::size_t wanted, Use use);
   void release() { reservation_.reset(); }
 
   /// Completes in a turn.
@@ -44,7 +47,8 @@ class Job {
   Scheduler& scheduler_;
   Access& access_;
   Scheduler::Reservation reservation_;
-  std::size_t reserved_ = 0;  // By `reservation_`, if there is one.
+  std::size_t reserved_ = 0;  // By `reservation_`, if there is one,
+  Use use_ = Use::read;       // and for what.
   std::size_t spent_ = 0;     // Since spend() last returned true.
 };
 

@@ -24,6 +24,12 @@ constexpr std::size_t unmarked_max = 1024;
 constexpr auto marking_patience = std::chrono::seconds(1);
 // A look-up in the store takes as long as encoding so many bytes.
 constexpr std::size_t lookup_bytes = 1024;
+// A request that reads more keys is long work, whatever their values are.
+constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
+// A listed key's text has about so many bytes beside its name and value.
+constexpr std::size_t listed_bytes = 64;
+
+constexpr Index any_change[] = {Index{0}};  // See Glance::known.
 
 // A page ends when it has passed over so many keys in folders, and the next one skips the rest.
 constexpr std::size_t folded_max = 10'000;
@@ -45,12 +51,19 @@ Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   return range;
 }
 
+// Ends with `busy` if the page has more than `allowed_bytes`.
 raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
-                        BytesView delimiter, Listing& listing) {
+                        BytesView delimiter, std::size_t allowed_bytes, Listing& listing) {
   Bytes last;
   Bytes bound;
   std::size_t bytes = 0;
   std::size_t folded = 0;
+  bool is_too_long = false;
+  const auto add = [&](std::size_t more) {
+    bytes += more;
+    is_too_long = bytes + listed_bytes * (listing.count + listing.folders.size()) > allowed_bytes;
+    return !is_too_long;
+  };
   const auto is_listed = [&](BytesView folder) {
     return !listing.folders.empty() && listing.folders.back() == folder;
   };
@@ -64,10 +77,7 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
           return false;
         }
         last = key;
-        if (!folder.empty()) {
-          bytes += listing.folders.emplace_back(folder).size();
-          return true;
-        }
+        if (!folder.empty()) return add(listing.folders.emplace_back(folder).size());
         ++listing.count;
         const bool expires = item.expires != LogTime{};
         const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
@@ -78,13 +88,13 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
         if (listing.shown == Listing::Shown::count) return true;
         listing.keys.emplace_back(key);
         listing.sizes.push_back({cost, item.expires});
-        bytes += key.size();
-        if (listing.shown == Listing::Shown::keys) return true;
+        if (listing.shown == Listing::Shown::keys) return add(key.size());
+        if (!add(key.size() + item.value.size())) return false;
         listing.items.emplace_back(copy(item));
-        bytes += item.value.size();
         return true;
       });
   if (!resume_after) return resume_after.error();
+  if (is_too_long) return raft::Errc::busy;
   if (!*resume_after) return {};
   listing.next = **std::move(resume_after);
   // The scan has ended among expired keys, and the next page will skip their folder.
@@ -98,9 +108,9 @@ raft::Result<void> fill(const Store& store, const Range& range, std::size_t limi
   return {};
 }
 
-raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance* glance = nullptr) {
+raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance& glance) {
   const Index applied = store.applied();
-  auto found = store.get(lookup.key, glance);
+  auto found = store.get(lookup.key, &glance);
   if (!found) return found.error();
   lookup.item = *std::move(found);
   lookup.access.as_of = lookup.item ? std::max(applied, lookup.item->change_index) : applied;
@@ -125,25 +135,42 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-// A small value that is in memory or in a cache is read at once. A large one is read again when the
-// job has room for it.
+// A small value that is in memory or in a cache is read at once.
 Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel level,
                                    Purpose purpose) {
-  Access& access = lookup.access;
-  for (;; level = raft::ReadLevel::stale) {
-    co_await backend_.read(level, access.time_left(), {});
-    Glance glance{job.bytes()};
-    if (has_succeeded(look_up(store_, lookup, &glance))) break;
-    if (!glance.needed) {
-      const Look look = [&lookup](const Store& store) { return look_up(store, lookup); };
-      co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
-      glance.needed = lookup.item ? lookup.item->value.size() : 0;
-      if (job.try_reserve(*glance.needed)) break;
-      lookup.item.reset();
-    }
-    co_await job.reserve(*glance.needed);
+  co_await backend_.read(level, lookup.access.time_left(), {});
+  Glance glance{job.bytes(), purpose == Purpose::reply ? lookup.known : std::span(any_change)};
+  if (!has_succeeded(look_up(store_, lookup, glance))) {
+    const Read read = [&](const Store& store, Glance& at) { return look_up(store, lookup, at); };
+    co_await finish_read(lookup.access, job, glance, false, read);
   }
   if (purpose == Purpose::reply) count_lookup(lookup.key, lookup.item);
+}
+
+// After a glance that was not enough. Large values are read again when the job has room for them.
+Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, bool is_long,
+                                      const Read& read) {
+  for (;; is_long = true) {
+    if (!glance.needed) co_await read_from_disk(access, job, glance, is_long, read);
+    if (!glance.needed) co_return;
+    co_await job.reserve(*glance.needed, Job::Use::read);
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
+    glance = {job.bytes(), glance.known};
+    if (has_succeeded(read(store_, glance))) co_return;
+  }
+}
+
+// Repeats a glance on a thread that may block. Of values that are too large it learns the size.
+Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
+                                         const Read& read) {
+  glance.may_block = true;
+  const Look look = [&](const Store& store) {
+    const auto looked = read(store, glance);
+    return !looked && looked.code() == raft::Errc::busy && glance.needed ? raft::Result<void>()
+                                                                         : looked;
+  };
+  if (is_long) co_return co_await look_at_length(access, job, look);
+  co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
 }
 
 Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
@@ -159,14 +186,12 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   const bool may_be_lost =
       item && item->change_index < poll.after && poll.after < std::max(state.founded_at, skipped);
   if (may_be_lost || is_foreign(access, poll.after) || (item && item->change_index > poll.after)) {
-    co_return count_lookup(lookup.key, item);
+    co_return co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::reply);
   }
   // A key that is there tells its last change itself. Of one that is not, only the history knows
   // whether it was deleted since.
   const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
   admit_watcher(access, from);
-  lookup.item.reset();
-  job.release();
   co_await wait_for_key(job, lookup.key, from, poll);
   refuse_if_draining();
   refuse_if_cut_off();
@@ -200,27 +225,22 @@ Cache::Awaitable<> Cache::wait_for_key(Job& job, const Bytes& key, Index from, c
 Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes> keys) {
   Listing listing;
   listing.keys = std::move(keys);
-  const auto read = [&](const Store& store, Glance* glance) -> raft::Result<void> {
+  const Read read = [&](const Store& store, Glance& glance) -> raft::Result<void> {
     access.as_of = store.applied();
-    auto items = store.get(listing.keys, glance);
+    auto items = store.get(listing.keys, &glance);
     if (!items) return items.error();
     listing.items = *std::move(items);
     return {};
   };
   co_await backend_.read(level_for(access), access.time_left(), {});
-  for (std::size_t bytes = 0;;) {
-    co_await job.reserve(bytes);
+  const bool is_long = listing.keys.size() > few_keys;
+  if (is_long) {
+    co_await job.turn();
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
-    Glance glance{job.bytes()};
-    if (has_succeeded(read(store_, &glance))) break;
-    if (!glance.needed) {
-      co_await job.reserve(values_read_max);
-      const Look look = [&read](const Store& store) { return read(store, nullptr); };
-      co_await look_at_length(access, job, look);
-      break;
-    }
-    bytes = *glance.needed;
   }
+  Glance glance{job.bytes()};
+  if (!has_succeeded(read(store_, glance)))
+    co_await finish_read(access, job, glance, is_long, read);
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     count_lookup(listing.keys[at], listing.items[at]);
     if (listing.items[at]) ++listing.count;
@@ -270,11 +290,12 @@ Cache::Awaitable<> Cache::mark_read_keys() {
       }
       for (const Bytes& key : keys) {
         Lookup lookup{access, key};
-        const Look look = [&lookup](const Store& store) { return look_up(store, lookup); };
+        Glance glance{0, any_change, true};
+        const Look look = [&](const Store& store) { return look_up(store, lookup, glance); };
         co_await backend_.read(raft::ReadLevel::stale, marking_patience, look);
         const std::optional<Item>& item = lookup.item;
         if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
-        if (job.spend(lookup_bytes + (item ? item->value.size() : 0))) co_await job.turn();
+        if (job.spend(lookup_bytes)) co_await job.turn();
       }
     } catch (const Refusal&) {
       unmarked_.clear();
@@ -290,13 +311,28 @@ Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& ran
     co_await backend_.read(access.level, access.time_left(), {});
   }
   Listing listing;
-  listing.shown = shown;
-  co_await job.reserve(2 * page_bytes);  // The last value may exceed the page.
-  const Look look = [&](const Store& store) {
+  // Without room, a short page is still served. The last value may exceed a whole one.
+  bool has_room = job.try_reserve(2 * page_bytes, Job::Use::read);
+  bool is_filled = false;
+  const Look look = [&](const Store& store) -> raft::Result<void> {
+    if (!has_room && access.is_late()) return {};
+    listing = {};
+    listing.shown = shown;
     access.as_of = store.applied();
-    return fill(store, range, limit, delimiter, listing);
+    const std::size_t allowed_bytes = has_room ? ~std::size_t{0} : Job::small_bytes;
+    const auto filled = fill(store, range, limit, delimiter, allowed_bytes, listing);
+    is_filled = filled.has_value();
+    return has_room || is_filled || filled.code() != raft::Errc::busy ? filled
+                                                                      : raft::Result<void>();
   };
+  co_await job.turn();
   co_await look_at_length(access, job, look);
+  if (!is_filled) {
+    listing = {};
+    co_await job.reserve(2 * page_bytes, Job::Use::read);
+    has_room = true;
+    co_await look_at_length(access, job, look);
+  }
   refuse_if_overdue(listing.first_deadline);
   co_return listing;
 }
@@ -315,19 +351,34 @@ Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& l
   co_await job.turn();
 }
 
-// Only an estimate, since other entries may be applied first. A value of unknown size counts as a
-// mebibyte.
-Cache::Awaitable<> Cache::reserve_replies(Job& job, const Command& command) {
+// Only an estimate, since other entries may be applied first. A value that this node cannot
+// read counts as a mebibyte.
+Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Command& command) {
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {
     if (reads_value(operation)) keys.emplace_back(operation.key);
   }
   if (keys.empty()) co_return;
-  co_await job.turn();
-  Glance glance{job.bytes()};
+  const bool is_long = keys.size() > few_keys;
+  if (is_long) co_await job.turn();
+  std::size_t bytes = keys.size() << 20;
+  const Read measure = [&](const Store& store, Glance& glance) -> raft::Result<void> {
+    std::size_t sum = 0;
+    const auto add = [&sum](std::size_t, const ItemView& item) {
+      sum += item.value.size();
+      return sum <= values_read_max;
+    };
+    const auto read = store.inspect(keys, add, &glance);
+    if (read) bytes = sum;
+    return glance.may_block ? raft::Result<void>() : read;
+  };
+  Glance glance{0};
   const bool is_readable = backend_.has_group() && !backend_.position().is_healing;
-  if (is_readable && store_.get(keys, &glance)) co_return;
-  co_await job.reserve(glance.needed.value_or(keys.size() << 20));
+  if (is_readable && !measure(store_, glance)) {
+    co_await read_from_disk(access, job, glance, is_long, measure);
+  }
+  if (bytes <= Job::small_bytes) co_return;
+  co_await job.reserve(std::max(bytes, job.bytes()), Job::Use::write_reply);
 }
 
 // Every node applies the same changes in the same order. But only the leader knows where "from now

@@ -1,5 +1,6 @@
 #include "kvserver/cache/scheduler.hpp"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <utility>
@@ -65,38 +66,40 @@ void Scheduler::run_turn() {
 
 // --- memory ---
 
-Scheduler::Reservation Scheduler::try_reserve(std::size_t bytes) {
-  return lane_for(bytes).waiting.empty() ? grant(bytes) : nullptr;
+Scheduler::Reservation Scheduler::try_reserve(std::size_t bytes, Use use) {
+  return lane_for(bytes, use).waiting.empty() ? grant(bytes, use) : nullptr;
 }
 
-asio::awaitable<Scheduler::Reservation> Scheduler::reserve(std::size_t bytes,
+asio::awaitable<Scheduler::Reservation> Scheduler::reserve(std::size_t bytes, Use use,
                                                            Clock::time_point deadline) {
-  Reservation granted = try_reserve(bytes);
+  Reservation granted = try_reserve(bytes, use);
   const auto wait = [&](Step resume) {
     if (granted) return post(Queue::requests, std::move(resume));
-    lane_for(bytes).waiting.push_back({bytes, deadline, granted, std::move(resume)});
+    lane_for(bytes, use).waiting.push_back({bytes, use, deadline, granted, std::move(resume)});
     check_waiters_soon();
   };
   co_await suspend(wait);
   co_return granted;
 }
 
-Scheduler::Lane& Scheduler::lane_for(std::size_t bytes) {
-  return lanes_[bytes > first_lane_bytes_max ? 1 : 0];
+Scheduler::Lane& Scheduler::lane_for(std::size_t bytes, Use use) {
+  const bool is_large_read = use == Use::read && bytes > first_lane_bytes_max;
+  return is_large_read ? lanes_.back() : lanes_[static_cast<std::size_t>(use)];
 }
 
 // The total may exceed its limit by one reservation. Otherwise small ones could keep it so near the
 // limit that a large one never fits.
-Scheduler::Reservation Scheduler::grant(std::size_t bytes) {
-  Lane& lane = lane_for(bytes);
-  const std::uint64_t unread = unread_ != nullptr ? unread_->load() : 0;
-  if (unread + lanes_[0].reserved + lanes_[1].reserved >= bytes_max_) return nullptr;
+Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
+  Lane& lane = lane_for(bytes, use);
+  std::uint64_t total = unread_ != nullptr ? unread_->load() : 0;
+  for (const Lane& each : lanes_) total += each.reserved;
+  if (use != Use::proposal && total >= bytes_max_) return nullptr;
   if (lane.reserved + bytes > lane_bytes) return nullptr;
   lane.reserved += bytes;
-  return {this, [weak = weak_from_this(), bytes](const void*) {
+  return {this, [weak = weak_from_this(), bytes, use](const void*) {
             const auto self = weak.lock();
             if (!self) return;
-            self->lane_for(bytes).reserved -= bytes;
+            self->lane_for(bytes, use).reserved -= bytes;
             // In a step, since the reply of the work that has just ended is not counted yet.
             if (self->is_check_due_)
               self->post(Queue::requests, [at = self.get()] { at->admit_waiters(); });
@@ -104,9 +107,11 @@ Scheduler::Reservation Scheduler::grant(std::size_t bytes) {
 }
 
 void Scheduler::admit_waiters() {
-  for (std::size_t stuck = 0; stuck < lanes_.size(); next_lane_ = 1 - next_lane_) {
+  for (std::size_t stuck = 0; stuck < lanes_.size();
+       next_lane_ = (next_lane_ + 1) % lanes_.size()) {
     std::list<Waiter>& waiting = lanes_[next_lane_].waiting;
-    Reservation granted = waiting.empty() ? nullptr : grant(waiting.front().bytes);
+    Reservation granted =
+        waiting.empty() ? nullptr : grant(waiting.front().bytes, waiting.front().use);
     stuck = granted ? 0 : stuck + 1;
     if (!granted) continue;
     waiting.front().granted = std::move(granted);
@@ -117,7 +122,7 @@ void Scheduler::admit_waiters() {
 
 // No event tells that a client has read its reply, since that happens on any thread.
 void Scheduler::check_waiters_soon() {
-  if (lanes_[0].waiting.empty() && lanes_[1].waiting.empty()) return;
+  if (std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.waiting.empty(); })) return;
   if (std::exchange(is_check_due_, true)) return;
   check_.expires_after(check_interval);
   check_.async_wait([weak = weak_from_this()](const boost::system::error_code&) {

@@ -21,8 +21,9 @@ namespace kv {
 /// Time: long work runs in steps on the executor that also serves Raft. A turn is a millisecond of
 /// steps, and everything else on the executor runs between two turns.
 ///
-/// Memory: work reserves the bytes of the values that it holds. Reservations up to a mebibyte and
-/// larger ones wait in two lanes, each in the order of arrival, so neither kind starves the other.
+/// Memory: work reserves the bytes of the values that it holds. Each use has a lane, in which
+/// reservations wait in the order of arrival, so that work which waits for Raft keeps no read out.
+/// Reads above a mebibyte have a further lane, so that neither size starves the other.
 ///
 /// Used on one executor, and owned by a shared_ptr. A request uses it through its Job.
 class Scheduler : public std::enable_shared_from_this<Scheduler> {
@@ -35,7 +36,14 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   /// The queues get turns alternately, so that a thousand watchers do not slow down one list.
   enum class Queue : std::uint8_t { requests, watchers };
 
-  /// Nothing is reserved while reservations and unread replies together take `bytes_max`.
+  enum class Use : std::uint8_t {
+    read,         ///< The values in the reply to a read.
+    write_reply,  ///< The values in the reply to a write. They are reserved while it waits for
+                  ///< Raft.
+    proposal,     ///< A write with a small reply. It does not wait for unread replies.
+  };
+
+  /// No reply is reserved while reservations and unread replies together take `bytes_max`.
   Scheduler(const boost::asio::any_io_executor& executor, std::size_t bytes_max);
 
   /// `bytes` is the size of all unread replies. Any thread may change it.
@@ -47,9 +55,10 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   boost::asio::awaitable<void> turn(Queue queue);
 
   /// Null: the caller would have to wait.
-  Reservation try_reserve(std::size_t bytes);
+  Reservation try_reserve(std::size_t bytes, Use use);
   /// Completes in a turn. Null: there was no room until the deadline.
-  boost::asio::awaitable<Reservation> reserve(std::size_t bytes, Clock::time_point deadline);
+  boost::asio::awaitable<Reservation> reserve(std::size_t bytes, Use use,
+                                              Clock::time_point deadline);
 
   /// For long work that may block. Small reads never wait for these threads.
   boost::asio::thread_pool& workers() { return workers_; }
@@ -57,6 +66,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
  private:
   struct Waiter {
     std::size_t bytes;
+    Use use;
     Clock::time_point deadline;
     Reservation& granted;
     Step resume;
@@ -67,8 +77,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   };
 
   void run_turn();
-  Lane& lane_for(std::size_t bytes);
-  Reservation grant(std::size_t bytes);
+  Lane& lane_for(std::size_t bytes, Use use);
+  Reservation grant(std::size_t bytes, Use use);
   void admit_waiters();
   void check_waiters_soon();
   void check_waiters();
@@ -80,8 +90,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
 
   const std::size_t bytes_max_;
   const std::atomic<std::uint64_t>* unread_ = nullptr;
-  std::array<Lane, 2> lanes_;
-  std::size_t next_lane_ = 0;  // It gets the next room that both can use.
+  std::array<Lane, 4> lanes_;  // By Use, and then that of large reads.
+  std::size_t next_lane_ = 0;  // It gets the next room that several can use.
   bool is_check_due_ = false;
   boost::asio::steady_timer check_;
 

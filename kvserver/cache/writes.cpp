@@ -241,7 +241,7 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   std::int64_t count = 0;
   try {
     for (Index left{1}; left != Index{};) {
-      co_await job.reserve(erasure_bytes);
+      co_await job.reserve(erasure_bytes, Job::Use::proposal);
       const Replies replies = co_await write(access, command);
       job.release();
       count += parse_integer(replies.front().value).value_or(0);

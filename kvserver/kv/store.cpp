@@ -24,6 +24,12 @@ constexpr std::size_t repacked_records_max = 256;
 constexpr std::size_t repacked_bytes_max = std::size_t{512} << 10;
 constexpr std::size_t repacked_value_bytes_max = std::size_t{32} << 10;
 
+ItemView wanted_part(ItemView item, const Glance* glance) {
+  const auto names_it = [&](Index index) { return index == Index{} || index == item.change_index; };
+  if (glance != nullptr && std::ranges::any_of(glance->known, names_it)) item.value = {};
+  return item;
+}
+
 bool may_copy(std::size_t bytes, Glance* glance) {
   if (glance == nullptr || bytes <= glance->bytes_max) return true;
   glance->needed = bytes;
@@ -216,7 +222,7 @@ Result<std::optional<Item>> Store::get(BytesView key, Glance* glance) const {
   set_data_key(key, record);
   std::optional<Item> item;
   const auto read = get_records({&record, 1}, glance, [&item, glance](BytesView, BytesView bytes) {
-    const ItemView found = read_item(bytes);
+    const ItemView found = wanted_part(read_item(bytes), glance);
     if (may_copy(found.value.size(), glance)) item = copy(found);
     return true;
   });
@@ -233,33 +239,43 @@ Result<std::optional<Item>> Store::get(BytesView key, Glance* glance) const {
 
 Result<std::vector<std::optional<Item>>> Store::get(const std::vector<Bytes>& keys,
                                                     Glance* glance) const {
-  std::vector<Bytes> records(keys.size() + 1, Bytes(state_key));
-  for (std::size_t at = 0; at < keys.size(); ++at) set_data_key(keys[at], records[at + 1]);
   std::vector<std::optional<Item>> items(keys.size());
-  Result<State> known = state();
-  std::size_t at = 0;
   std::size_t total = 0;
-  const auto read = get_records(records, glance, [&](BytesView key, BytesView bytes) {
-    if (key == state_key) return take_state(bytes, known);
-    while (records[at + 1] != key) ++at;  // Those before are absent.
-    const ItemView item = read_item(bytes);
-    std::optional<Item>& here = items[at++];
-    if (known->is_over(item.expires)) return true;
+  const auto take = [&](std::size_t at, const ItemView& stored) {
+    const ItemView item = wanted_part(stored, glance);
     total += item.value.size();
     if (total > values_read_max) return false;
-    if (may_copy(total, glance)) here = copy(item);
+    if (may_copy(total, glance)) items[at] = copy(item);
     return true;
-  });
+  };
+  const auto read = inspect(keys, std::cref(take), glance);
   if (total > values_read_max) return raft::Error{raft::Errc::too_large, too_much_read};
   if (!read) return read.error();
-  if (!known) return known.error();
   return items;
+}
+
+Result<void> Store::inspect(const std::vector<Bytes>& keys,
+                            const std::function<bool(std::size_t, const ItemView&)>& visit,
+                            Glance* glance) const {
+  std::vector<Bytes> records(keys.size() + 1, Bytes(state_key));
+  for (std::size_t at = 0; at < keys.size(); ++at) set_data_key(keys[at], records[at + 1]);
+  Result<State> known = state();
+  std::size_t at = 0;
+  const auto read = get_records(records, glance, [&](BytesView key, BytesView bytes) {
+    if (key == state_key) return take_state(bytes, known);
+    while (records[++at] != key) continue;  // Those before are absent.
+    const ItemView item = read_item(bytes);
+    return known->is_over(item.expires) || visit(at - 1, item);
+  });
+  if (!read) return read.error();
+  if (!known) return known.error();
+  return {};
 }
 
 Result<void> Store::get_records(std::span<const Bytes> records, Glance* glance,
                                 const raft::OrderedMap::Visitor& visit) const {
   if (glance == nullptr) return map_->get(records, visit);
-  auto read = map_->get_cached(records, visit);
+  auto read = glance->may_block ? map_->get(records, visit) : map_->get_cached(records, visit);
   if (!read) glance->needed.reset();  // It is only the size of some values.
   if (glance->needed) return raft::Errc::busy;
   return read;

@@ -21,10 +21,13 @@ using Range = raft::OrderedMap::Range;
 /// Returns false to end the visit. The views are valid during the call.
 using ItemVisitor = std::function<bool(BytesView key, const ItemView& item)>;
 
-/// Keeps a read short, for the thread that serves Raft. Such a read ends with `busy` where it would
-/// wait for a disk or copy too much.
+/// Keeps a read short. Such a read ends with `busy` where it would copy too much or wait for a
+/// disk.
 struct Glance {
-  std::size_t bytes_max;                ///< Of the values that it may copy.
+  std::size_t bytes_max;  ///< Of the values that it may copy.
+  /// The reader has the values of these changes, so they are left empty. Index 0: all values.
+  std::span<const Index> known{};
+  bool may_block = false;               ///< It may wait for a disk.
   std::optional<std::size_t> needed{};  ///< The size of the values, if that is why it has ended.
 };
 
@@ -60,6 +63,11 @@ class Store {
   /// Several, in their order, as of one moment. Errors also: too_large, above `values_read_max`.
   Result<std::vector<std::optional<Item>>> get(const std::vector<Bytes>& keys,
                                                Glance* glance = nullptr) const;
+  /// Visits those of the keys that exist, with their places in `keys`, as of one moment and without
+  /// a copy, until `visit` returns false. Errors as get().
+  Result<void> inspect(const std::vector<Bytes>& keys,
+                       const std::function<bool(std::size_t at, const ItemView& item)>& visit,
+                       Glance* glance = nullptr) const;
 
   /// Visits the keys of a range in its order, all as of one moment, until `visit` returns false.
   /// Do not call the store from within. Keys whose time is over are passed over. After 50,000 of

@@ -22,6 +22,9 @@ namespace http_test {
 class FakeBackend final : public kv::Backend {
  public:
   explicit FakeBackend(boost::asio::io_context& context) : context_(context) { jump(40); }
+  /// Over a store whose data stays as it is for reads.
+  FakeBackend(boost::asio::io_context& context, std::unique_ptr<kv::Store> store)
+      : context_(context), store_(std::move(store)) {}
 
   std::optional<raft::Errc> failure;
   std::optional<raft::Error> refusal;  ///< Of changes of the cluster only.

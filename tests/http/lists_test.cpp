@@ -54,8 +54,11 @@ TEST_CASE("a page does not pass over all keys of a large folder", "[http][list]"
 // Catches lists that keep the node from its peers, since each gets its turn before a heartbeat.
 TEST_CASE("only a few pages exist at a time, and other lists wait for their turn", "[http][list]") {
   Fixture f;
+  f.backend.put("large", std::string(Job::small_bytes, 'v'));  // A short page would not wait.
   std::vector<Scheduler::Reservation> held(4);
-  for (auto& page : held) REQUIRE((page = f.cache.scheduler().try_reserve(std::size_t{2} << 20)));
+  for (auto& page : held) {
+    REQUIRE((page = f.cache.scheduler().try_reserve(std::size_t{2} << 20, Job::Use::read)));
+  }
   const auto list = [&] { return f.begin({Method::get, "/v1/kv?timeout=10m", {}, {}}); };
   const auto first = list();
   CHECK(code(f.serve(Method::get, "/v1/kv?timeout=1ms")) == "overloaded");

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "http/service_fixture.hpp"
+#include "kvserver/process/data_folder.hpp"
 
 namespace http_test::scheduler_cases {
 namespace {
@@ -35,7 +36,8 @@ struct Scheduled : Fixture {
     context.poll();
   }
   boost::asio::awaitable<void> reserve(char name, std::size_t bytes) {
-    auto reservation = co_await scheduler.reserve(bytes, Scheduler::Clock::time_point::max());
+    auto reservation = co_await scheduler.reserve(bytes, Scheduler::Use::read,
+                                                  Scheduler::Clock::time_point::max());
     held[name] = std::move(reservation);
     order += name;
   }
@@ -50,6 +52,23 @@ struct Scheduled : Fixture {
   std::map<char, Scheduler::Reservation> held;
   std::string order;
 };
+
+/// A store on disk whose cache holds none of its keys: small "a" and "b", and "c" with a mebibyte.
+std::unique_ptr<Store> cold_store(const TemporaryFolder& folder) {
+  const std::string path = folder.path() + "/kv";
+  {
+    const auto store = Store::on_disk(path).value();
+    auto& machine = dynamic_cast<raft::DurableStateMachine&>(store->machine());
+    const std::string large(mebibyte, 'x');
+    machine.apply(
+        {{1},
+         {1},
+         {},
+         encode(Command{{Kind::put, "a", "v"}, {Kind::put, "b", "w"}, {Kind::put, "c", large}})});
+    REQUIRE(machine.commit({1}, {}));
+  }
+  return Store::on_disk(path).value();
+}
 
 }  // namespace
 
@@ -80,31 +99,133 @@ TEST_CASE("beside unread replies only small requests are served", "[http][schedu
   f.backend.put("large", large);
   f.backend.put("small", "v");
   f.counters.reply_bytes_unsent = f.cache.limits().reply_bytes_max;
-  const auto statuses = [&f](const std::string& key, const std::string& value,
-                             const char* timeout) {
+  const auto statuses = [&f](const std::string& key, const char* timeout) {
     const std::string query = std::string("timeout=") + timeout;
     const std::vector<std::tuple<Method, std::string, std::string>> requests{
         {Method::get, "/v1/kv/" + key + "?", ""},
         {Method::get, "/v1/kv/" + key + "?index=1&", ""},
         {Method::get, "/v1/kv?key=none&key=" + key + "&", ""},
         {Method::post, "/v1/kv/" + key + "?op=touch&ttl=0&", ""},
-        {Method::post, "/v1/batch?", R"([{"op":"get","key":")" + key + "\"}]"},
-        {Method::post, "/v1/batch?", R"([{"op":"put","key":"k","value":")" + value + "\"}]"}};
+        {Method::post, "/v1/batch?", R"([{"op":"get","key":")" + key + "\"}]"}};
     std::string all;
     for (const auto& [method, target, body] : requests) {
       all += std::to_string(f.serve(method, target + query, body).status) + " ";
     }
     return all;
   };
-  CHECK(statuses("large", large, "1ms") == "503 503 503 503 503 503 ");
+  CHECK(statuses("large", "1ms") == "503 503 503 503 503 ");
   CHECK(f.backend.commands.empty());
-  CHECK(statuses("small", "v", "1m") == "200 200 200 200 200 200 ");
+  CHECK(statuses("small", "1m") == "200 200 200 200 200 ");
 
   const auto waiting = f.begin({Method::get, "/v1/kv/large?timeout=1m", {}, {}});
   CHECK_FALSE(waiting->response);
   f.counters.reply_bytes_unsent = 0;
   CHECK(f.finish(waiting)->response.value_or(Response{}).body == large);
-  CHECK(statuses("large", large, "1m") == "200 200 200 200 200 200 ");
+  CHECK(statuses("large", "1m") == "200 200 200 200 200 ");
+}
+
+TEST_CASE("small replies do not wait for unread ones", "[http][scheduler]") {
+  Scheduled f;
+  const std::string large(Job::small_bytes + 1, 'v');
+  f.backend.put("large", large);  // 41
+  f.backend.put("a", "v");
+  f.counters.reply_bytes_unsent = f.cache.limits().reply_bytes_max;
+  for (const std::string query : {"count=true", "limit=1", "keys=true", "prefix=a"}) {
+    CHECK(f.serve(Method::get, "/v1/kv?" + query).status == 200);
+  }
+  CHECK(f.serve(Method::get, "/v1/kv?timeout=1ms").status == 503);
+  Request conditional{Method::get, "/v1/kv/large", {}, {}};
+  conditional.headers.if_none_match = "\"41\"";
+  CHECK(f.serve(conditional).status == 304);
+
+  const auto poll = f.begin({Method::get, "/v1/kv/large?index=41&wait=10m", {}, {}});
+  REQUIRE(run_until(f.context, [&] { return f.cache.facts().watchers == 1; }));
+  CHECK(f.serve(Method::delete_, "/v1/kv?prefix=l").body == "{\"deleted\":1}\n");
+  CHECK(f.finish(poll)->response->status == 404);
+  const std::string batch = R"([{"op":"put","key":"k","value":")" + large + "\"}]";
+  CHECK(f.serve(Method::post, "/v1/batch", batch).status == 200);
+
+  const auto list = f.begin({Method::get, "/v1/kv?timeout=1m", {}, {}});
+  CHECK_FALSE(list->response);
+  f.counters.reply_bytes_unsent = 0;
+  CHECK(f.finish(list)->response->body.find(large) != std::string::npos);
+}
+
+TEST_CASE("writes that wait for Raft keep no read out", "[http][scheduler]") {
+  Scheduled f;
+  const std::string large(mebibyte, 'v');
+  for (const char* key : {"a", "b"}) f.backend.put(key, large);
+  f.backend.holding = true;
+  std::vector<std::shared_ptr<PatientClient>> writes;
+  for (int count = 0; count < 8; ++count) {
+    writes.push_back(f.begin({Method::delete_, "/v1/kv?prefix=x&timeout=1m", {}, {}}));
+    writes.push_back(f.begin({Method::post, "/v1/kv/a?op=touch&ttl=0&timeout=1m", {}, {}}));
+  }
+  REQUIRE(run_until(f.context, [&] { return f.backend.held() == 4 + 8; }));
+  for (const std::string target : {"/v1/kv?", "/v1/kv/a?", "/v1/kv?key=a&key=b&"}) {
+    CHECK(f.serve(Method::get, target + "consistency=stale").status == 200);
+  }
+  f.backend.holding = false;
+  while (f.backend.held() > 0) f.backend.release_one();
+  for (const auto& write : writes) CHECK(f.finish(write)->response->status == 200);
+}
+
+TEST_CASE("small requests take no turn", "[http][scheduler]") {
+  const bool is_cold = GENERATE(false, true);
+  const auto check = [&](Method method, const char* target, const char* body) {
+    const auto folder = TemporaryFolder::make().value();
+    boost::asio::io_context context;
+    FakeBackend backend =
+        is_cold ? FakeBackend(context, cold_store(*folder)) : FakeBackend(context);
+    if (!is_cold) backend.put("a", "v");
+    Glance glance{1};
+    REQUIRE(backend.store().get("a", &glance).has_value() != is_cold);
+    HttpCounters counters;
+    Cache cache(backend, {});
+    Service service(cache, {}, counters);
+    counters.reply_bytes_unsent = cache.limits().reply_bytes_max;  // Nothing can be reserved.
+    PatientClient client({method, target, {}, body}, service.limits());
+    // Each step takes a whole turn. A request that needs a turn would come after all of them.
+    std::size_t steps = 0;
+    for (int count = 0; count < 200; ++count) {
+      cache.scheduler().post(Queue::requests, [&] {
+        const auto until = Scheduler::Clock::now() + 1ms;
+        while (!client.response && Scheduler::Clock::now() < until) continue;
+        if (!client.response) ++steps;
+      });
+    }
+    boost::asio::co_spawn(context, service.serve(client.call),
+                          [&](const std::exception_ptr& thrown, Response response) {
+                            CHECK_FALSE(thrown);
+                            client.response = std::move(response);
+                          });
+    REQUIRE(run_until(context, [&] { return client.response.has_value(); }));
+    CHECK(client.response->status == 200);
+    CHECK(steps < 200);
+  };
+  check(Method::get, "/v1/kv?key=a&key=b", "");
+  check(Method::post, "/v1/kv/a?op=touch&ttl=0", "");
+  check(Method::post, "/v1/batch", R"([{"op":"get","key":"a"},{"op":"get","key":"b"}])");
+}
+
+TEST_CASE("an uncached large value is copied only when there is room", "[http][scheduler]") {
+  const auto folder = TemporaryFolder::make().value();
+  boost::asio::io_context context;
+  FakeBackend backend(context, cold_store(*folder));
+  Cache cache(backend, {});
+  std::atomic<std::uint64_t> unread = cache.limits().reply_bytes_max;
+  cache.scheduler().count_unread_replies(unread);
+  Access access;
+  access.level = raft::ReadLevel::stale;
+  Job job(cache.scheduler(), access);
+  Lookup lookup{access, "c"};
+  boost::asio::co_spawn(context, cache.get(lookup, job), boost::asio::detached);
+  context.poll();
+  CHECK_FALSE(lookup.item);
+  unread = 0;
+  REQUIRE(run_until(context, [&] { return lookup.item.has_value(); }));
+  CHECK(lookup.item->value == std::string(mebibyte, 'x'));
+  CHECK(job.bytes() == mebibyte);
 }
 
 // Catches a thousand long polls that each keep a copy of a large value.

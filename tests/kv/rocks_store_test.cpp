@@ -150,6 +150,13 @@ TEST_CASE("a glance reads only what is cached and small", "[kv][rocks]") {
   Glance narrow{1999};
   CHECK(store->get(keys, &narrow).code() == raft::Errc::busy);
   CHECK(narrow.needed == 2000);
+
+  Glance patient{999, {}, true};
+  CHECK(store->get("500", &patient).code() == raft::Errc::busy);
+  CHECK(patient.needed == 1000);
+  const Index known[] = {Index{500}};
+  Glance informed{0, known};
+  CHECK(store->get("500", &informed).value().value().value.empty());
 }
 
 // The log is shortened up to the durable index, so flushes that nobody asked for must raise it too.
