@@ -22,6 +22,8 @@ using boost::system::error_code;
 constexpr std::size_t read_bytes = std::size_t{8} << 10;
 constexpr std::size_t tls_record_bytes = std::size_t{16} << 10;
 constexpr std::size_t bulk_read_bytes = std::size_t{64} << 10;
+// Further reads of unconsumed input get the time of the last of these, so no deadline is extended.
+constexpr std::size_t arrivals_max = 128;
 // Of a reply, the kernel takes so much more than the client has room for.
 constexpr int kernel_bytes_max = 128 << 10;
 
@@ -119,8 +121,22 @@ void ClientSocket::received(const error_code& error, std::size_t bytes) {
     held_ += more;
     bytes += more;
   }
-  if (bytes != 0) received_at_ = HttpShared::Clock::now();
+  if (bytes != 0) note_arrival(bytes);
   setup_.counters.bytes_received += bytes;
+}
+
+void ClientSocket::note_arrival(std::size_t bytes) {
+  received_ += bytes;
+  const std::uint64_t consumed = received_ - input().size();
+  std::erase_if(arrivals_, [consumed](const Arrival& each) { return each.end <= consumed; });
+  if (arrivals_.size() < arrivals_max) arrivals_.push_back({0, HttpShared::Clock::now()});
+  arrivals_.back().end = received_;
+}
+
+HttpShared::Clock::time_point ClientSocket::received_at() const {
+  const std::uint64_t consumed = received_ - input().size();
+  const auto found = std::ranges::lower_bound(arrivals_, consumed, {}, &Arrival::end);
+  return found != arrivals_.end() ? found->at : HttpShared::Clock::now();
 }
 
 bool ClientSocket::is_at_end() const {

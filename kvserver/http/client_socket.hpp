@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kvserver/http/charge.hpp"
 #include "kvserver/http/http_shared.hpp"
@@ -44,8 +45,10 @@ class ClientSocket {
   /// What has arrived and is not consumed yet.
   std::string_view input() const { return {in_.get() + taken_, held_ - taken_}; }
   void consume(std::size_t bytes) { taken_ += bytes; }
-  /// When the newest input arrived.
-  HttpShared::Clock::time_point received_at() const { return received_at_; }
+  /// When the byte that was consumed last arrived. Call it right after consume().
+  HttpShared::Clock::time_point received_at() const;
+  /// No request ends in the present input, so its times are not needed.
+  void forget_arrivals() { arrivals_.clear(); }
   /// Asks for more input. `is_body`: much is expected.
   void receive(bool is_body);
   /// Whether the bodies of all connections take an eighth of their limit.
@@ -79,9 +82,14 @@ class ClientSocket {
  private:
   enum class State : std::uint8_t { greeting, open, parting, parted, closed };
   struct Tls;
+  struct Arrival {
+    std::uint64_t end;  ///< The value of `received_` after this read.
+    HttpShared::Clock::time_point at;
+  };
 
   void make_room(std::size_t bytes);
   void received(const boost::system::error_code& error, std::size_t bytes);
+  void note_arrival(std::size_t bytes);
   void send_rest();
   void sent(const boost::system::error_code& error, std::size_t bytes);
   void all_sent();
@@ -99,7 +107,8 @@ class ClientSocket {
   std::size_t capacity_ = 0;
   std::size_t taken_ = 0;
   std::size_t held_ = 0;
-  HttpShared::Clock::time_point received_at_;
+  std::uint64_t received_ = 0;     // All bytes so far.
+  std::vector<Arrival> arrivals_;  // The reads that brought the input, oldest first.
   bool is_receiving_ = false;
   boost::system::error_code input_error_;
 

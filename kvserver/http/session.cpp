@@ -189,6 +189,7 @@ class Session final : public HttpSession,
       socket_.lose(socket_.input_error());
     } else {
       if (has_head() && !std::exchange(awaits_body_, true)) await_body();
+      socket_.forget_arrivals();
       receive();
     }
   }

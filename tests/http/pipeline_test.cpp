@@ -83,6 +83,20 @@ TEST_CASE("pipelined writes are proposed together, and answered in their order",
   CHECK(f.replies(4) == "200 412 400 201");
 }
 
+TEST_CASE("later input does not extend the timeout of a pipelined write", "[http][pipeline]") {
+  Piped f;
+  const auto timeout = std::chrono::milliseconds(200);
+  f.connection.send(get("/v1/kv/quiet?index=40&wait=10m") + put("/v1/kv/k?timeout=200ms", "late"));
+  REQUIRE(f.run_until([&] { return f.cache.facts().watchers == 1; }));
+  f.context.run_for(timeout);
+  const std::uint64_t received = f.counters.bytes_received;
+  f.connection.send(put("/v1/kv/k?timeout=1m", "new"));
+  REQUIRE(f.run_until([&] { return f.counters.bytes_received > received; }));
+  f.backend.put("quiet", "v");
+  CHECK(f.replies(3) == "v 504 201");
+  CHECK(f.proposed() == "new");
+}
+
 TEST_CASE("beside an earlier release pipelined writes run one at a time", "[http][pipeline]") {
   Piped f;
   f.backend.has_older_members = true;
