@@ -1,4 +1,5 @@
 // When a snapshot is taken: for a peer that would get much log, and after many entries.
+#include <array>
 #include <catch2/catch.hpp>
 #include <functional>
 #include <memory>
@@ -148,12 +149,41 @@ TEST_CASE("a machine that captures slowly is not captured to save bytes", "[repl
   CHECK(nodes.taken() == 2);
 }
 
-TEST_CASE("a peer gets the newest snapshot if the capture hangs", "[replica][snapshot]") {
+TEST_CASE("a machine whose capture was never timed is not captured to save bytes",
+          "[replica][snapshot]") {
+  Absent nodes;
+  const NodeId leader = nodes.node.id;
+  for (int restarts = 0; restarts == 0 || nodes.group.leader() != leader; ++restarts) {
+    REQUIRE(restarts < 20);
+    nodes.group.restart(nodes.group.leader(), without_tail(), std::make_unique<Ballast>());
+    nodes.group.isolate(nodes.behind);
+    nodes.group.run_for(5s);
+  }
+  nodes.write(Ballast::bytes / 2);
+  CHECK(nodes.next_offer() == nodes.snapshot);
+  CHECK(nodes.taken() == 0);
+}
+
+TEST_CASE("few groups at once take fresh snapshots", "[replica][snapshot]") {
+  Absent nodes;
+  nodes.write(Ballast::bytes / 2);
+  std::array<Budget::Claim, 4> others;
+  for (Budget::Claim& other : others) other.set(nodes.node.driver.shared.early_writes, 1);
+  CHECK(nodes.next_offer() == nodes.snapshot);
+}
+
+TEST_CASE("a peer gets the newest snapshot if the capture or the write hangs",
+          "[replica][snapshot]") {
   Absent nodes;
   nodes.write(Ballast::bytes / 2);
   const Term term = nodes.node.replica->core().term();
   nodes.group.hold_jobs(nodes.node.id);
   const Instant begun = nodes.node.driver.time;
+  if (GENERATE(false, true)) {
+    nodes.group.reconnect();
+    nodes.group.run_for(200ms);
+    nodes.node.worker.run_one();
+  }
   CHECK(nodes.next_offer(31s) == nodes.snapshot);
   CHECK(nodes.node.driver.time - begun >= 30s);
   CHECK(nodes.node.replica->core().term() == term);
@@ -170,7 +200,9 @@ TEST_CASE("a peer gets the newest snapshot if no fresh one can be written",
     faults.set_full(true);
   };
   const bool is_known = GENERATE(false, true);
-  if (is_known) nodes.node.storage.disk = {Ballast::bytes / 2 + 1000, 1000};
+  // The second has room for the newest file, but not for a larger one.
+  const std::uint64_t room = GENERATE(Ballast::bytes / 2, Ballast::bytes * 5 / 4);
+  if (is_known) nodes.node.storage.disk = {room + 1000, 1000};
   CHECK(nodes.next_offer() == nodes.snapshot);
   CHECK(captures == (is_known ? 0 : 1));
 }

@@ -174,7 +174,7 @@ TEST_CASE("the window of a peer grows once for all groups", "[replica][snapshot]
 
 TEST_CASE("a window that a program has set is fixed", "[replica][snapshot]") {
   GroupOptions options;
-  options.limits.snapshot_window_bytes = GENERATE(mib / 2, mib, 4 * mib);
+  options.limits.snapshot_window_bytes = GENERATE(mib / 2, mib, 4 * mib, 16 * mib);
   Link link;
   link.per_mib = GENERATE(0ms, 100ms);
   link.add(options);

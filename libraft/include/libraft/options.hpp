@@ -63,9 +63,9 @@ struct Limits {
   /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
   std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
   /// Snapshot bytes that a follower has asked for and not yet written: at least one chunk, at most
-  /// 1 GiB. With the default, a transfer begins with four chunks, and its window grows up to this
-  /// size as far as the link and the disk keep up. Any other value is a fixed window.
-  std::size_t snapshot_window_bytes = std::size_t{16} << 20;
+  /// 1 GiB. With the default, a transfer's window grows up to this size as far as the link and the
+  /// disk keep up. Any other value is fixed; the default is not round so that 16 MiB is fixed too.
+  std::size_t snapshot_window_bytes = (std::size_t{16} << 20) - 1;
 };
 
 /// When the log is shortened.

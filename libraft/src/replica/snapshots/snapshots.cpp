@@ -104,7 +104,7 @@ void Snapshots::tell_durable_callers() {
 
 void Snapshots::maintain(bool keeps_log, Instant now) {
   if (context_.machine.is_durable()) tell_durable_callers();
-  if (!writing_ && (!is_taking() || now >= capture_deadline_)) sender_.offer_newest();
+  if (!is_taking() || now >= overdue_at_) sender_.offer_newest();
   const lifecycle::Shortage* const lack = context_.machine.state().shortage();
   if (core_.is_restoring() && lack != nullptr) tell_callers(lack->error, context_.applied);
   const auto asking =
@@ -123,6 +123,11 @@ bool Snapshots::is_idle() const {
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
 void Snapshots::start(std::uint64_t bytes_max) {
+  constexpr std::uint64_t slowest_bytes_per_second = std::uint64_t{16} << 20;
+  if (!is_taking()) {
+    overdue_at_ = context_.ports.driver.now() + context_.options.timing.snapshot_patience +
+                  std::chrono::seconds(newest_bytes() / slowest_bytes_per_second);
+  }
   bytes_max_ = bytes_max;
   if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
@@ -266,23 +271,24 @@ bool Snapshots::is_outdated_for(const core::SnapshotSend& request) const {
 }
 
 /// Admits a snapshot that no peer strictly needs: one that is under way, or a new one that neither
-/// holds up the leader's commands nor crowds its disk.
+/// holds up the leader's commands nor crowds its disk or its memory.
 bool Snapshots::may_refresh() {
+  // The capture of each group may be a copy of its state.
+  constexpr std::uint64_t groups_max = 4;
   const Timing& timing = context_.options.timing;
   const Instant now = context_.ports.driver.now();
-  if (is_taking()) {
-    return bytes_max_ == storage::plenty_bytes && (writing_ || now < capture_deadline_);
+  if (is_taking()) return bytes_max_ == storage::plenty_bytes && now < overdue_at_;
+  if (!capture_took_ || context_.ports.driver.budgets().early_writes.claims() >= groups_max) {
+    return false;
   }
-  const Duration delay = std::max(capture_took_, core_.health().apply_delay);
+  const Duration delay = std::max(*capture_took_, core_.health().apply_delay);
   DiskShare& share = compaction_.share();
   if (delay >= timing.election_timeout / 2 || !may_start() || context_.shortage() ||
       share.is_disk_short()) {
     return false;
   }
   const std::uint64_t most = newest_->bytes + compaction_.bytes_since(newest_->meta.last.index);
-  if (!share.begin_write(newest_->bytes, most, now)) return false;
-  capture_deadline_ = now + timing.snapshot_patience;
-  return true;
+  return share.begin_write(most - 1, most, now).has_value();  // Only with room for all of it.
 }
 
 // --- the files ---

@@ -101,8 +101,8 @@ class Snapshots {
   Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
-  Duration capture_took_{};     ///< The last one.
-  Instant capture_deadline_{};  ///< After it, peers get the newest file and wait for no fresh one.
+  std::optional<Duration> capture_took_;  ///< The last one since the start.
+  Instant overdue_at_{};  ///< Of the snapshot being taken. Then peers get the newest file instead.
 };
 
 }  // namespace raft::replica

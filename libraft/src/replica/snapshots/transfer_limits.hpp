@@ -36,7 +36,8 @@ inline TransferLimits transfer_limits(const GroupOptions& options) {
   const std::uint64_t window =
       std::max<std::uint64_t>(limits.snapshot_window_bytes, transfer.chunk_bytes);
   const bool grows = limits.snapshot_window_bytes == Limits{}.snapshot_window_bytes;
-  transfer.window = {grows ? std::uint64_t{4} * transfer.chunk_bytes : window, window};
+  const std::uint64_t first = std::min(4 * transfer.chunk_bytes, chunk_bytes_max);
+  transfer.window = {grows ? first : window, window};
   transfer.retry = options.timing.snapshot_retry;
   transfer.patience = options.timing.snapshot_patience;
   return transfer;
