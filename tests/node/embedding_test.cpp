@@ -84,7 +84,7 @@ TEST_CASE("as_result gives the value, or the error with its text", "[embedding]"
   CHECK_THAT(text_of(group.async_read(raft::ReadLevel::stale, throws, token).get()),
              StartsWith("invalid_argument: ") && Contains("my own reason"));
   CHECK_THAT(text_of(group.async_transfer_leadership({7}, asio::deferred)(token).get()),
-             StartsWith("invalid_argument: ") && Contains("another voter"));
+             StartsWith("invalid_argument: ") && Contains("node 7 is no member"));
 
   servers[1].node().async_stop_group({}, {}, token).get().value();
   CHECK(text_of(group.async_compare(token).get()) == "stopped: group 0 is stopped");

@@ -64,7 +64,8 @@ TEST_CASE("a server says why it refuses a request", "[service]") {
         "conflict: node 2 answers at " + second + ", not node 5");
   CHECK(failure_of([&] { one.remove_member(1); }) == "invalid_argument: no voter would be left");
   CHECK_THAT(failure_of([&] { one.transfer_leadership(7); }),
-             StartsWith("invalid_argument: ") && Contains("another voter"));
+             StartsWith("invalid_argument: ") && Contains("node 7 is no member"));
+  CHECK(failure_of([&] { one.add_member(0, second); }) == "invalid_argument: 0 is no id of a node");
   CHECK_THAT(failure_of([&] { one.execute(std::string(std::size_t{5} << 20, 'x')); }),
              StartsWith("too_large: ") && Contains("5242880 bytes"));
   CHECK_THAT(failure_of([&] { one.remove_member(9, -soon); }), Contains("must not be negative"));

@@ -72,6 +72,19 @@ TEST_CASE("who waited in vain hears how many voters are missing", "[replica][wit
   CHECK(told.lines == Lines{"proposal: " + why, "read: " + why});
 }
 
+TEST_CASE("who reaches a majority that elects nobody hears where to look",
+          "[replica][without-leader]") {
+  HandGroup group(3);
+  const NodeId cut = group.follower();
+  for (const NodeId id : group.ids()) group.isolate(id);
+  group.run_for(seconds(2));
+  Told told;
+  told.ask(group.replica(cut), group.node(cut).driver.time + seconds(1));
+  group.run_for(seconds(2));
+  REQUIRE(told.lines.size() == 2);
+  CHECK_THAT(told.lines.back(), Catch::Contains("none is elected") && Catch::Contains("logs"));
+}
+
 // Says "not applied" of what was sent to a leader, and may be committed by the next.
 TEST_CASE("a command that was sent before stays in doubt", "[replica][without-leader]") {
   HandGroup group(3);

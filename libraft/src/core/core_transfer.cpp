@@ -29,6 +29,9 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
     if (leader->transfer) abort_transfer();
     return target;
   }
+  if (target && membership().membership->find(target) == nullptr) {
+    return Error{Errc::invalid_argument, "node " + to_string(target) + " is no member"};
+  }
   if (!target || !membership().membership->is_voter(target) || !leader->peers.contains(target)) {
     return Error{Errc::invalid_argument, "only another voter can take leadership over"};
   }

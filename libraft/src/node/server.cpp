@@ -207,6 +207,7 @@ Result<Applied> Server::Impl::propose_in_own_session(const Bytes& command, Propo
 
 void Server::Impl::add(Member member, Duration deadline) {
   const Clock::time_point until = begin_call(deadline);
+  if (!member.id) throw invalid("0 is no id of a node");
   const auto attempt = [&] {
     return wait<void>(until,
                       [&](auto token) { group_->async_add_member(member, std::move(token)); });

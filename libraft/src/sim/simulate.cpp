@@ -1,3 +1,5 @@
+#include <unistd.h>
+
 #include <algorithm>
 #include <fstream>
 #include <iostream>
@@ -72,9 +74,12 @@ int simulate(const Subject& subject, int argc, char** argv, Options options) {
   const bool is_one = seeds->first == seeds->last;
   if (is_one && timeline.empty()) options.trace = &std::cout;
   Summary all;
+  const bool shows_progress = !is_one && ::isatty(STDERR_FILENO) != 0;
   for (std::uint64_t seed = seeds->first; seed <= seeds->last && all.violations.empty(); ++seed) {
+    if (shows_progress) std::cerr << "\rseed " << seed << " of " << seeds->last;
     all.add(run(seed, options, subject));
   }
+  if (shows_progress) std::cerr << "\r\033[K";  // Erases the line.
   std::cout << all;
   for (const Summary::Violation& violation : all.violations) {
     if (!is_one) show_last_events(violation.seed, options, subject);

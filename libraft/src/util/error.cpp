@@ -33,7 +33,7 @@ Texts texts(Errc code) {
     case Errc::too_large:
       return {"too_large", "the command exceeds the size limit"};
     case Errc::timed_out:
-      return {"timed_out", "it did not end in time; nothing was changed"};
+      return {"timed_out", "the request did not end in time; nothing was changed"};
     case Errc::removed:
       return {"removed", "this node is no longer a member of the group"};
     case Errc::storage_full:

@@ -400,6 +400,11 @@ Error Requests::no_leader(const Request& request) const {
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
   const auto [reached, needed] = context_.voters_in_reach();
   if (needed == 0) return {Errc::no_leader, "this node is not a member yet"};
+  if (reached >= needed) {
+    return {Errc::no_leader,
+            "enough voters are connected, but none is elected; the group may have failed on them, "
+            "so look at their logs"};
+  }
   return {Errc::no_leader, "a leader needs " + std::to_string(needed) +
                                " voters, and this node reaches " + std::to_string(reached)};
 }
