@@ -75,6 +75,7 @@ TEST_CASE("who waited in vain hears how many voters are missing", "[replica][wit
 TEST_CASE("who reaches a majority that elects nobody hears where to look",
           "[replica][without-leader]") {
   HandGroup group(3);
+  group.connect();
   const NodeId cut = group.follower();
   for (const NodeId id : group.ids()) group.isolate(id);
   group.run_for(seconds(2));
