@@ -1,11 +1,15 @@
 """Trials of what the replicas store: late and repeated writes, a restore, a comparison."""
 
+import socket
+import time
+
 import promises
 from api import COMPARISON, Api, Leaders, batch, new_key, on_key, request, unique
+from pipelines import on_the_wire, read_response
 from promises import Inconclusive
 from rig.checks import PATIENCE, expect
 from rig.node import Node, wait_ready
-from rig.ports import take_ports
+from rig.ports import HOST, take_ports
 from rig.process import scratch
 from trial import OneLeader, attempt, checks, need
 
@@ -30,6 +34,25 @@ def late_forward(api):
     api.fence([follower])  # This follows the held write on its connection.
     found = api.must(on_key("GET", key)).body
     promises.DEADLINE.check_equal(found, b"new", "a write that had timed out came after the next")
+    api.clear("late/")
+
+
+@checks(promises.NOT_LATE)
+def late_in_pipeline(api):
+    """A write waits behind a long poll of its own connection until its timeout has passed."""
+    key = f"late/{unique()}"
+    index = api.must(on_key("PUT", key, "kept", once=new_key())).headers["X-Raft-Index"]
+    pipeline = [on_key("GET", key, index=index, wait=1), on_key("PUT", key, "late", timeout=0.2)]
+    with socket.create_connection((HOST, api.any_node().port), 2 * PATIENCE) as link:
+        begun = time.monotonic()
+        link.sendall(b"".join(map(on_the_wire, pipeline)))
+        with link.makefile("rb") as stream:
+            need(read_response(stream), (200, 304), "the long poll")
+            if time.monotonic() - begun < 1:
+                raise Inconclusive("the long poll has ended early")
+            write = read_response(stream)
+    found = (write.status, write.headers["X-KV-Applied"], api.must(on_key("GET", key)).body)
+    promises.NOT_LATE.check_equal(found, (504, "no", b"kept"), "a late write and its key")
     api.clear("late/")
 
 
@@ -84,6 +107,6 @@ def comparison(api):
     promises.COMPARED.check(not result["differing"], f"sound nodes differ: {result}")
 
 
-ALL = [late_forward, deleted_value, restore, comparison]
+ALL = [late_forward, late_in_pipeline, deleted_value, restore, comparison]
 # Once in a run and at its end, since it leaves large sessions in every snapshot for an hour.
 LAST = [large_replies]
