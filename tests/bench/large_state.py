@@ -160,6 +160,8 @@ def bytes_per_write(cluster: MeasuredCluster) -> float:
     while not snapshots:
         cluster.measure("PUT", 8, seconds=1, keys=20_000, depth=64)
         in_files, writes, snapshots = (now - then for now, then in zip(counts(), before))
+        if snapshots and in_files < node.status()["bytes"]:  # That file was written before.
+            before, snapshots = counts(), 0
     print(f"{in_files / writes:.0f} bytes for each of {writes} writes", flush=True)
     return in_files / writes
 

@@ -104,8 +104,7 @@ int main(int argc, char** argv) try {
   expect(run(add(server.group(), jobs, once, "again")) == 2, "the same request adds nothing");
   expect(run(has(server.group(), jobs, long_name)), "it is there");
   expect(!run(has(server.group(), jobs, "another")), "another one is not");
-  expect(run(resign(server.group(), {7})).find("voter") != std::string::npos,
-         "an error has its text");
+  expect(run(resign(server.group(), {7})) == "node 7 is no member", "an error has its text");
   asio::ip::tcp::acceptor acceptor(context, {asio::ip::address_v4::loopback(), 0});
   asio::ip::tcp::socket peer(context);
   peer.connect(acceptor.local_endpoint());
