@@ -54,6 +54,7 @@ bool Core::raise_version(ClusterVersion version, Instant now) {
 /// could be committed any more.
 std::optional<Error> Core::why_no_majority(const Membership& next) const {
   std::string behind;
+  NodeId unheard;
   const auto is_ready = [&](NodeId id) {
     if (id == options_.id) return true;
     const auto found = leader_state()->peers.find(id);
@@ -63,11 +64,16 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
     const bool is_learner = !membership().membership->is_voter(id);
     if (peer.match.value > 0 && (!is_learner || peer.has_caught_up(hard_.commit))) return true;
     if (is_learner) behind += (behind.empty() ? "" : ", ") + to_string(id);
+    if (!is_learner) unheard = id;
     return false;
   };
   if (has_quorum(next, is_ready)) return std::nullopt;
   if (!behind.empty()) {
     return Error{Errc::conflict, "still catching up: node " + behind + "; try again in a moment"};
+  }
+  if (unheard) {
+    return Error{Errc::busy,
+                 "the new leader has not heard from node " + to_string(unheard) + " yet"};
   }
   return Error{Errc::invalid_argument,
                "no majority of the new voters is up; add them as learners first"};
