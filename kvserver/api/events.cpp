@@ -12,7 +12,7 @@ namespace {
 // Below that it is quicker to encode a value than to look for it.
 constexpr std::size_t value_bytes_min = 4096;
 constexpr std::size_t events_max = 64;
-constexpr std::size_t bytes_max = std::size_t{8} << 20;
+constexpr std::size_t kept_bytes_max = std::size_t{8} << 20;
 
 // The id stands before the rest, which is the same for all who read it.
 void append_id(std::string& out, Index id, EventFormat format) {
@@ -87,7 +87,7 @@ EventWriter::Text EventWriter::write(std::string& out, const ChangeHistory::Entr
 // Texts that no watcher holds go first. Then those watchers lose theirs who have stalled longest.
 void EventWriter::make_room() {
   for (auto event = events_.begin(); event != events_.end();) {
-    if (events_.size() <= events_max && bytes_ <= std::min(bytes_max, held_bytes_max_)) return;
+    if (events_.size() <= events_max && bytes_ <= std::min(kept_bytes_max, held_bytes_max_)) return;
     const bool is_held = event->text.use_count() > 1;
     if (!is_held) bytes_ -= event->text->size();
     event = is_held ? std::next(event) : events_.erase(event);
