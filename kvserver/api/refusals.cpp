@@ -124,7 +124,6 @@ Problem problem_from(const Refusal& refusal, const Backend& backend) {
       break;
     case Refusal::Cause::full:
       problem.code = ProblemCode::memory_full;
-      problem.is_final = refusal.is_remembered;
       break;
     case Refusal::Cause::crowded:
       problem.code = ProblemCode::overloaded;

@@ -246,6 +246,9 @@ class Cache {
   Backend::Task<bool> keeps_former_name(Access& access, const Shape& shape);
   Backend::Task<raft::Applied> submit(Access& access, Bytes command, const Shape& shape);
   Backend::Task<raft::Applied> forward(Access& access, Bytes command, raft::ProposeOptions options);
+  static std::optional<Reply> refusal_in(const raft::Applied& applied, const Shape& shape);
+  Backend::Task<raft::Applied> retry_refused(Access& access, Bytes command, const Shape& shape,
+                                             std::uint64_t number, raft::Applied refused);
   static void count_answer(const Access& access);
   Awaitable<> read_after_earlier_writes(Access& access, const Look& look);
 

@@ -48,8 +48,6 @@ struct Refusal : std::exception {
   raft::Index index;
   /// An earlier attempt or an earlier part of the operation may have changed data.
   bool may_have_written = false;
-  /// full: a retry under the same session number gets this answer again, even if there is room.
-  bool is_remembered = false;
 };
 
 }  // namespace kv

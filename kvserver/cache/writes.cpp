@@ -18,8 +18,7 @@ Refusal no_room(bool has_session) {
   Refusal refusal(Refusal::Cause::full,
                   "the data has reached --max-data, and too little of it can be evicted; delete "
                   "keys, give them a ttl, or raise the limit");
-  refusal.is_remembered = has_session;
-  if (has_session) refusal.detail += "; then send the write with a new Idempotency-Key";
+  refusal.may_have_written = has_session;  // Another attempt may find room.
   return refusal;
 }
 
@@ -156,7 +155,13 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
     if (!keeps) throw Refusal(keeps.error(), {true, access.is_late()});
     if (*keeps) access.session.client = access.former_client;
   }
-  const auto applied = co_await submit(access, std::move(command), shape);
+  Bytes kept = access.session.client.empty() ? Bytes() : command;
+  auto submitted = submit(access, std::move(command), shape);
+  const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
+  auto applied = co_await std::move(submitted);
+  if (applied && !kept.empty() && refusal_in(*applied, shape)) {
+    applied = co_await retry_refused(access, std::move(kept), shape, number, *std::move(applied));
+  }
   count_answer(access);
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
   if (counted) counted->answered(applied->id.index);

@@ -71,16 +71,14 @@ std::string problem_body(const Problem& problem, unsigned status) {
   if (problem.current_index) body["current_index"] = problem.current_index->value;
   if (problem.operation) body["operation"] = *problem.operation;
   if (problem.oldest_index) body["oldest_index"] = problem.oldest_index->value;
-  if (kind.retry_after_ms != 0 && !problem.is_final) body["retry_after_ms"] = kind.retry_after_ms;
+  if (kind.retry_after_ms != 0) body["retry_after_ms"] = kind.retry_after_ms;
   return boost::json::serialize(body) + "\n";
 }
 
 }  // namespace
 
 std::string_view to_string(ProblemCode code) { return row(code).code; }
-bool is_retryable(const Problem& problem) {
-  return row(problem.code).retryable && !problem.is_final;
-}
+bool is_retryable(const Problem& problem) { return row(problem.code).retryable; }
 
 Problem bad_request(std::string detail) { return {ProblemCode::bad_request, std::move(detail)}; }
 

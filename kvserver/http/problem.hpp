@@ -68,7 +68,6 @@ struct Problem {
   std::string allow{};                         ///< method_not_allowed: what is.
   std::optional<std::size_t> operation{};      ///< Of a batch, the one that failed; from 0.
   bool ends_connection = false;
-  bool is_final = false;  ///< The same request gets it again, whatever its code says.
 };
 
 /// Whether the same request may succeed later.

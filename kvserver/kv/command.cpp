@@ -179,9 +179,9 @@ Bytes encode(const Replies& replies) {
   for (const Reply& reply : replies) {
     out.u8(reply.lacks_value ? found_without_value : static_cast<std::uint8_t>(reply.outcome));
     out.u64(reply.change_index.value);
-    if (reply.outcome != Outcome::found) continue;
+    if (reply.outcome != Outcome::found && reply.outcome != Outcome::full) continue;
     out.u64(static_cast<std::uint64_t>(reply.ttl.count()));
-    if (!reply.lacks_value) out.bytes(reply.value);
+    if (reply.outcome == Outcome::found && !reply.lacks_value) out.bytes(reply.value);
   }
   return bytes;
 }
@@ -195,9 +195,9 @@ raft::Result<Replies> decode_replies(BytesView bytes) {
     reply.lacks_value = reply.outcome == Outcome{found_without_value};
     if (reply.lacks_value) reply.outcome = Outcome::found;
     if (reply.outcome < Outcome::created || reply.outcome > Outcome::full) in.fail();
-    if (reply.outcome == Outcome::found) {
+    if (reply.outcome == Outcome::found || reply.outcome == Outcome::full) {
       reply.ttl = raft::Duration(static_cast<std::int64_t>(in.u64()));
-      if (!reply.lacks_value) reply.value = in.bytes();
+      if (reply.outcome == Outcome::found && !reply.lacks_value) reply.value = in.bytes();
     }
     replies.push_back(std::move(reply));
   }

@@ -122,11 +122,12 @@ inline bool has_failed(Outcome outcome) { return outcome >= Outcome::preconditio
 /// What came of an operation. The same on every replica, and given again to a repeated request.
 struct Reply {
   Outcome outcome = Outcome::malformed;
-  /// created, replaced, deleted: the index of this command's own entry. found, precondition_failed:
-  /// the key's last change, 0 if it is absent; of erase_prefix 0 if no such key is left. Else 0.
+  /// created, replaced, deleted, full: the index of this command's own entry. found,
+  /// precondition_failed: the key's last change, 0 if it is absent; of erase_prefix 0 if no such
+  /// key is left. Else 0.
   Index change_index{};
   Bytes value{};
-  raft::Duration ttl{0};     ///< found: what is left of it; 0: none.
+  raft::Duration ttl{0};     ///< found: what is left of it; 0: none. full: the log's time.
   bool lacks_value = false;  ///< found: the reply is a remembered one; see abridge().
   bool operator==(const Reply&) const = default;
 };

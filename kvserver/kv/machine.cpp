@@ -184,7 +184,9 @@ Replies Machine::execute(const Command& command) {
     if (has_failed(replies.back().outcome)) return replies;
     if (checks_room) growth += growth_of(operation, item);
   }
-  if (checks_room && !has_room(bytes_before, growth, command)) return {Reply{Outcome::full}};
+  if (checks_room && !has_room(bytes_before, growth, command)) {
+    return {Reply{Outcome::full, state_.applied, {}, later(state_.time, {}).since_founding}};
+  }
   for (std::size_t at = 0; at < command.size(); ++at) {
     // The item of a single operation has just been found, unless has_room() has found others.
     if (command.size() > 1 || checks_room) item = find(command[at].key);

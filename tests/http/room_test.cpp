@@ -145,7 +145,7 @@ TEST_CASE("below version 4 a write waits while those under way may fill the stor
   CHECK(statuses == (are_overwrites ? "201 200 200 200 " : "201 201 507 507 "));
 }
 
-TEST_CASE("a session remembers the machine's refusal, and the answer says so",
+TEST_CASE("a write that the machine has refused succeeds once under the same key",
           "[http][cache][evict]") {
   Limited f;
   f.backend.state.version = {3, 4};
@@ -163,12 +163,31 @@ TEST_CASE("a session remembers the machine's refusal, and the answer says so",
   f.backend.release_one();
   const Response refused = *f.finish(first)->response;
   CHECK(code(refused) == "memory_full");
-  CHECK(header(refused, "X-KV-Applied") == "no");
-  CHECK_THAT(refused.body,
-             Catch::Contains(R"("retryable":false)") && Catch::Contains("a new Idempotency-Key"));
+  CHECK_THAT(refused.body, Catch::Contains(R"("retryable":true)"));
+  const auto openings = [&] { return std::ranges::count(f.backend.commands, encode(Command())); };
+  CHECK(openings() == 1);
   f.backend.apply({{Kind::erase, "pinned"}});
-  CHECK(f.finish(write("client:1"))->response->body == refused.body);
-  CHECK(f.finish(write("client:2"))->response->status == 201);
+  SECTION("also if it is refused again") {
+    f.backend.holding = true;
+    const auto second = write("client:1");
+    f.store("pinned", 1'100'000);
+    f.backend.holding = false;
+    f.backend.release_one();
+    CHECK(f.finish(second)->response->status == 507);
+    f.backend.apply({{Kind::erase, "pinned"}});
+  }
+  SECTION("or much later, when its session is not opened again") {
+    f.backend.time += std::chrono::minutes(40);
+    f.backend.apply({});
+    f.backend.forgets_sessions = true;
+    CHECK(code(*f.finish(write("client:1"))->response) == "session_expired");
+    CHECK(openings() == 1);
+    f.backend.forgets_sessions = false;
+  }
+  CHECK(f.finish(write("client:1"))->response->status == 201);
+  f.backend.apply({{Kind::erase, "k"}});
+  CHECK(f.finish(write("client:1"))->response->status == 201);
+  CHECK(f.serve(Method::get, "/v1/kv/k").status == 404);
 }
 
 TEST_CASE("only what deletes and stores nothing may use a short disk", "[http][cache]") {

@@ -136,7 +136,7 @@ class CheckedStore {
                      BytesView bytes) {
     const auto replies = decode_replies(bytes);
     if (!replies) return;  // check_replies() reports it.
-    const bool is_refused = *replies == Replies{Reply{Outcome::full}};
+    const bool is_refused = replies->size() == 1 && replies->front().outcome == Outcome::full;
     refusals_ += is_refused ? 1 : 0;
     if (entry.version.machine < 4) {
       if (is_refused) fail("a command is refused below version 4");
