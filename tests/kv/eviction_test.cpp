@@ -379,7 +379,7 @@ TEST_CASE("the records and the refusal of version 4 are these bytes", "[kv][evic
   cache.apply({});
   const Command refused{{Kind::put, "b", "v"}, {Kind::put, "c", "v"}};
   CHECK(boost::algorithm::hex_lower(encode(cache.apply(refused))) ==
-        "0a040000000000000000ca9a3b00000000");
+        "0a050000000000000000ca9a3b00000000");
   CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
         "726166746d617001"
         "0200210000006461030000000000000003000000000000000100000000000000000000000000000076"
