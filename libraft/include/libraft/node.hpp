@@ -286,8 +286,8 @@ class Node {
   /// call it on the executor while other groups run. Not at the same time as the destructor.
   /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
   /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
-  /// than founding.cluster), data_missing, newer_format, storage_full, storage_failed, stopped, and
-  /// those of the machine.
+  /// than founding.cluster), data_missing, newer_format, storage_full, storage_failed, stopped,
+  /// busy, and those of the machine.
   Result<Group*> start_group(GroupOptions options, StateMachine& machine);
   /// The same for a machine that the node owns.
   Result<Group*> start_group(GroupOptions options, std::unique_ptr<StateMachine> machine);
