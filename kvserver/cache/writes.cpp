@@ -159,11 +159,16 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   auto submitted = submit(access, std::move(command), shape);
   const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
   auto applied = co_await std::move(submitted);
-  if (applied && !kept.empty() && refusal_in(*applied, shape)) {
+  const bool was_refused = applied && !kept.empty() && refusal_in(*applied, shape);
+  if (was_refused) {
     applied = co_await retry_refused(access, std::move(kept), shape, number, *std::move(applied));
   }
   count_answer(access);
-  if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
+  if (!applied) {
+    Refusal refusal(applied.error(), {true, access.is_late()});
+    refusal.may_have_written = was_refused;  // Another retry may have found room.
+    throw std::move(refusal);
+  }
   if (counted) counted->answered(applied->id.index);
   counted.reset();
   if (const Fingerprint first = fingerprint_in(applied->reply);
