@@ -33,7 +33,11 @@ TEST_CASE("any server changes the members and the leader, and its status shows i
   servers[2].add_member(3, third);
   CHECK(servers.members(2) == "1 2 3");
 
-  servers[2].transfer_leadership(3);
+  // The leader refuses until the new voter has reached the other one, and keeps pace.
+  const auto hand_over = [&] { servers[2].transfer_leadership(3); };
+  const auto until = std::chrono::steady_clock::now() + raft::default_deadline;
+  while (failure_of(hand_over) != "no failure") REQUIRE(std::chrono::steady_clock::now() < until);
+  servers.count(2);  // Through the new leader.
   CHECK(servers[2].status().leader == raft::NodeId{3});
   CHECK(servers[3].await_leadership() == servers[3].status().term);
   CHECK(servers[3].status().health_of({3}).has_value());
@@ -47,6 +51,23 @@ TEST_CASE("any server changes the members and the leader, and its status shows i
   servers[1].change_membership(change);
   CHECK(servers.members(1) == "2 | 1 learner");
   CHECK(servers[1].execute("still") == "1");
+}
+
+TEST_CASE("the leader is removed although its machine is too slow to answer", "[service]") {
+  test::Services servers;
+  servers.start_cluster(3);
+  std::promise<void> held;
+  std::promise<void> released;
+  const std::jthread holder([&] {
+    servers[1].read(ReadLevel::stale, [&] {
+      held.set_value();
+      released.get_future().wait();
+    });
+  });
+  held.get_future().wait();
+  CHECK(failure_of([&] { servers[2].remove_member(1); }) == "no failure");
+  released.set_value();
+  CHECK(servers.members(2) == "2 3");
 }
 
 TEST_CASE("a server that joins through a member gets the state", "[service]") {

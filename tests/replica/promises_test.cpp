@@ -493,6 +493,37 @@ TEST_CASE("who has the uncommitted entry of its removal goes when it is told",
   CHECK(member.failure() == Errc::removed);
 }
 
+TEST_CASE("a leader that removes itself answers, although a peer refuses it first",
+          "[replica][membership]") {
+  NoWitness witness;
+  HandGroup group(3, {}, [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{true, 0});
+  });
+  const NodeId peer = group.follower();
+  const NodeId leader = group.leader();
+  replica::Replica& leaving = group.replica(leader);
+  group.hold_jobs(leader);
+  leaving.read(
+      ReadLevel::stale, never, [](Index) {}, [](const Result<void>&) {});
+  MembershipChange change;
+  change.remove = {leader};
+  const auto told = HandGroup::nobody();
+  leaving.change_membership(change, HandGroup::tell(told));
+  REQUIRE(group.run_until([&] { return leaving.core().removed(); }));
+  REQUIRE_FALSE(told->has_value());
+  leaving.refused(peer, {Refusal::removed, {}, leaving.core().membership().index, "removed"});
+  SECTION("once its machine goes on") {
+    group.release_jobs();
+    REQUIRE(group.run_until([&] { return leaving.failure().has_value(); }));
+    CHECK(told->value().has_value());
+  }
+  SECTION("and goes although its machine hangs, once nobody waits") {
+    REQUIRE(group.run_until([&] { return told->has_value(); }, 2 * default_deadline));
+    leaving.refused(peer, {Refusal::removed, {}, leaving.core().membership().index, "removed"});
+    CHECK(leaving.failure().has_value());
+  }
+}
+
 // A leader of an earlier term that does not know of its end yet would take the shorter log for an
 // old copy of the disk, and the node would be told to leave.
 TEST_CASE("who cuts its log for a later term shows that term at once", "[found-18][replica]") {

@@ -160,6 +160,7 @@ void Replica::refused(NodeId peer, const Refused& why) {
   // names this node: it is still joining, and they may remember an earlier node with its id. The
   // member that it asks to join tells it whether the id is free.
   if (why.membership < core_.membership().index || !core_.was_named()) return;
+  if (has_removal_to_apply() && requests_.awaits_apply()) return;  // The peer will refuse again.
   fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
 }
 

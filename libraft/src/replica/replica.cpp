@@ -396,17 +396,18 @@ void Replica::observe(const core::Note& note) {
 
 // --- the end ---
 
-/// Fails the replica once it knows that it was removed. If the removing entry is committed here, it
-/// is applied first, so that a caller who asked for the removal gets an answer.
-///
-/// With the removal in its log, the replica fails again after every restart. To come
-/// back, the node erases the group.
-void Replica::fail_if_removed() {
-  if (!core_.removed()) return;
+/// A removing entry that is committed here is applied before the replica fails, so that a caller
+/// who asked for the removal gets an answer.
+bool Replica::has_removal_to_apply() const {
   const LoggedMembership& last = core_.membership();
-  const bool is_to_be_applied = last.index <= core_.commit() && context_.applied < last.index &&
-                                !last.membership->names(core_.id(), context_.self.instance);
-  if (is_to_be_applied && !context_.is_healing()) return;
+  return core_.removed() && last.index <= core_.commit() && context_.applied < last.index &&
+         !last.membership->names(core_.id(), context_.self.instance) && !context_.is_healing();
+}
+
+/// With the removal in its log, the replica fails again after every restart. To come back, the node
+/// erases the group.
+void Replica::fail_if_removed() {
+  if (!core_.removed() || has_removal_to_apply()) return;
   fail({Errc::removed, was_removed("this node", group())});
 }
 

@@ -128,6 +128,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void tell_trouble(Instant now);
   bool is_quiet(Instant now) const;
   bool needs_to_wake(Instant now) const;
+  bool has_removal_to_apply() const;
   void fail_if_removed();
   void fail_if_too_old();
   void failed(const Error& why);

@@ -263,6 +263,10 @@ void Requests::granted(Ticket ticket, Index index) {
 
 // --- the machine ---
 
+bool Requests::awaits_apply() const {
+  return !callers_.all(Awaited::entry).empty() || callers_.waiting_for({Awaited::simple_again});
+}
+
 // Several callers may wait for this index, with entries of different terms. At most one was
 // applied.
 void Requests::applied(const Entry& entry, Outcome& outcome) {

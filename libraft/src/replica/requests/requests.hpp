@@ -61,6 +61,8 @@ class Requests {
   void received(NodeId from, ServiceReply reply);
   void link_ended(NodeId node);
   bool awaits_answer_of(NodeId node) const;
+  /// Whether a write waits for this node's machine.
+  bool awaits_apply() const;
   void leader_changed();
   /// With each tick.
   void leave_former_leaders();
