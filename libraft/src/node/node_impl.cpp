@@ -4,6 +4,7 @@
 #include <system_error>
 #include <utility>
 
+#include <libraft/settings.hpp>
 #include "net/socket_options.hpp"
 #include "node/clock.hpp"
 #include "util/assert.hpp"
@@ -226,7 +227,8 @@ Instant Node::Impl::now() { return node::boot_time_now(); }
 
 replica::Home Node::Impl::home() const {
   // No peer can know a port that the system has just chosen.
-  const bool is_new = options_.advertise.empty() && options_.listen != transport_.local_address();
+  const Result<Address> listen = parse_address(options_.listen);
+  const bool is_new = options_.advertise.empty() && listen && listen->port == 0;
   return {address(), options_.data_dir, is_new ? Duration{0} : replica::founding_quiet};
 }
 
