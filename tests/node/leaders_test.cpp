@@ -54,7 +54,9 @@ TEST_CASE("a job follows the leadership, and its proposals stay in their term", 
   raft::ProposeOptions bound;
   next.async_await_leadership([&](error_code, raft::Term term) { bound.term = term; });
   const auto transfer = [&](std::uint64_t to) {
-    REQUIRE_FALSE(nodes.outcome([&](auto done) { next.async_transfer_leadership({to}, done); }));
+    nodes.run_until([&] {  // The target keeps pace.
+      return !nodes.outcome([&](auto done) { next.async_transfer_leadership({to}, done); });
+    });
   };
   const auto propose = [&] {
     return nodes.outcome([&](auto done) {

@@ -131,7 +131,7 @@ def test_clients_may_get_a_certificate_of_another_ca(one: Node) -> None:
     # This name of the same host is not in the certificate.
     expect(two.exit_code_of_start(*join[:-1], f"--join=0x7f000001:{one.port}", "--join-timeout=1s",
                                   "--join-ca=public/ca.pem") == 69, "a wrong name is accepted")
-    expect("421" not in one.logged(), "a request was sent to a host with the wrong name")
+    expect(": 421" not in one.logged(), "a request was sent to a host with the wrong name")
     two.start(*join, "--join-ca=public/ca.pem", f"--join-timeout={PATIENCE}s")
     for node in (one, two):
         node.flags = [f"--tls-ca={one.folder}/public/ca.pem"]  # The rig trusts only this CA.

@@ -9,6 +9,7 @@ import re
 import shlex
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from rig.checks import Wrong, expect
@@ -72,10 +73,23 @@ class Reader:
             return ""
         return f"{self.terminals[terminal].ask(line)}\n"
 
+    def settled(self, terminal: str, line: str, printed: str, wanted: str) -> str:
+        """A follower's status may lag, and a leader hands over only to a node that keeps pace."""
+        until = time.monotonic() + 60
+        while without_chance(printed) != without_chance(wanted) and time.monotonic() < until:
+            is_refused = printed.startswith("error: ")
+            if is_refused and not line.startswith("lead "):
+                break
+            time.sleep(0.1)
+            printed = self.act(terminal, ">", line if is_refused else "status")
+        return printed
+
     def follow(self, session: str) -> None:
         steps = re.split(r"^(\d?)([$>]) (.*)\n", session, flags=re.M)[1:]
         for terminal, prompt, line, wanted in zip(*[iter(steps)] * 4):
             printed = self.act(terminal, prompt, line)
+            if wanted.startswith("leader "):
+                printed = self.settled(terminal, line, printed, wanted)
             expect(without_chance(printed) == without_chance(wanted),
                    f"{terminal}{prompt} {line} prints\n{printed}and not\n{wanted}")
 

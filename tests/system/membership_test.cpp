@@ -154,10 +154,10 @@ TEST_CASE("leadership moves to the node that is asked for", "[system][membership
   Cluster cluster("memory");
   cluster.found();
   const int target = cluster.some_follower();
-  const HttpReply reply =
-      cluster.client(target).post("/v1/cluster/leader", R"({"to":)" + std::to_string(target) + "}");
-  INFO(reply.status << " " << reply.body);
-  REQUIRE(reply.status / 100 == 2);
+  const std::string to = R"({"to":)" + std::to_string(target) + "}";
+  wait_for("the target is fit to lead", [&] {
+    return has_status(cluster.client(target).post("/v1/cluster/leader", to), {204}, {409});
+  });
   wait_for("the target leads", [&] { return cluster.wait_leader() == target; });
 }
 

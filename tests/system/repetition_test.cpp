@@ -53,7 +53,9 @@ TEST_CASE("a used Idempotency-Key refuses other requests on all nodes, also afte
   cluster.start_new(2, cluster.join_flag());
   cluster.wait_ready(2);
   check(2);
-  REQUIRE(cluster.client(1).post("/v1/cluster/leader", R"({"to":2})").status == 204);
+  wait_for("node 2 is fit to lead", [&] {
+    return has_status(cluster.client(1).post("/v1/cluster/leader", R"({"to":2})"), {204}, {409});
+  });
   check(2);
   wait_for("the metric shows the age of the sessions",
            [&] { return oldest_session(cluster, 2) > 0; });

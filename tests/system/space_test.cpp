@@ -74,12 +74,12 @@ TEST_CASE("a key whose time is over is not served while no entry can be written"
   cluster.found(1);
   HttpClient client = cluster.client(1);
   REQUIRE(client.put("/v1/kv/lasting?ttl=1h", "x").status == 201);
-  REQUIRE(client.put("/v1/kv/login?ttl=2", "ann").status == 201);
+  REQUIRE(client.put("/v1/kv/login?ttl=2", "ann-7Qz").status == 201);
   cluster.switch_disk(1, "full", true);
   wait_for("the key is not served", [&] { return client.get("/v1/kv/login").status != 200; });
   for (const char* target : {"/v1/kv/login", "/get?key=login&consistency=stale", "/v1/kv",
                              "/v1/kv?key=login", "/v1/kv/login?index=1"}) {
-    CHECK(client.get(target).body.find("ann") == std::string::npos);
+    CHECK(client.get(target).body.find("ann-7Qz") == std::string::npos);
   }
   CHECK(client.get("/v1/kv/lasting").body == "x");
   cluster.switch_disk(1, "full", false);
