@@ -199,7 +199,7 @@ void member_health(Page& page, const Facts& facts) {
       page.sample(seconds.count(), peer_label(member.id));
     }
   };
-  page.family("raft_member_sync_seconds", "gauge", "A member's last or present write of its log.");
+  page.family("raft_member_sync_seconds", "gauge", "How long a member's log writes take.");
   sample_times(&raft::MemberHealth::sync_time);
   page.family("raft_member_apply_delay_seconds", "gauge", "How long entries wait for its store.");
   sample_times(&raft::MemberHealth::apply_delay);

@@ -50,7 +50,9 @@ Failure verify_restore(const Options& options) {
   if (content_of(options.data) == FolderContent::data) return {};
   const auto backup = raft::verify_backup(options.restore);
   if (backup) return {};
-  return {exit_code::data_missing, "--restore: " + backup.error().detail};
+  const bool is_newer = backup.code() == raft::Errc::newer_format;
+  return {is_newer ? exit_code::newer_format : exit_code::data_missing,
+          "--restore: " + backup.error().detail};
 }
 
 bool can_heal(const std::string& data) {

@@ -196,7 +196,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   }
   std::cout << "founded cluster " << raft::to_string(*cluster) << " at index "
             << raft::to_string(*skipped)
-            << "; start the node without --join, and others with empty directories\n";
+            << "; start this node alone, then the others with empty directories\n";
   return exit_code::success;
 }
 
