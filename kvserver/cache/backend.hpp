@@ -23,6 +23,7 @@ struct Position {
   raft::Term term;
   raft::Index applied;
   bool is_healing = false;  ///< The store must not be read.
+  raft::Index commit{};
 };
 
 /// One node of the cluster as the cache sees it. Used on executor() only.

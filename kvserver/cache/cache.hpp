@@ -193,6 +193,11 @@ class Cache {
     bool lets_next_begin = true;  ///< It takes one entry, and its reply is small.
     Fingerprint fingerprint;      ///< If the client has named a session.
     bool sends_fingerprint = false;
+    std::optional<Index> begun;
+
+    Bytes encode(const Command& command) const {
+      return kv::encode(command, sends_fingerprint ? fingerprint : Fingerprint(), begun);
+    }
   };
 
   /// A lower bound of the room that eviction can make, so that few writes have to measure it.
@@ -230,7 +235,7 @@ class Cache {
 
   Awaitable<Replies> propose(Access& access, Bytes command, Shape shape,
                              std::span<const Index> any_of);
-  Awaitable<> choose_condition(Access& access, Bytes& command, Fingerprint fingerprint,
+  Awaitable<> choose_condition(Access& access, Bytes& command, const Shape& shape,
                                std::span<const Index> any_of);
   Awaitable<> read_values_again(Access& access, const Shape& shape, Replies& replies);
   void count_reads(const Shape& shape, const Replies& replies, Index entry);
@@ -246,9 +251,6 @@ class Cache {
   Backend::Task<bool> keeps_former_name(Access& access, const Shape& shape);
   Backend::Task<raft::Applied> submit(Access& access, Bytes command, const Shape& shape);
   Backend::Task<raft::Applied> forward(Access& access, Bytes command, raft::ProposeOptions options);
-  static std::optional<Reply> refusal_in(const raft::Applied& applied, const Shape& shape);
-  Backend::Task<raft::Applied> retry_refused(Access& access, Bytes command, const Shape& shape,
-                                             std::uint64_t number, raft::Applied refused);
   static void count_answer(const Access& access);
   Awaitable<> read_after_earlier_writes(Access& access, const Look& look);
 

@@ -43,7 +43,9 @@ Position GroupBackend::position() const {
   // Who waited for a leader must not hear that there is none.
   if (!position_.leader || now - position_taken_ >= position_age_max) {
     const raft::Status status = this->status();
-    position_ = {status.id, status.leader, status.term, status.applied, status.damage.has_value()};
+    position_ = {
+        status.id,    status.leader, status.term, status.applied, status.damage.has_value(),
+        status.commit};
     position_taken_ = now;
   }
   return position_;

@@ -87,52 +87,6 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
   }
 }
 
-// The machine's refusal for lack of room, unless it was meant for another request of that session.
-std::optional<Reply> Cache::refusal_in(const raft::Applied& applied, const Shape& shape) {
-  if (const Fingerprint first = fingerprint_in(applied.reply);
-      first && first != shape.fingerprint) {
-    return std::nullopt;
-  }
-  const auto replies = decode_replies(applied.reply);
-  if (!replies || replies->empty() || replies->back().outcome != Outcome::full) return std::nullopt;
-  return replies->back();
-}
-
-// A session remembers a refusal like any reply, but its client must succeed once there is room. So
-// a retry continues in a session that is named after the refusing entry. Every node finds the same
-// one, and the write is still executed once. `number` is the write's place in its pipeline.
-Backend::Task<raft::Applied> Cache::retry_refused(Access& access, Bytes command, const Shape& shape,
-                                                  std::uint64_t number, raft::Applied refused) {
-  while (const std::optional<Reply> refusal = refusal_in(refused, shape)) {
-    const bool is_remembered = refusal->change_index != refused.id.index;
-    try {
-      if (is_remembered)
-        co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
-    } catch (const Refusal& failed) {
-      co_return failed.error;
-    }
-    // No header has a line break, so no client has this name.
-    const Bytes name = "\nrefused at " + raft::to_string(refusal->change_index);
-    // Number 1 opens the session. That must not happen once it can have been used and forgotten.
-    const raft::Duration now(static_cast<std::int64_t>(store_.state().time));
-    if (now - refusal->ttl < session_lifetime / 2 &&
-        distance(refusal->change_index, refused.id.index) < remembered_clients / 2) {
-      raft::ProposeOptions opening(raft::Session(name, 1), access.time_left());
-      const auto opened = co_await backend_.propose(encode(Command()), std::move(opening));
-      if (!opened && is_remembered) co_return opened;
-    }
-    if (!is_remembered) break;
-    if (access.is_late()) co_return raft::Errc::timed_out;
-    if (access.order != nullptr && access.order->proposed != number) co_return raft::Errc::busy;
-    raft::ProposeOptions options(raft::Session(name, 2), access.time_left());
-    options.machine_version = shape.version;
-    auto applied = co_await backend_.propose(command, std::move(options));
-    if (!applied) co_return applied;
-    refused = *std::move(applied);
-  }
-  co_return refused;
-}
-
 void Cache::count_answer(const Access& access) {
   WriteOrder* const order = access.order;
   if (order == nullptr || --order->unanswered != 0 || !order->on_all_answered) return;

@@ -69,9 +69,9 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
 }
 
 // Both versions are committed ones, so the leader need not check the command's.
-bool takes_fingerprints(Backend& backend) {
-  return has(backend.store().state().version, Feature::fingerprints) ||
-         has(backend.status().version.machine, Feature::fingerprints);
+bool cluster_has(Backend& backend, Feature feature) {
+  return has(backend.store().state().version, feature) ||
+         has(backend.status().version.machine, feature);
 }
 
 // It deletes, and stores nothing.
@@ -121,9 +121,12 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
   }
   if (!access.session.client.empty()) {
     shape.fingerprint = fingerprint_of(command, any_of);
-    shape.sends_fingerprint = takes_fingerprints(backend_);
+    shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
+    if (cluster_has(backend_, Feature::new_attempts)) {
+      shape.begun = std::max(store_.applied(), backend_.position().commit);
+    }
   }
-  Bytes bytes = encode(command, shape.sends_fingerprint ? shape.fingerprint : Fingerprint());
+  Bytes bytes = shape.encode(command);
   return propose(access, std::move(bytes), std::move(shape), any_of);
 }
 
@@ -134,15 +137,10 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   // that, but still forwards writes.
   if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
-    shape.sends_fingerprint = takes_fingerprints(backend_);
-    if (shape.sends_fingerprint) {
-      command = encode(decode_command(command).value(), shape.fingerprint);
-    }
+    shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
+    if (shape.sends_fingerprint) command = shape.encode(decode_command(command).value());
   }
-  if (any_of.size() > 1) {
-    const Fingerprint sent = shape.sends_fingerprint ? shape.fingerprint : Fingerprint();
-    co_await choose_condition(access, command, sent, any_of);
-  }
+  if (any_of.size() > 1) co_await choose_condition(access, command, shape, any_of);
   const State state = store_.state();
   if (has(state.version, Feature::refused_growth) || state.limit == 0) shape.pinned_bytes = 0;
   if (!is_admitted_at_once(command, shape, state)) co_await admit(access, command, shape);
@@ -155,20 +153,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
     if (!keeps) throw Refusal(keeps.error(), {true, access.is_late()});
     if (*keeps) access.session.client = access.former_client;
   }
-  Bytes kept = access.session.client.empty() ? Bytes() : command;
-  auto submitted = submit(access, std::move(command), shape);
-  const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
-  auto applied = co_await std::move(submitted);
-  const bool was_refused = applied && !kept.empty() && refusal_in(*applied, shape);
-  if (was_refused) {
-    applied = co_await retry_refused(access, std::move(kept), shape, number, *std::move(applied));
-  }
+  const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
-  if (!applied) {
-    Refusal refusal(applied.error(), {true, access.is_late()});
-    refusal.may_have_written = was_refused;  // Another retry may have found room.
-    throw std::move(refusal);
-  }
+  if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
   if (counted) counted->answered(applied->id.index);
   counted.reset();
   if (const Fingerprint first = fingerprint_in(applied->reply);
@@ -183,9 +170,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }
-  if (!replies->empty() && replies->back().outcome == Outcome::full) {
-    throw no_room(!access.session.client.empty());
-  }
+  if (is_refusal(*replies)) throw no_room(!access.session.client.empty());
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }
@@ -205,7 +190,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
 }
 
 // The present value tells which of several changes the condition can name.
-Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, Fingerprint fingerprint,
+Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, const Shape& shape,
                                            std::span<const Index> any_of) {
   Command decoded = decode_command(command).value();
   const Look look = [&](const Store& store) -> raft::Result<void> {
@@ -218,7 +203,7 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, Finge
     return {};
   };
   co_await read_after_earlier_writes(access, look);
-  command = encode(decoded, fingerprint);
+  command = shape.encode(decoded);
 }
 
 // Sessions remember no values that were read, but the index of each names it.

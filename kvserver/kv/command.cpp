@@ -1,5 +1,6 @@
-// command   := format:u8=1 request? operation*
+// command   := format:u8=1 ( request begun? )? operation*
 // request   := 0x80 fingerprint:u64                                  (from version 2 on)
+// begun     := 0x82 index:u64                                        (from version 4 on)
 // operation := kind:u8 condition ttl:u64 key_length:u16 value_length:u32 key value
 // condition := 0 | 1 since:u64 | 2
 // marks     := ( expires:u64 key_length:u16 key )*                   (the value of mark_read)
@@ -28,7 +29,9 @@ using raft::util::Writer;
 constexpr std::uint8_t command_format = 1;
 constexpr std::uint8_t request_mark = 0x80;
 constexpr std::uint8_t found_without_value = 0x81;
+constexpr std::uint8_t begun_mark = 0x82;
 constexpr std::size_t request_bytes = 1 + 8;
+constexpr std::size_t begun_bytes = 1 + 8;
 
 void write_request(Writer& out, Fingerprint fingerprint) {
   if (!fingerprint) return;
@@ -38,6 +41,12 @@ void write_request(Writer& out, Fingerprint fingerprint) {
 
 bool begins_with_request(BytesView bytes) {
   return bytes.starts_with(static_cast<char>(request_mark));
+}
+
+// Of a command that has a request.
+bool has_begun(BytesView command) {
+  constexpr std::size_t at = 1 + request_bytes;
+  return command.size() > at && command[at] == static_cast<char>(begun_mark);
 }
 
 // Of an operation, beside its key and value, at its longest.
@@ -98,8 +107,8 @@ raft::Error newer_command(const std::string& part, std::uint8_t number, std::uin
 
 }  // namespace
 
-Bytes encode(const Command& command, Fingerprint fingerprint) {
-  std::size_t size = 1 + (fingerprint ? request_bytes : 0);
+Bytes encode(const Command& command, Fingerprint fingerprint, std::optional<Index> begun) {
+  std::size_t size = 1 + (fingerprint ? request_bytes + begun_bytes : 0);
   for (const auto& [kind, key, value, condition, ttl, has_default_ttl] : command) {
     size += overhead_max + key.size() + value.size();
     // A wrapped length would name another key.
@@ -112,6 +121,10 @@ Bytes encode(const Command& command, Fingerprint fingerprint) {
   Writer out(bytes);
   out.u8(command_format);
   write_request(out, fingerprint);
+  if (fingerprint && begun) {
+    out.u8(begun_mark);
+    out.u64(begun->value);
+  }
   for (const auto& [kind, key, value, condition, ttl, has_default_ttl] : command) {
     out.u8(static_cast<std::uint8_t>(kind));
     out.u8(static_cast<std::uint8_t>(condition.index()));
@@ -130,8 +143,10 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
   if (in.ok() && format != command_format) return newer_command("format", format, version);
-  if (in.ok() && has(version, Feature::fingerprints) && begins_with_request(bytes.substr(1)))
+  if (in.ok() && has(version, Feature::fingerprints) && begins_with_request(bytes.substr(1))) {
     in.take(request_bytes);
+    if (has(version, Feature::new_attempts) && has_begun(bytes)) in.take(begun_bytes);
+  }
   Command command;
   while (in.ok() && !in.done()) {
     if (command.size() == operations_max)
@@ -179,9 +194,9 @@ Bytes encode(const Replies& replies) {
   for (const Reply& reply : replies) {
     out.u8(reply.lacks_value ? found_without_value : static_cast<std::uint8_t>(reply.outcome));
     out.u64(reply.change_index.value);
-    if (reply.outcome != Outcome::found && reply.outcome != Outcome::full) continue;
+    if (reply.outcome != Outcome::found) continue;
     out.u64(static_cast<std::uint64_t>(reply.ttl.count()));
-    if (reply.outcome == Outcome::found && !reply.lacks_value) out.bytes(reply.value);
+    if (!reply.lacks_value) out.bytes(reply.value);
   }
   return bytes;
 }
@@ -195,9 +210,9 @@ raft::Result<Replies> decode_replies(BytesView bytes) {
     reply.lacks_value = reply.outcome == Outcome{found_without_value};
     if (reply.lacks_value) reply.outcome = Outcome::found;
     if (reply.outcome < Outcome::created || reply.outcome > Outcome::full) in.fail();
-    if (reply.outcome == Outcome::found || reply.outcome == Outcome::full) {
+    if (reply.outcome == Outcome::found) {
       reply.ttl = raft::Duration(static_cast<std::int64_t>(in.u64()));
-      if (reply.outcome == Outcome::found && !reply.lacks_value) reply.value = in.bytes();
+      if (!reply.lacks_value) reply.value = in.bytes();
     }
     replies.push_back(std::move(reply));
   }
@@ -223,6 +238,20 @@ Bytes abridge(BytesView command, BytesView replies) {
 Fingerprint fingerprint_in(BytesView replies) {
   if (!begins_with_request(replies)) return std::nullopt;
   return Reader(replies.substr(1)).u64();
+}
+
+std::optional<Index> begun_in(BytesView command) {
+  if (!has_begun(command) || !begins_with_request(command.substr(1))) return std::nullopt;
+  return Index{Reader(command.substr(1 + request_bytes + 1)).u64()};
+}
+
+bool is_new_attempt(BytesView command, BytesView remembered) {
+  const std::optional<Index> begun = begun_in(command);
+  if (!begun) return false;
+  const Fingerprint first = fingerprint_in(remembered);
+  if (first && first != fingerprint_in(command.substr(1))) return false;
+  const auto replies = decode_replies(remembered);
+  return replies && is_refusal(*replies) && replies->back().change_index <= *begun;
 }
 
 std::optional<std::int64_t> parse_integer(BytesView text) {

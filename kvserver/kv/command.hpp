@@ -83,7 +83,10 @@ using Fingerprint = std::optional<std::uint64_t>;
 
 /// The bytes to propose. What the format cannot hold comes out as a command that is malformed
 /// everywhere, so callers check `key_bytes_max` first and need not check again.
-Bytes encode(const Command& command, Fingerprint fingerprint = {});
+///
+/// From version 4 on a fingerprint may come with `begun`: an index that was committed when the
+/// client's attempt began.
+Bytes encode(const Command& command, Fingerprint fingerprint = {}, std::optional<Index> begun = {});
 
 /// The views point into `bytes`. Never reads outside them. Errors: newer_format for a format or a
 /// kind of operation that `version` does not have; else corrupt, with what is wrong.
@@ -127,13 +130,18 @@ struct Reply {
   /// key is left. Else 0.
   Index change_index{};
   Bytes value{};
-  raft::Duration ttl{0};     ///< found: what is left of it; 0: none. full: the log's time.
+  raft::Duration ttl{0};     ///< found: what is left of it; 0: none.
   bool lacks_value = false;  ///< found: the reply is a remembered one; see abridge().
   bool operator==(const Reply&) const = default;
 };
 
 /// One for each operation. If one failed, the last one is its reply: so its place is known.
 using Replies = boost::container::small_vector<Reply, 1>;
+
+/// Whether the machine had no room for the command.
+inline bool is_refusal(const Replies& replies) {
+  return !replies.empty() && replies.back().outcome == Outcome::full;
+}
 
 /// The usual reply is short enough for a string without an allocation.
 Bytes encode(const Replies& replies);
@@ -147,6 +155,11 @@ raft::Result<Replies> decode_replies(BytesView bytes);
 Bytes abridge(BytesView command, BytesView replies);
 /// Of the command that earned these replies, if they are remembered ones.
 Fingerprint fingerprint_in(BytesView replies);
+/// See encode().
+std::optional<Index> begun_in(BytesView command);
+/// Whether the reply is a refusal of the same request, and the command's attempt began after it. An
+/// earlier one, or a copy that libraft has logged, could take effect after the client's next write.
+bool is_new_attempt(BytesView command, BytesView remembered);
 
 /// Digits with or without a minus sign, as an increment and its result are written. Absent: it is
 /// no such number of 64 bits.

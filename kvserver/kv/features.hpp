@@ -17,6 +17,7 @@ enum class Feature : std::uint8_t {
   renamed_sessions = 3,  ///< Sessions have their present names.
   ordered_writes = 3,    ///< The writes of one connection keep their order without waiting.
   refused_growth = 4,    ///< The machine refuses a command for whose data it has no room.
+  new_attempts = 4,      ///< A later attempt of a command that was so refused is executed.
 };
 
 constexpr bool has(std::uint64_t version, Feature feature) {

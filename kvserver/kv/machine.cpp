@@ -185,7 +185,7 @@ Replies Machine::execute(const Command& command) {
     if (checks_room) growth += growth_of(operation, item);
   }
   if (checks_room && !has_room(bytes_before, growth, command)) {
-    return {Reply{Outcome::full, state_.applied, {}, later(state_.time, {}).since_founding}};
+    return {Reply{Outcome::full, state_.applied}};
   }
   for (std::size_t at = 0; at < command.size(); ++at) {
     // The item of a single operation has just been found, unless has_room() has found others.

@@ -153,6 +153,9 @@ class VolatileMachine final : public raft::StateMachine {
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
     return remembered_part(entry, reply);
   }
+  bool applies_again(const raft::AppliedEntry& entry, BytesView remembered) const override {
+    return is_new_attempt(entry.command, remembered);
+  }
   bool may_block() const override { return false; }
 
   // An open capture would keep a copy of each record that moves.
@@ -176,6 +179,9 @@ class DurableMachine final : public raft::DurableStateMachine {
   Bytes apply(const raft::AppliedEntry& entry) override { return machine_.apply(entry); }
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
     return remembered_part(entry, reply);
+  }
+  bool applies_again(const raft::AppliedEntry& entry, BytesView remembered) const override {
+    return is_new_attempt(entry.command, remembered);
   }
 
   // As of the last commit: what is only staged has no meta yet that would fit it.

@@ -66,7 +66,8 @@ kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
   if (forgets_sessions && session.second > 1) co_return raft::Errc::session_expired;
   raft::Applied applied;
   const auto known = session.first.empty() ? replies_.end() : replies_.find(session);
-  const bool is_repeated = remembers_sessions && known != replies_.end();
+  const bool is_repeated = remembers_sessions && known != replies_.end() &&
+                           !store_->machine().applies_again({.command = command}, known->second);
   if (is_repeated) state.applied = where.applied = where.applied.next();
   applied.reply = is_repeated ? known->second : apply_bytes(command);
   if (!is_repeated) {

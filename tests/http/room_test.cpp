@@ -164,8 +164,6 @@ TEST_CASE("a write that the machine has refused succeeds once under the same key
   const Response refused = *f.finish(first)->response;
   CHECK(code(refused) == "memory_full");
   CHECK_THAT(refused.body, Catch::Contains(R"("retryable":true)"));
-  const auto openings = [&] { return std::ranges::count(f.backend.commands, encode(Command())); };
-  CHECK(openings() == 1);
   f.backend.apply({{Kind::erase, "pinned"}});
   SECTION("also if it is refused again") {
     f.backend.holding = true;
@@ -176,18 +174,19 @@ TEST_CASE("a write that the machine has refused succeeds once under the same key
     CHECK(f.finish(second)->response->status == 507);
     f.backend.apply({{Kind::erase, "pinned"}});
   }
-  SECTION("or much later, when its session is not opened again") {
-    f.backend.time += std::chrono::minutes(40);
-    f.backend.apply({});
-    f.backend.forgets_sessions = true;
-    CHECK(code(*f.finish(write("client:1"))->response) == "session_expired");
-    CHECK(openings() == 1);
-    f.backend.forgets_sessions = false;
+  SECTION("but no other request does") {
+    Request other{Method::put, "/v1/kv/k", {}, "another value"};
+    other.headers.idempotency_key = "client:1";
+    CHECK(code(*f.finish(f.begin(std::move(other)))->response) == "key_reused");
   }
   CHECK(f.finish(write("client:1"))->response->status == 201);
   f.backend.apply({{Kind::erase, "k"}});
   CHECK(f.finish(write("client:1"))->response->status == 201);
   CHECK(f.serve(Method::get, "/v1/kv/k").status == 404);
+  // In the client's own session, which then is remembered for an hour from the success.
+  for (const raft::ProposeOptions& with : f.backend.options) {
+    CHECK(with.session.client == f.backend.options.front().session.client);
+  }
 }
 
 TEST_CASE("only what deletes and stores nothing may use a short disk", "[http][cache]") {

@@ -139,7 +139,7 @@ TEST_CASE("a full store refuses all that adds data, from version 4 on", "[kv][ev
   const std::size_t at = GENERATE(range(0U, 8U));
   CAPTURE(version, at);
   const test::Model before = test::contents_of(cache.driver.store());
-  const bool is_refused = cache.apply(commands.at(at)).back().outcome == Outcome::full;
+  const bool is_refused = is_refusal(cache.apply(commands.at(at)));
   CHECK(is_refused == (version == 4));
   CHECK(is_refused == (test::contents_of(cache.driver.store()) == before));
 }
@@ -226,7 +226,7 @@ std::size_t check_load(std::uint64_t seed) {
     const Command command = decode_command(bytes).value();
     REQUIRE(test::check_bound(driver.store(), command, before.bytes).value_or("") == "");
     REQUIRE(test::check_growth(driver.store(), command, before, replies).value_or("") == "");
-    refusals += !replies.empty() && replies.back().outcome == Outcome::full ? 1U : 0U;
+    refusals += is_refusal(replies) ? 1U : 0U;
   }
   return refusals;
 }

@@ -378,8 +378,10 @@ TEST_CASE("the records and the refusal of version 4 are these bytes", "[kv][evic
   cache.put("a", 0s, 1);
   cache.apply({});
   const Command refused{{Kind::put, "b", "v"}, {Kind::put, "c", "v"}};
-  CHECK(boost::algorithm::hex_lower(encode(cache.apply(refused))) ==
-        "0a050000000000000000ca9a3b00000000");
+  const Bytes refusal = encode(cache.apply(refused));
+  CHECK(boost::algorithm::hex_lower(refusal) == "0a0500000000000000");
+  CHECK(boost::algorithm::hex_lower(encode({{Kind::put, "b", "v"}}, 7, Index{9})) ==
+        "01800700000000000000820900000000000000010000000000000000000100010000006276");
   CHECK(boost::algorithm::hex_lower(cache.snapshot()) ==
         "726166746d617001"
         "0200210000006461030000000000000003000000000000000100000000000000000000000000000076"

@@ -122,7 +122,7 @@ TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
         garbled(encode({{kind, key, value}}, random.one_in(2) ? Fingerprint(7) : Fingerprint()));
     if (const auto decoded = decode_command(bytes)) {
       const Fingerprint fingerprint = fingerprint_in(BytesView(bytes).substr(1));
-      CHECK(encode(*decoded, fingerprint) == bytes);
+      CHECK(encode(*decoded, fingerprint, begun_in(bytes)) == bytes);
       for (const Operation& operation : *decoded) ++commands[operation.kind];
       ++with_fingerprint[fingerprint.has_value()];
     } else {
@@ -190,6 +190,29 @@ TEST_CASE("replies come back from their bytes and broken ones are refused", "[kv
   CHECK(*decode_replies(encode(all)) == all);
   CHECK_FALSE(decode_replies(Bytes(9, '\0')));
   CHECK_FALSE(decode_replies(Bytes(9, '\x0b')));
+}
+
+TEST_CASE("only a new attempt of a refused request is executed again", "[kv][command]") {
+  const Command command{{Kind::put, "k", "v"}};
+  const Bytes first = encode(command, 7, Index{4});
+  const Bytes second = encode(command, 7, Index{5});
+  CHECK(*decode_command(first) == command);
+  CHECK(decode_command(first, 3).code() == raft::Errc::newer_format);
+  CHECK(decode_command(first.substr(0, 12)).code() == raft::Errc::corrupt);
+
+  const Bytes full = encode(Replies{Reply{Outcome::full, Index{5}}});
+  const Bytes refusal = abridge(first, full);
+  CHECK(is_refusal(*decode_replies(refusal)));
+  CHECK(is_new_attempt(second, refusal));
+  CHECK(is_new_attempt(second, abridge(encode(command, 7), full)));
+  CHECK(is_new_attempt(second, abridge(encode(command), full)));
+  for (const Bytes& other :
+       {first, encode(command, 8, Index{5}), encode(command, 7), encode(command), Bytes()}) {
+    CHECK_FALSE(is_new_attempt(other, refusal));
+  }
+  for (const Outcome outcome : {Outcome::created, Outcome::precondition_failed}) {
+    CHECK_FALSE(is_new_attempt(second, abridge(first, encode(Replies{Reply{outcome}}))));
+  }
 }
 
 TEST_CASE("integers are digits with or without a sign", "[kv][command]") {

@@ -29,6 +29,7 @@ struct Campaign {
       expired = std::max(expired, state.expired);
       evicted = std::max(evicted, state.evicted);
       refusals = std::max(refusals, checked_store_of(machine).refusals());
+      retries = std::max(retries, checked_store_of(machine).successful_retries());
       proven = std::max(proven, state.order.queued[EvictionOrder::proven]);
       ghost_records = std::max(ghost_records, state.order.ghost_records);
       if (state.keys != 0) versions.insert(state.version);
@@ -46,6 +47,7 @@ struct Campaign {
   std::uint64_t expired = 0;
   std::uint64_t evicted = 0;
   std::uint64_t refusals = 0;
+  std::uint64_t retries = 0;
   std::uint64_t proven = 0;
   std::uint64_t ghost_records = 0;
   std::set<std::uint32_t> versions;
@@ -99,6 +101,7 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.expired > 3);
   CHECK(campaign.evicted > 3);
   CHECK(campaign.refusals > 3);
+  CHECK(campaign.retries > 0);
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
   CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4});
@@ -111,6 +114,30 @@ TEST_CASE("the store on RocksDB survives whole clusters under faults", "[sim][kv
   for (std::uint64_t seed = 1; seed <= 4; ++seed) campaign.run(seed, StoreKind::rocksdb, few);
   CHECK(campaign.all.operations_done > 50);
   CHECK(campaign.evicted > 0);
+}
+
+TEST_CASE("a machine that takes a copy of a refused command for a new attempt is noticed",
+          "[sim][kv][mutant]") {
+  struct Eager final : Forwarding<raft::StateMachine> {
+    using Forwarding::Forwarding;
+    Result<void> restore(raft::SnapshotReader& snapshot) override {
+      return real_.restore(snapshot);
+    }
+    bool applies_again(const raft::AppliedEntry&, BytesView remembered) const override {
+      return is_refusal(decode_replies(remembered).value());
+    }
+  };
+  sim::Subject eager = subject();
+  eager.machine = [] { return std::make_unique<Eager>(Store::in_memory(1000), Tamper()); };
+  eager.read = {};
+  eager.check = {};
+  eager.registers = {};
+  std::vector<sim::Summary::Violation> found;
+  for (std::uint64_t seed = 1; seed <= 200 && found.empty(); ++seed) {
+    found = sim::run(seed, options(), eager).violations;
+  }
+  REQUIRE_FALSE(found.empty());
+  CHECK(found.front().invariant == "D6");
 }
 
 TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][mutant]") {

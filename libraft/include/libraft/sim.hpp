@@ -153,6 +153,9 @@ struct Subject {
   /// gives back the token of a lease. Absent: the client's next one is made by Subject::command.
   std::function<std::optional<Bytes>(const Draw& draw, BytesView command, BytesView reply)>
       follow_up{};
+  /// For StateMachine::applies_again(): if `reply` refuses `command` for now, the other bytes with
+  /// which a client tries again under the same session number. No other request may run twice.
+  std::function<std::optional<Bytes>(BytesView command, BytesView reply)> next_attempt{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.

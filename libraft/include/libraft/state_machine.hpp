@@ -96,6 +96,16 @@ class StateMachine {
   /// Called after each successful restore with the last index that the snapshot covers. That is far
   /// above the index of the state's last command if a new cluster was founded on it.
   virtual void on_restored(Index last) { static_cast<void>(last); }
+
+  /// Whether a repeated request is applied although its session remembers a reply, which the new
+  /// one then replaces. Only for a reply that means "refused for now, and nothing has changed".
+  /// libraft may log one proposal twice, with later ones in between, so the command must tell a
+  /// client's new attempt from such a copy. Deterministic, like reply_to_remember().
+  virtual bool applies_again(const AppliedEntry& entry, BytesView remembered) const {
+    static_cast<void>(entry);
+    static_cast<void>(remembered);
+    return false;
+  }
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing

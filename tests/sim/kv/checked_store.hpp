@@ -32,6 +32,8 @@ class CheckedStore {
   Store& store() const { return *store_; }
   /// How many commands this store has refused for lack of room.
   std::uint64_t refusals() const { return refusals_; }
+  /// How many later attempts of refused commands it has not refused.
+  std::uint64_t successful_retries() const { return successful_retries_; }
   /// The first violation.
   const std::optional<std::string>& violation() const { return violation_; }
 
@@ -136,8 +138,9 @@ class CheckedStore {
                      BytesView bytes) {
     const auto replies = decode_replies(bytes);
     if (!replies) return;  // check_replies() reports it.
-    const bool is_refused = replies->size() == 1 && replies->front().outcome == Outcome::full;
+    const bool is_refused = replies->size() == 1 && is_refusal(*replies);
     refusals_ += is_refused ? 1 : 0;
+    if (!is_refused && begun_in(entry.command) > Index{}) ++successful_retries_;
     if (entry.version.machine < 4) {
       if (is_refused) fail("a command is refused below version 4");
     } else if (auto wrong = test::check_growth(judged(), command, before, *replies)) {
@@ -187,6 +190,7 @@ class CheckedStore {
   const Tamper tamper_;
   std::optional<std::string> violation_;
   std::uint64_t refusals_ = 0;
+  std::uint64_t successful_retries_ = 0;
   // The watcher: the values that it knows, and where it reads on.
   std::map<Bytes, Bytes> watched_;
   Index next_{1};

@@ -75,6 +75,7 @@ inline Bytes some_batch(const Draw& draw, std::uint64_t number, std::uint32_t ve
     }
     command.push_back({kind, keys.at(at), values.at(at), some_condition(draw), some_ttl(draw)});
   }
+  if (version >= 4 && draw(0, 2) == 0) return encode(command, number, Index{});
   const bool has_fingerprint = version >= 2 && draw(0, 4) == 0;
   return encode(command, has_fingerprint ? Fingerprint(number) : Fingerprint());
 }
@@ -94,6 +95,14 @@ inline Bytes some_command(const Draw& draw, std::uint64_t number, std::uint32_t 
     append_mark({other_key(draw(0, other_keys)), {}}, marks);
   }
   return encode(Command{{Kind::mark_read, {}, marks}});
+}
+
+/// A refused write is tried again by a node that knows of the refusal.
+inline std::optional<Bytes> next_attempt(BytesView command, BytesView reply) {
+  const Replies replies = decode_replies(reply).value();
+  if (!begun_in(command) || !is_refusal(replies)) return std::nullopt;
+  return encode(decode_command(command).value(), fingerprint_in(command.substr(1)),
+                replies.back().change_index);
 }
 
 /// The command as a node that has just read its marked keys would propose it. A simulated client

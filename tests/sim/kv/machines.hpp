@@ -29,6 +29,9 @@ class Forwarding : public Interface {
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView) const override {
     return real_.reply_to_remember(entry, whole_reply_);
   }
+  bool applies_again(const raft::AppliedEntry& entry, BytesView remembered) const override {
+    return real_.applies_again(entry, remembered);
+  }
   void expect(std::span<const BytesView> commands) override { real_.expect(commands); }
   std::unique_ptr<raft::SnapshotReader> capture() override { return real_.capture(); }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {

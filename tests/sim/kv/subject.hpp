@@ -57,6 +57,7 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
   subject.command = [version = setup.version](const Draw& draw, std::uint64_t number) {
     return some_command(draw, number, version);
   };
+  subject.next_attempt = next_attempt;
   subject.read = [](raft::StateMachine& machine, const Draw& draw) {
     return some_read(checked_store_of(machine).store(), draw);
   };

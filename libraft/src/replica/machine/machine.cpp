@@ -147,7 +147,12 @@ Result<std::vector<Outcome>> Machine::commit() {
 
 Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
   if (command.client.empty()) return apply_one(entry, command);
-  const Sessions::Verdict verdict = sessions_.judge(command, entry.time);
+  const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
+  Sessions::Verdict verdict = sessions_.judge(command, entry.time);
+  if (verdict == Sessions::Verdict::repeated &&
+      machine_.applies_again(applied, sessions_.reply(command))) {
+    verdict = Sessions::Verdict::fresh;
+  }
   if (verdict != Sessions::Verdict::fresh && has(version(), Feature::log_reading)) {
     skipped_.add(entry.index, records_);
   }
@@ -162,7 +167,6 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
       break;
   }
   Bytes reply = apply_one(entry, command);
-  const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
   sessions_.remember(command, entry.time, machine_.reply_to_remember(applied, reply));
   return reply;
 }

@@ -87,6 +87,8 @@ class Checkers {
   // --- machines ---
   /// The user's machine was given a command and has replied. Hashes are the caller's own.
   void applied(NodeId node, Index index, std::uint64_t command_hash, std::uint64_t reply_hash);
+  /// That reply allows another attempt: see Subject::next_attempt.
+  void put_off(Index index) { ghost_.put_off.insert(index); }
   /// It is about to be given a command that was proposed for version `needed` of the machine.
   void version(NodeId node, const AppliedEntry& entry, std::uint32_t needed);
   /// A digest of its whole state, behind the command at the index.

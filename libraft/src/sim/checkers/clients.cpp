@@ -30,11 +30,13 @@ void check_acknowledged(Ghost& ghost, std::uint64_t request, EntryId id, std::ui
                                     " and not on the disks of a majority of each half of " +
                                     to_string(*entry->under));
   }
-  // A retry gets the same reply as the first attempt.
+  // A retry gets the reply of the last attempt that has run before it.
   Index executed = id.index;
-  if (entry->session != 0) {
-    const auto first = ghost.executed.find(entry->session);
-    if (first != ghost.executed.end()) executed = first->second;
+  if (const auto runs = ghost.executed.find(entry->session); runs != ghost.executed.end()) {
+    executed = *runs->second.begin();
+    for (const Index run : runs->second) {
+      if (run <= id.index) executed = run;
+    }
   }
   const auto effect = ghost.effects.find(executed);
   if (effect == ghost.effects.end() || effect->second.reply != reply) {

@@ -128,7 +128,8 @@ struct Ghost {
     std::uint64_t reply;
   };
   std::map<Index, Effect> effects;
-  std::map<std::uint64_t, Index> executed;  ///< Where each session's request took effect.
+  std::map<std::uint64_t, std::set<Index>> executed;  ///< Where each session's request ran.
+  std::set<Index> put_off;                            ///< Where a command was refused for now.
   std::map<Index, std::uint64_t> states;
   std::map<Index, std::uint64_t> user_reads;
   std::map<Index, std::uint64_t> metas;  ///< Sessions and memberships.

@@ -1,10 +1,13 @@
+#include <algorithm>
+
 #include "sim/checkers/checks.hpp"
 
 namespace raft::sim {
 namespace {
 
-// Each command without a session is executed, and each of a session once and nowhere else.
-void check_order(Ghost& ghost, const WatchedNode& node, Index index) {
+// Each command without a session is executed, and each of a session once and nowhere else,
+// unless the machine has put it off and its client has made a new attempt.
+void check_order(Ghost& ghost, const WatchedNode& node, Index index, std::uint64_t command) {
   const auto violated = [&](const char* invariant, const std::string& how) {
     ghost.report.violated(invariant, "the machine of " + node_name(node.id) + how);
   };
@@ -24,18 +27,23 @@ void check_order(Ghost& ghost, const WatchedNode& node, Index index) {
                        to_string(index));
   }
   if (entry->session == 0) return;
-  const auto [first, is_new] = ghost.executed.emplace(entry->session, index);
-  if (first->second != index) {
-    violated("D6", " executes one request at " + to_string(first->second) + " and again at " +
-                       to_string(index));
+  std::set<Index>& runs = ghost.executed[entry->session];
+  if (!runs.empty() && !runs.contains(index)) {
+    const Index before = *runs.rbegin();
+    const auto is_same = [&](Index run) { return ghost.effects.at(run).command == command; };
+    if (index < before || !ghost.put_off.contains(before) || std::ranges::any_of(runs, is_same)) {
+      violated("D6", " executes one request at " + to_string(before) + " and again at " +
+                         to_string(index));
+    }
   }
+  runs.insert(index);
 }
 
 }  // namespace
 
 void check_applied(Ghost& ghost, WatchedNode& node, Index index, std::uint64_t command,
                    std::uint64_t reply) {
-  check_order(ghost, node, index);
+  check_order(ghost, node, index, command);
   node.machine = index;
   const auto [effect, is_new] = ghost.effects.emplace(index, Ghost::Effect{command, reply});
   if (effect->second.command != command) {

@@ -192,6 +192,7 @@ void Clients::written(const Write& write, const Result<Applied>& result) {
       const auto executed = world_.executed_at(write.command.bytes, group_);
       history_.write_returned(*write.number, executed.value_or(result->id.index));
     }
+    if (tries_again(write, result->reply)) return;
     if (const auto& follow_up = world_.subject().follow_up) {
       client.follow_up = follow_up(draw(), write.command.bytes, result->reply);
     }
@@ -229,6 +230,20 @@ void Clients::written(const Write& write, const Result<Applied>& result) {
   if (!is_certain || has_session) client.number = ++last_client_;
   if (has_session) end_session(client);
   ended(write.client);
+}
+
+bool Clients::tries_again(const Write& write, BytesView reply) {
+  const auto& next_attempt = world_.subject().next_attempt;
+  if (!next_attempt || write.command.client.empty()) return false;
+  std::optional<Bytes> bytes = next_attempt(write.command.bytes, reply);
+  if (!bytes || chance(given_up_percent)) return false;
+  Write next = write;
+  next.command.bytes = *std::move(bytes);
+  next.request = ++last_request_;
+  next.number = noted_write(clients_[write.client].number, next.command);
+  checkers_.proposed(next.request, next.command);
+  attempt_later(next);
+  return true;
 }
 
 void Clients::flood(NodeId id, std::uint64_t proposals) {

@@ -70,6 +70,7 @@ class Clients {
   void attempt_later(const Write& write);
   void may_cancel(NodeId node, std::uint64_t ticket);
   void written(const Write& write, const Result<Applied>& result);
+  bool tries_again(const Write& write, BytesView reply);
   std::optional<History::Number> noted_write(std::uint64_t client, const Command& command);
   void begin_read(std::size_t client);
   void read(NodeId node, std::optional<std::size_t> client);

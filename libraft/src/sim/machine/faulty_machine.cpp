@@ -72,6 +72,9 @@ class FaultyMachine::Port : public Base {
     owner_.require(entry.index == owner_.reached_, "remembers the reply of another entry");
     return inner_.reply_to_remember(entry, reply);
   }
+  bool applies_again(const AppliedEntry& entry, BytesView remembered) const override {
+    return inner_.applies_again(entry, remembered);
+  }
   void on_restored(Index last) override {
     owner_.begin("on_restored", {State::restored});
     owner_.require(std::exchange(owner_.reached_, last) <= last,

@@ -63,6 +63,9 @@ class FlushedMachine final : public DurableStateMachine {
   Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
     return machine_.reply_to_remember(entry, reply);
   }
+  bool applies_again(const AppliedEntry& entry, BytesView remembered) const override {
+    return machine_.applies_again(entry, remembered);
+  }
   void on_restored(Index last) override { machine_.on_restored(last); }
   std::optional<Error> damage() const override {
     return damage_ != nullptr ? damage_->error() : std::nullopt;

@@ -69,6 +69,10 @@ Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView re
   return is_own_command(entry.command) ? Bytes(reply) : machine_->reply_to_remember(entry, reply);
 }
 
+bool ObservedMachine::applies_again(const AppliedEntry& entry, BytesView remembered) const {
+  return !is_own_command(entry.command) && machine_->applies_again(entry, remembered);
+}
+
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   const bool is_own = is_own_command(entry.command);
@@ -87,6 +91,9 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   applied_ = entry.index;
   executions_.emplace(command, entry.index);
   checkers_.applied(node_, entry.index, command, digest_of(reply));
+  if (!is_own && subject_.next_attempt && subject_.next_attempt(entry.command, reply)) {
+    checkers_.put_off(entry.index);
+  }
   if (comparison_ != nullptr) {
     const auto shown = is_staged_ ? std::nullopt : std::optional(state());
     comparison_->executed(node_, entry, reply, shown, read_clock);

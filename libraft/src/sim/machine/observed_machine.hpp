@@ -60,6 +60,7 @@ class ObservedMachine final : public StateMachine {
   std::unique_ptr<SnapshotReader> capture() override;
   std::unique_ptr<SnapshotReader> capture_for_digest() override;
   Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override;
+  bool applies_again(const AppliedEntry& entry, BytesView remembered) const override;
   void on_restored(Index last) override;
   Result<void> restore(SnapshotReader& snapshot) override;
   bool may_block() const override { return may_block_; }

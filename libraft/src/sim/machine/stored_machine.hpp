@@ -67,6 +67,9 @@ class StoredMachine final : public DurableStateMachine {
   Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
     return observed_.reply_to_remember(entry, reply);
   }
+  bool applies_again(const AppliedEntry& entry, BytesView remembered) const override {
+    return observed_.applies_again(entry, remembered);
+  }
   void on_restored(Index last) override { machine_.on_restored(last); }
   bool has_prior_state() const override { return machine_.has_prior_state(); }
   bool may_block() const override { return observed_.may_block(); }
