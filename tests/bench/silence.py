@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How long the leader is silent when 1,000 clients send the same expensive request at once.
 
-    tests/bench/silence.py build/bench/kvserver/kvserver
+    tests/bench/silence.py build/bench/kvserver/kvserver build/bench/tests/overload/libsends_shim.so
 
 It sends the cases of tests/overload with both stores, without and with I/O threads. A silence is
 the processor time of the leader's main thread between two messages to its follower, so it includes
@@ -17,6 +17,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kvserver")
+    parser.add_argument("shim")
     parser.add_argument("--clients", type=int, default=1000)
     parser.add_argument("--stores", default="memory,rocksdb")
     parser.add_argument("--io-threads", default="0,2")
@@ -28,7 +29,7 @@ def main() -> None:
                                             options.io_threads.split(",")):
         flags = (f"--store={store}", f"--io-threads={threads}")
         print(*flags)
-        with herds_at(options.kvserver, *flags) as herds:
+        with herds_at(options.kvserver, options.shim, *flags) as herds:
             for case in CASES:
                 if options.only in (name := f"{case.route}, {case.name}"):
                     outcome = herds.send(case, options.clients, options.timeout)

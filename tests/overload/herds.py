@@ -1,4 +1,5 @@
 """The most expensive requests of each unbounded route, and many clients that send one at once."""
+import array
 import base64
 import collections
 import contextlib
@@ -17,8 +18,6 @@ from typing import NamedTuple
 
 from rig.checks import PATIENCE, expect
 from rig.cluster import Cluster
-from rig.network import Network
-from rig.node import Node
 from rig.ports import HOST
 from rig.process import scratch
 
@@ -87,26 +86,13 @@ class Outcome(NamedTuple):
                 f"replies {dict(self.statuses)}, small reads {dict(self.small_reads)}")
 
 
-class TappedNetwork(Network):
-    """Notes the processor time of a node's main thread whenever that node sends to a peer."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.sender: Node | None = None
-        self.marks: list[float] = []
-
-    def wait_for_turn(self, link: tuple[int, int], size: int) -> None:
-        if self.sender and link[0] == self.sender.number:
-            pid = self.sender.process.pid
-            nanoseconds = Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]
-            self.marks.append(int(nanoseconds) / 1e9)
-
-
 class Client:
     """Sends its message, and reads until the end or until it has enough."""
 
     def __init__(self, port: int, message: bytes, enough: int) -> None:
         self.socket = socket.create_connection((HOST, port))
+        # Unsent uploads of gigabytes would exhaust the kernel's memory for TCP, which peers share.
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 128 << 10)
         self.socket.setblocking(False)
         self.unsent, self.wanted, self.status = memoryview(message), enough, 0
 
@@ -149,8 +135,9 @@ def attend(clients: list[Client]) -> None:
 class Herds:
     """The leader of two nodes, with the data that the cases need."""
 
-    def __init__(self, cluster: Cluster, network: TappedNetwork) -> None:
-        self.cluster, self.network, self.leader = cluster, network, cluster.leader()
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster, self.leader = cluster, cluster.leader()
+        self.sends = Path(self.leader.variables["SENDS_FILE"])
         tiny = numbered("tiny", COUNTED)
         with ThreadPoolExecutor(8) as writers:
             list(writers.map(self.write, (puts(tiny[at:at + 128], b"")
@@ -174,8 +161,8 @@ class Herds:
         return statuses
 
     def wait_for_heartbeat(self) -> None:
-        known = len(self.network.marks)
-        self.cluster.wait(lambda: len(self.network.marks) > known, "the leader sends a heartbeat")
+        known = self.sends.stat().st_size
+        self.cluster.wait(lambda: self.sends.stat().st_size > known, "the leader sends a heartbeat")
 
     def send(self, case: Case, count: int, timeout: str) -> Outcome:
         target = case.target.replace("TIMEOUT", f"timeout={timeout}")
@@ -186,7 +173,7 @@ class Herds:
         clients = [Client(self.leader.port, message, case.enough) for _ in range(count)]
         self.leader.ask("GET", "/livez")  # The node has accepted them all.
         Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Resets the peak of memory.
-        self.network.marks, self.network.sender = [], self.leader
+        self.sends.write_bytes(b"")
         self.wait_for_heartbeat()
         process.send_signal(signal.SIGSTOP)  # So that the requests arrive together.
         for client in clients:
@@ -199,20 +186,21 @@ class Herds:
             finally:
                 stop.set()
         self.wait_for_heartbeat()
-        marks, self.network.sender = sorted(self.network.marks), None
+        marks = array.array("q", self.sends.read_bytes())
         peak = re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text())[0]
         return Outcome(collections.Counter(client.status for client in clients),
-                       small_reads.result(), max(b - a for a, b in zip(marks, marks[1:])),
+                       small_reads.result(), max(b - a for a, b in zip(marks, marks[1:])) / 1e9,
                        int(peak) // 1024)
 
 
 @contextlib.contextmanager
-def herds_at(binary: str, *flags: str) -> Iterator[Herds]:
+def herds_at(binary: str, shim: str, *flags: str) -> Iterator[Herds]:
     """Frequent heartbeats make a silence exact. The election timeout is for busy machines."""
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    network, timing = TappedNetwork(), ("--heartbeat=10ms", "--election-timeout=10s")
-    with scratch() as folder, Cluster(binary, folder, (*timing, *flags), network=network,
-                                      size=2) as cluster:
+    flags = ("--heartbeat=10ms", "--election-timeout=10s", *flags)
+    with scratch() as folder, Cluster(binary, folder, flags, shims=[shim], size=2) as cluster:
+        for node in cluster.nodes:
+            node.variables.update(HTTP_PORT=str(node.port), SENDS_FILE=f"{node.switches}/sends")
         cluster.found()
-        yield Herds(cluster, network)
+        yield Herds(cluster)

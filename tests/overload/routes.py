@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Sends each unbounded route its most expensive requests from many clients at once.
 
-    tests/overload/routes.py KVSERVER STORE
+    tests/overload/routes.py KVSERVER STORE SENDS_SHIM
 """
 import sys
 
@@ -33,8 +33,8 @@ def check(herds: Herds, case: Case, clients: int, store: str) -> None:
 
 
 def main() -> None:
-    binary, store = sys.argv[1:]
-    with herds_at(binary, f"--store={store}") as herds:
+    binary, store, shim = sys.argv[1:]
+    with herds_at(binary, shim, f"--store={store}") as herds:
         differing = unbounded_routes(herds.leader) ^ {case.route for case in CASES}
         expect(not differing, f"the cases and the unbounded routes differ in {differing}")
         for case in (CATCHING_UP, MANY_VALUES):
