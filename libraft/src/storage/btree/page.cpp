@@ -138,7 +138,6 @@ PagePtr Page::make(std::size_t height, std::span<const Cell> cells) {
 }
 
 PagePtr Page::copy() const {
-  prefetch_referenced();
   PagePtr page = allocate(header_);
   std::copy(bytes() + sizeof(Page), bytes() + header_.capacity, page->bytes() + sizeof(Page));
   for (std::size_t at = 0; at < size(); ++at) retain_referenced(content(at));
@@ -146,7 +145,6 @@ PagePtr Page::copy() const {
 }
 
 Page::~Page() {
-  prefetch_referenced();
   for (std::size_t at = 0; at < size(); ++at) release_referenced(content(at));
 }
 
@@ -220,14 +218,7 @@ Cell Page::content(std::size_t at) const {
 void Page::prefetch() const {
   constexpr std::size_t line_bytes = 64;
   for (std::size_t offset = 0; offset < page_bytes + line_bytes; offset += line_bytes) {
-    __builtin_prefetch(bytes() + offset);
-  }
-}
-
-void Page::prefetch_referenced() const {
-  for (std::size_t at = 0; at < size(); ++at) {
-    const bool has_reference = !is_leaf() || slots()[at].has_blob != 0;
-    if (has_reference) __builtin_prefetch(load<const void*>(bytes() + payload_of(at)));
+    fetch_line(bytes() + offset);
   }
 }
 

@@ -11,6 +11,12 @@
 
 namespace raft::btree {
 
+/// Starts to load an address into the processor's cache.
+inline void fetch_line(const void* address) {
+  __builtin_prefetch(address);
+  asm volatile("");  // Else g++ drops the calls of a function that only prefetches.
+}
+
 /// The reference count of a page or blob. Any thread may hold references.
 class Counted {
  public:
@@ -98,10 +104,8 @@ class Page : public Counted {
   /// All of a cell but its key.
   Cell content(std::size_t at) const;
 
-  /// Start to load the page, or the beginnings of its blobs or children, into the processor's
-  /// cache.
+  /// Starts to load the page into the processor's cache.
   void prefetch() const;
-  void prefetch_referenced() const;
 
   /// Whether the edit can be applied in place, or the page would be too full or too empty.
   Fit fit(const Edit& edit) const;

@@ -11,7 +11,7 @@ namespace {
 
 bool visit_cell(const Page& leaf, std::size_t at, Bytes& key, const Visitor& visit) {
   constexpr std::size_t ahead = 4;
-  if (at + ahead < leaf.size()) __builtin_prefetch(leaf.value(at + ahead).data());
+  if (at + ahead < leaf.size()) fetch_line(leaf.value(at + ahead).data());
   return visit(key.assign(leaf.prefix()).append(leaf.suffix(at)), leaf.value(at));
 }
 
@@ -45,7 +45,7 @@ void prefetch_value(BytesView value) {
   constexpr std::size_t line_bytes = 64;
   const std::size_t bytes = std::min(value.size(), 4 * line_bytes);
   for (std::size_t offset = 0; offset < bytes; offset += line_bytes) {
-    __builtin_prefetch(value.data() + offset);
+    fetch_line(value.data() + offset);
   }
 }
 
@@ -91,7 +91,6 @@ Result<bool> View::next(const Visitor& visit) {
   while (!unread_.empty()) {
     const Page& page = *unread_.back();
     if (page.is_leaf()) {
-      if (at_ == 0) page.prefetch_referenced();
       while (at_ < page.size()) {
         const bool continues = visit_cell(page, at_, key_, visit);
         ++at_;
@@ -103,7 +102,6 @@ Result<bool> View::next(const Visitor& visit) {
       unread_.reserve(unread_.size() + page.size());  // Nothing below can fail halfway.
       const PagePtr parent = std::move(unread_.back());
       unread_.pop_back();
-      parent->prefetch_referenced();
       for (std::size_t at = parent->size(); at-- > 0;) unread_.emplace_back(parent->child(at));
     }
   }

@@ -5,7 +5,6 @@
 namespace raft::btree {
 
 void Rebuild::add(const Page& page, const Edit& edit) {
-  page.prefetch_referenced();
   cells_.reserve(cells_.size() + page.size() + edit.added.size());
   add_cells(page, 0, edit.at);
   cells_.insert(cells_.end(), edit.added.begin(), edit.added.end());
