@@ -79,7 +79,7 @@ Violation understand_death(std::uint64_t seed, const std::string& said, int stat
   if (!WIFSIGNALED(status)) return {seed, "crash", what_counts(said)};
   const int signal = WTERMSIG(status);
   if (signal == SIGABRT) return understand_abort(seed, said);
-  if (signal == SIGXCPU) return {seed, "endless", "no end of one event in sight"};
+  if (signal == SIGXCPU) return {seed, "endless", "the run has used up its processor time"};
   return {seed, "crash", "signal " + std::to_string(signal) + " " + first_line(said)};
 }
 
