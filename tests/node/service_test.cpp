@@ -58,12 +58,12 @@ TEST_CASE("the leader is removed although its machine is too slow to answer", "[
   servers.start_cluster(3);
   std::promise<void> held;
   std::promise<void> released;
-  const std::jthread holder([&] {
-    servers[1].read(ReadLevel::stale, [&] {
-      held.set_value();
-      released.get_future().wait();
-    });
-  });
+  const auto hold = [&] {
+    held.set_value();
+    released.get_future().wait();
+  };
+  // The read may end with `removed`.
+  const std::jthread holder([&] { failure_of([&] { servers[1].read(ReadLevel::stale, hold); }); });
   held.get_future().wait();
   CHECK(failure_of([&] { servers[2].remove_member(1); }) == "no failure");
   released.set_value();
