@@ -177,7 +177,8 @@ TEST_CASE("a write that the machine has refused succeeds once under the same key
   SECTION("but no other request does") {
     Request other{Method::put, "/v1/kv/k", {}, "another value"};
     other.headers.idempotency_key = "client:1";
-    CHECK(code(*f.finish(f.begin(std::move(other)))->response) == "key_reused");
+    const auto client = f.begin(std::move(other));
+    CHECK(code(*f.finish(client)->response) == "key_reused");
   }
   CHECK(f.finish(write("client:1"))->response->status == 201);
   f.backend.apply({{Kind::erase, "k"}});
