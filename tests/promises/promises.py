@@ -63,7 +63,7 @@ KEY_REUSED = Promise("under a used `Idempotency-Key` is refused")
 ATOMIC = Promise("A command or batch is atomic")
 AVAILABLE = Promise("Writes continue while a majority is up")
 DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
-NOT_LATE = Promise("since its node received it is never proposed")
+NOT_LATE = Promise("while it waits on its node is never proposed")
 MAJORITY = Promise("Without a majority, no write is acknowledged")
 IN_ORDER = Promise("pipelined on one connection take effect and are answered in their order")
 
