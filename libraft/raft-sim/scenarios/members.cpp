@@ -126,17 +126,6 @@ void transfers(Stage& stage) {
   };
   const LogTime written = log_time();
   stage.world.run_for(idle);
-  // A member that was slow under earlier faults is refused until it has shown a better pace.
-  const auto was_slow = [&](const auto& item) {
-    return item.second.health.sync_time + item.second.health.apply_delay >= stage.timeout / 5;
-  };
-  if (std::ranges::any_of(stage.world.replica(stage.leader())->core().leader_state()->peers,
-                          was_slow)) {
-    for (int writes = 0; writes < 4; ++writes) {
-      stage.succeeds(stage.write(stage.leader(), stage.inquiries.fresh_command()), "a write");
-      stage.world.run_for(stage.timeout);
-    }
-  }
   const NodeId target = stage.chance(50) ? stage.follower() : NodeId{};
   std::vector<Counters> before;
   for (const NodeId id : stage.world.ids()) before.push_back(stage.status(id).counters);
