@@ -29,7 +29,11 @@ TEST_CASE("a machine that is behind gets what it can apply within the deadline",
   CHECK(machine.refuses(35, 1s));
   CHECK_FALSE(machine.refuses(35, 2s));
   SECTION("until it is quick again") { machine.job(10, 1ms); }
-  SECTION("until it has been idle for long") { machine.now += 1min; }
+  SECTION("until it has been idle for an election timeout") { machine.now += 600ms; }
+  SECTION("also once the first job after that idle time has ended") {
+    machine.now += 600ms;
+    machine.job(1, 25ms);
+  }
   CHECK_FALSE(machine.refuses(1000, 1s));
 }
 

@@ -5,8 +5,6 @@
 namespace raft::replica {
 namespace {
 
-/// In election timeouts without a job. The next commands may be of another kind.
-constexpr int cost_forgotten_after = 20;
 /// So that there are always jobs of several commands to learn from.
 constexpr std::uint64_t backlog_always_admitted = 4;
 /// No wait is foretold from jobs that took less than this part of it.
@@ -16,7 +14,7 @@ constexpr int extrapolation_max = 8;
 
 void Overload::applied(std::size_t commands, Duration took, Instant now) {
   if (commands == 0) return;
-  if (now - took - applied_at_ > cost_forgotten_after * election_timeout_) last_ = {};
+  if (was_idle_before(now - took)) last_ = {};
   applied_at_ = now;
   const auto count = static_cast<Duration::rep>(commands);
   if (count == 1) single_ = took;
@@ -31,7 +29,7 @@ bool Overload::is_too_late(std::uint64_t backlog, Duration waited, Duration time
   if (waited >= std::max(time_left, long_time())) return true;
   const Duration each = std::min(last_[0].each, last_[1].each);
   if (each == Duration{0} || backlog < backlog_always_admitted) return false;
-  if (now - waited - applied_at_ > cost_forgotten_after * election_timeout_) return false;
+  if (was_idle_before(now - waited)) return false;
   if (last_[0].took + last_[1].took < time_left / extrapolation_max) return false;
   // The rest of the time is for the replication, and for commands that cost more than the mean.
   return static_cast<Duration::rep>(backlog) >= time_left / 4 * 3 / each;

@@ -28,6 +28,8 @@ class Overload {
   };
 
   Duration long_time() const { return election_timeout_ / 5; }
+  /// The commands that follow an idle time may be of another kind, so the cost is forgotten then.
+  bool was_idle_before(Instant work) const { return work - applied_at_ > election_timeout_; }
 
   const Duration election_timeout_;
   Duration single_{0};             ///< What the last job of one command took.
