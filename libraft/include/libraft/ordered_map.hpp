@@ -157,7 +157,8 @@ struct DiskMapOptions {
 /// Opens or creates a map in a folder of its own. The next replacement removes what an interrupted
 /// one left behind. Errors name the folder: corrupt, data_missing, busy (another process has
 /// it open), storage_full, storage_failed. From the first call on RocksDB's threads that merge
-/// files have a low priority; all databases of a process share them.
+/// files have a low priority; all databases of a process share them. Destroy the map before main()
+/// returns: see Server.
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options = {});
 

@@ -57,6 +57,11 @@ struct LIBRAFT_STD_ABI ServerOptions {
 /// **Errors** are thrown as Failure, a std::runtime_error whose what() says what has happened and
 /// why. After the code() unknown_outcome the request may still take effect. After any other, it
 /// has had none.
+///
+/// **Lifetime.** Destroy a server before main() returns or exit() is called. If a global variable
+/// or a singleton still owns it then, RocksDB's own static objects are gone before the log is
+/// closed, and the program aborts. The data stays intact. The same holds for a Node and for a map
+/// of open_disk_map().
 class Server {
  public:
   /// Opens the data directory and starts; does not wait for other processes. `machine` must outlive
