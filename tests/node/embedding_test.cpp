@@ -2,6 +2,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -20,6 +21,20 @@
 #include <libraft/node.hpp>
 #include "node/services.hpp"
 #include "support/certificates.hpp"
+
+namespace embedding_cases {
+/// A token that starts nothing, and returns what asio::cancel_after makes its timer on.
+struct AsksForExecutor {};
+}  // namespace embedding_cases
+
+template <class Signature>
+struct boost::asio::async_result<embedding_cases::AsksForExecutor, Signature> {
+  template <class Initiation, class... Args>
+  static typename Initiation::executor_type initiate(const Initiation& initiation,
+                                                     const Args&... /*token_and_arguments*/) {
+    return initiation.get_executor();
+  }
+};
 
 namespace embedding_cases {
 namespace {
@@ -142,6 +157,49 @@ TEST_CASE("an idle node gives any executor no more work than its ticks", "[embed
   group->async_propose("one", as_result([&](const auto& result) { is_applied = bool(result); }));
   while (!is_applied) context.run_one();
   CHECK(context.run_for(milliseconds(500)) < 100);
+}
+
+TEST_CASE("after a stop, handlers still run on the program's strand", "[embedding]") {
+  const test::TemporaryFolder folder;
+  test::Words words;
+  asio::io_context context;
+  asio::any_io_executor strand = asio::make_strand(context);
+  if (GENERATE(false, true)) strand = asio::make_strand(strand);
+  const auto node =
+      raft::Node::open(strand, {.id = {1}, .data_dir = folder.path(), .listen = "127.0.0.1:0"})
+          .value();
+  raft::Group* group = node->start_group({.founding = raft::bootstrap_alone()}, words).value();
+  node->async_stop({}, [](boost::system::error_code) {});
+  context.run();
+  // A future does not depend on the context, which may never run again.
+  CHECK(group->async_propose("late", as_result(asio::use_future)).get().code() ==
+        raft::Errc::stopped);
+
+  std::atomic<int> on_this_thread = 0;
+  const auto count = [&, id = std::this_thread::get_id()](auto&&...) {
+    if (std::this_thread::get_id() == id) ++on_this_thread;
+  };
+  group->async_propose("late", count);
+  group->async_read(
+      raft::ReadLevel::stale, [] { return 0; }, count);
+  node->async_stop_group({}, {}, count);
+  node->async_stop({}, count);
+  context.restart();
+  context.run();
+  CHECK(on_this_thread == 4);
+}
+
+// Catches operations with which asio::cancel_after does not compile.
+TEST_CASE("an operation tells its token the node's executor", "[embedding]") {
+  test::Services servers;
+  raft::Server& server = servers.start(1, raft::bootstrap_alone());
+  const asio::any_io_executor strand = server.node().executor();
+  const AsksForExecutor token;
+  CHECK(server.group().async_propose("one", token) == strand);
+  CHECK(server.group().async_propose("one", as_result(token)) == strand);
+  CHECK(server.group().async_read(
+            raft::ReadLevel::stale, [] { return 0; }, token) == strand);
+  CHECK(server.node().async_stop({}, token) == strand);
 }
 
 TEST_CASE("nodes bootstrap and replicate through ports that they share", "[embedding]") {

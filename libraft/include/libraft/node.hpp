@@ -49,6 +49,9 @@ auto as_result(Token&& token);
 /// default the node's), never inside the initiating call. A node that shuts down completes all
 /// pending operations: with `stopped` if they were certainly not applied, else with
 /// `unknown_outcome`. From async_stop() on, new requests are refused with `stopped`.
+/// There is one exception, for a node whose executor is neither that of an io_context nor a strand
+/// of one. A thread_pool may have been joined once the node has stopped, so a call that is made
+/// after the stop runs its handler on a thread of libraft, unless the handler names an executor.
 ///
 /// **Cancellation** of any type ends the waiting, not the work: operations that only read or wait
 /// complete with `timed_out`, others with `unknown_outcome`.
@@ -213,6 +216,8 @@ class Group {
   /// while the group sleeps.
   Status status() const;
   GroupId id() const;
+  /// The same as Node::executor().
+  boost::asio::any_io_executor executor() const;
 
   /// The implementation; not for users.
   class Impl;
@@ -275,6 +280,8 @@ class Node {
   /// Must not run at the same time as other work on executor(): call it after async_stop() has
   /// completed, or on that executor, or while no thread runs its context. Not within the handler of
   /// another operation of this node. Afterwards its Groups must not be used.
+  ///
+  /// Destroy the node before main() returns: see Server.
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;

@@ -39,7 +39,7 @@ replica::Done Group::Impl::done_changing(node::Call<> call) {
 template <class Start, class... Args>
 void Group::Impl::initiate(detail::Completion<Args...> done, Instant deadline, Start start) {
   const auto work = strand().work();
-  node::Call<Args...> call(std::move(done), node_.strand_for_call());
+  node::Call<Args...> call = node_.make_call(std::move(done));
   if (alive_.expired()) return call.complete_later(node::node_stopped(), Args{}...);
   // Only calls that can be cancelled need a ticket.
   Ticket ticket;
@@ -159,6 +159,7 @@ boost::asio::any_io_executor Group::default_executor() const { return impl_.exec
 std::unique_ptr<SnapshotReader> Group::back_up() { return impl_.replica_of_reads().back_up(); }
 Status Group::status() const { return impl_.status(); }
 GroupId Group::id() const { return impl_.id(); }
+boost::asio::any_io_executor Group::executor() const { return impl_.strand().executor(); }
 
 void Group::start_propose(Done<Applied> done, Bytes command, ProposeOptions options) {
   const Instant until = deadline_after(options.deadline);

@@ -92,7 +92,7 @@ Result<std::vector<GroupId>> Node::stored_groups() const { return impl_->stored_
 
 void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grace) {
   const auto work = impl_->strand().work();
-  node::Call<> call(std::move(done), impl_->strand_for_call());
+  node::Call<> call = impl_->make_call(std::move(done));
   if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
   impl_->strand().post(
       [impl = impl_.get(), alive = impl_->alive(), id, grace, call = std::move(call)]() mutable {
@@ -103,7 +103,7 @@ void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grac
 
 void Node::start_stop(detail::Completion<> done, Duration grace) {
   const auto work = impl_->strand().work();
-  node::Call<> call(std::move(done), impl_->strand_for_call());
+  node::Call<> call = impl_->make_call(std::move(done));
   if (impl_->alive().expired()) return call.complete_later(node::node_stopped());
   auto stop = [impl = impl_.get(), alive = impl_->alive(), grace,
                call = std::move(call)]() mutable {

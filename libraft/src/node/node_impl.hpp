@@ -60,8 +60,15 @@ class Node::Impl final : private replica::HostDriver {
   bool recognizes(unsigned char first_byte) const;
   Result<void> adopt(int descriptor);
   /// The strand on which a new call completes.
-  node::Strand strand_for_call() const {
-    return alive_.expired() ? strand_.for_late_calls() : strand_;
+  node::Strand strand_for_call(bool has_own_executor = false) const {
+    return alive_.expired() ? strand_.for_late_calls(has_own_executor) : strand_;
+  }
+  template <class... Args>
+  node::Call<Args...> make_call(detail::Completion<Args...> done) const {
+    if (!alive_.expired()) return {std::move(done), strand_};
+    const bool has_own_executor = bool(
+        boost::asio::get_associated_executor(done.handler, boost::asio::any_completion_executor()));
+    return {std::move(done), strand_for_call(has_own_executor)};
   }
   NodeIdentity identity() const;
   TransportStatus transport_status() const;

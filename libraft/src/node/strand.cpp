@@ -27,6 +27,15 @@ class LateCalls final : public asio::execution_context::service {
   std::optional<asio::thread_pool> thread_{std::in_place, 1};
 };
 
+/// Asio cannot tell the kind of a context, so this looks through the strands that it knows.
+bool runs_on_io_context(asio::any_io_executor executor) {
+  using Plain = asio::io_context::executor_type;
+  while (const auto* const strand = executor.target<asio::strand<asio::any_io_executor>>()) {
+    executor = strand->get_inner_executor();
+  }
+  return executor.target<Plain>() != nullptr || executor.target<asio::strand<Plain>>() != nullptr;
+}
+
 }  // namespace
 
 Strand::Strand(const asio::any_io_executor& executor) {
@@ -55,8 +64,9 @@ asio::any_io_executor Strand::work() const {
   return asio::prefer(*erased_, asio::execution::outstanding_work.tracked);
 }
 
-Strand Strand::for_late_calls() const {
+Strand Strand::for_late_calls(bool has_own_executor) const {
   if (direct_ || running_in_this_thread()) return *this;
+  if (!has_own_executor && runs_on_io_context(erased_->get_inner_executor())) return *this;
   asio::execution_context& context = asio::query(*erased_, asio::execution::context);
   return Strand(asio::use_service<LateCalls>(context).executor());
 }

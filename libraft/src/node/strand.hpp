@@ -47,8 +47,9 @@ class Strand {
   /// it has posted, or the node could stop in between. Empty for an io_context.
   boost::asio::any_io_executor work() const;
   /// Where to refuse calls once the node has stopped. An io_context can be run again, but a thread
-  /// pool that was joined cannot, so a thread that lives as long as its context does that.
-  Strand for_late_calls() const;
+  /// pool that was joined cannot, so a thread that lives as long as its context does that. That
+  /// thread also passes on handlers that name an executor, which then need not wait for this one.
+  Strand for_late_calls(bool has_own_executor) const;
 
  private:
   using Direct = boost::asio::strand<boost::asio::io_context::executor_type>;

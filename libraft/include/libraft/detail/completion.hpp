@@ -81,6 +81,33 @@ struct AsResult {
   Token token;
 };
 
+/// Starts `initiation` with a ResultHandler.
+template <class Initiation>
+struct ResultInitiation {
+  template <class Handler, class... Args>
+  void operator()(Handler handler, Args&&... args) {
+    std::move(initiation)(ResultHandler<Handler>{std::move(handler)}, std::forward<Args>(args)...);
+  }
+
+  Initiation initiation;
+};
+
+/// The same for an initiation that names an executor.
+template <class Initiation>
+struct ResultInitiationOn : ResultInitiation<Initiation> {
+  using executor_type = typename Initiation::executor_type;
+  executor_type get_executor() const noexcept { return this->initiation.get_executor(); }
+};
+
+template <class Initiation>
+auto with_result(Initiation initiation) {
+  if constexpr (requires { typename Initiation::executor_type; }) {
+    return ResultInitiationOn<Initiation>{{std::move(initiation)}};
+  } else {
+    return ResultInitiation<Initiation>{std::move(initiation)};
+  }
+}
+
 template <class Value = void>
 struct ResultSignature {
   using type = void(Result<Value>);
@@ -109,10 +136,6 @@ struct boost::asio::async_result<raft::detail::AsResult<Token>,
   static auto initiate(Initiation initiation, Adapted&& adapted, Args&&... args) {
     Token token = std::forward<Adapted>(adapted).token;
     return boost::asio::async_initiate<Token, Signature>(
-        [initiation = std::move(initiation)](auto handler, auto&&... rest) mutable {
-          std::move(initiation)(raft::detail::ResultHandler<decltype(handler)>{std::move(handler)},
-                                std::forward<decltype(rest)>(rest)...);
-        },
-        token, std::forward<Args>(args)...);
+        raft::detail::with_result(std::move(initiation)), token, std::forward<Args>(args)...);
   }
 };

@@ -18,16 +18,29 @@
 namespace raft {
 namespace detail {
 
+/// Starts an operation of a Group or a Node. Tokens such as cancel_after make a timer on its
+/// executor.
+template <class Object, class Start>
+struct Initiation : Start {
+  using executor_type = boost::asio::any_io_executor;
+
+  Initiation(const Object* of, Start start) : Start(std::move(start)), object(of) {}
+  executor_type get_executor() const noexcept { return object->executor(); }
+
+  const Object* object;
+};
+
 /// Has the token start an operation, which is `start` in the compiled library.
 template <class Token, class Object, class... Values, class... Args>
 auto initiate(std::remove_reference_t<Token>& token, Object* object,
               void (Object::*start)(Completion<Values...>, Args...),
               std::type_identity_t<Args>... args) {
   return boost::asio::async_initiate<Token, void(boost::system::error_code, Values...)>(
-      [object, start](auto handler, Args... given) {
-        std::string* const why = why_of(handler);
-        (object->*start)({std::move(handler), why}, std::move(given)...);
-      },
+      Initiation(object,
+                 [object, start](auto handler, Args... given) {
+                   std::string* const why = why_of(handler);
+                   (object->*start)({std::move(handler), why}, std::move(given)...);
+                 }),
       token, std::move(args)...);
 }
 
@@ -59,21 +72,24 @@ auto Group::async_read(ReadLevel level, Duration deadline, Function function, To
   using Value = detail::ReadResult<Function>;
   static_assert(!std::is_void_v<Value>, "return what was read");
   return boost::asio::async_initiate<Token, void(boost::system::error_code, Value)>(
-      [this](auto handler, ReadLevel at, Duration until, Function read) {
-        auto value = std::make_shared<Value>();
-        auto executor = boost::asio::get_associated_executor(handler, default_executor());
-        auto slot = boost::asio::get_associated_cancellation_slot(handler);
-        std::string* const why = detail::why_of(handler);
-        auto done = [value, handler = std::move(handler)](boost::system::error_code error) mutable {
-          std::move(handler)(error, error ? Value() : std::move(*value));
-        };
-        start_read({boost::asio::bind_cancellation_slot(
-                        slot, boost::asio::bind_executor(executor, std::move(done))),
-                    why},
-                   at, until, [value, read = std::move(read)](Index applied) mutable {
-                     *value = detail::call_read(read, applied);
-                   });
-      },
+      detail::Initiation(
+          this,
+          [this](auto handler, ReadLevel at, Duration until, Function read) {
+            auto value = std::make_shared<Value>();
+            auto executor = boost::asio::get_associated_executor(handler, default_executor());
+            auto slot = boost::asio::get_associated_cancellation_slot(handler);
+            std::string* const why = detail::why_of(handler);
+            auto done = [value,
+                         handler = std::move(handler)](boost::system::error_code error) mutable {
+              std::move(handler)(error, error ? Value() : std::move(*value));
+            };
+            start_read({boost::asio::bind_cancellation_slot(
+                            slot, boost::asio::bind_executor(executor, std::move(done))),
+                        why},
+                       at, until, [value, read = std::move(read)](Index applied) mutable {
+                         *value = detail::call_read(read, applied);
+                       });
+          }),
       token, level, deadline, std::move(function));
 }
 
