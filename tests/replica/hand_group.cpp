@@ -27,8 +27,8 @@ void open_replica(HandNode& node, const GroupOptions& options) {
   auto recovered = node.storage.store.recover();
   REQUIRE(recovered);
   auto opened = replica::Replica::open(
-      {node.id, node.instance, BootNumber{1}, node.id.value}, own, *std::move(recovered),
-      *node.machine,
+      {node.id, node.instance, BootNumber{1}, node.id.value, node.address}, own,
+      *std::move(recovered), *node.machine,
       {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, {}});
   REQUIRE(opened);
   node.replica = *std::move(opened);

@@ -18,6 +18,7 @@ struct HandNode {
 
   const NodeId id;
   const InstanceId instance{id.value, 1};
+  std::string address;  ///< As of the next start. Empty: the one in the membership.
   sim::Disk disk;
   storage::SnapshotFiles files{disk.files(), history_group};
   std::unique_ptr<StateMachine> machine;

@@ -1,5 +1,6 @@
 #include "replica/members/upkeep.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/quorum.hpp"
@@ -12,16 +13,16 @@ namespace raft::replica {
 void Upkeep::tell_address() {
   const Instant now = sleep_.now();
   if (is_address_told_ || now < no_address_before_ || !core_.leader_at_hand()) return;
-  const LoggedMembership& current = core_.membership();
-  const Member* own = current.membership->find(core_.id());
-  if (own == nullptr || own->instance != context_.self.instance || current.index > core_.commit())
+  if (context_.self.address.empty() || committed_self() == nullptr) return;
+  const Duration patience = 2 * context_.options.timing.election_timeout;
+  no_address_before_ = now + std::max<Duration>(patience, std::chrono::seconds(1));
+  if (is_address_listed()) {
+    // This node's log may lack a later change. After a linearizable read it has all of them.
+    requests_.read(ReadLevel::linearizable, now + patience, {}, [this](const Result<void>& result) {
+      is_address_told_ = is_address_told_ || (result && is_address_listed());
+    });
     return;
-  const bool is_same =
-      own->address == context_.self.address && own->attributes == context_.options.attributes;
-  // A log of an earlier term may lack the address that this node has told in between.
-  is_address_told_ = is_same && core_.log().term_at(core_.commit()) == core_.term();
-  if (is_same || context_.self.address.empty()) return;
-  no_address_before_ = now + std::chrono::seconds(1);
+  }
   RAFT_LOG(context_.ports.log, info,
            "telling the cluster that this node is now at " + context_.self.address);
   MembershipChange change;
@@ -29,6 +30,20 @@ void Upkeep::tell_address() {
   requests_.ask(Change{std::move(change)}, Done([this](const Result<void>& result) {
                   is_address_told_ = is_address_told_ || result.has_value();
                 }));
+}
+
+/// This node in the latest membership; null if it is not there or that is not committed.
+const Member* Upkeep::committed_self() const {
+  const LoggedMembership& current = core_.membership();
+  const Member* own = current.membership->find(core_.id());
+  const bool is_self = own != nullptr && own->instance == context_.self.instance;
+  return is_self && current.index <= core_.commit() ? own : nullptr;
+}
+
+bool Upkeep::is_address_listed() const {
+  const Member* own = committed_self();
+  return own != nullptr && own->address == context_.self.address &&
+         own->attributes == context_.options.attributes;
 }
 
 void Upkeep::maintain_version() {

@@ -29,6 +29,9 @@ class Upkeep {
   }
 
  private:
+  const Member* committed_self() const;
+  bool is_address_listed() const;
+
   Context& context_;
   core::Core& core_ = context_.core;
   Sleep& sleep_;
@@ -36,7 +39,7 @@ class Upkeep {
   Versions& versions_;
   Preference preference_{context_.options, core_, versions_};
   bool is_address_told_ = false;
-  Instant no_address_before_{};  ///< An update is under way.
+  Instant no_address_before_{};  ///< A read or an update is under way.
 };
 
 }  // namespace raft::replica
