@@ -291,8 +291,11 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
+  // Far callers write half as often. Short pauses then fill less than half of the leader's time,
+  // and a leader that is quick most of the time may stay.
+  const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
-      drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady);
+      drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);
   if (is_alone && drawn_.incidents.empty()) {
     const bool helps = drawn_.is_slow(Kind::hang) || (is_much_slower && !drawn_.has_slow_followers);
     require(!helps || world_.leader() != first_leader_, "V35", "a slow leader stays");
