@@ -198,6 +198,28 @@ TEST_CASE("a new leader waits for its first answers while bytes arrive, but not 
   CHECK_FALSE(leader.core().is_leader());
 }
 
+// Catches a follower that takes the leader's sleep, which the link delivers late, for silence.
+TEST_CASE("a follower that wakes waits for its leader while bytes arrive, but not for ever",
+          "[slow]") {
+  Texts t(false, {});
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = true;
+  REQUIRE(t.group.run_until([&] { return t.status(t.follower).is_asleep; }));
+  t.group.isolate(t.follower);
+  replica::Replica& follower = t.group.replica(t.follower);
+  follower.wake_up();
+  const auto hear_for = [&](Duration duration) {
+    for (Duration passed{0}; passed < duration; passed += 50ms) {
+      const Instant now = t.group.node(t.follower).driver.time;
+      follower.peer_is_sending(t.leader, now.time_since_epoch(), now);
+      t.group.run_for(50ms);
+    }
+  };
+  hear_for(2s);
+  CHECK(follower.core().leader() == t.leader);
+  hear_for(2s);
+  CHECK(follower.core().leader() == NodeId{});
+}
+
 TEST_CASE("a node that stops is not chosen as the successor", "[slow]") {
   Texts t(false, {});
   const bool is_first = GENERATE(false, true);
@@ -244,6 +266,65 @@ TEST_CASE("a leader with a slow disk hands over, unless the others are as slow",
     CHECK(t.status(t.leader).term == term);
     CHECK(transfer(t, t.follower).code() == Errc::conflict);
   }
+}
+
+// Catches a pace that counts the wait behind a backlog, or that a sleeping leader keeps.
+TEST_CASE("a member that has worked off a backlog can take the leadership", "[slow]") {
+  GroupOptions options;
+  options.limits.apply_bytes_max = 2000;
+  Texts t(true, options);
+  const bool sleeps = GENERATE(false, true);
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = sleeps;
+  t.group.hold_jobs(t.follower);
+  for (int writes = 0; writes < 400; ++writes) t.write("x");
+  while (t.status(t.follower).applied < t.status(t.leader).applied) {
+    t.group.run_for(150ms);
+    HandWorker& worker = t.group.node(t.follower).worker;
+    if (!worker.waiting.empty()) worker.run_one();
+  }
+  t.group.release_jobs();
+  t.group.run_for(3s);
+  CHECK(t.status(t.leader).is_asleep == sleeps);
+  CHECK_FALSE(health_of(t, t.follower, t.leader).is_slow);
+  CHECK(transfer(t, t.follower));
+}
+
+TEST_CASE("a sleeping group forgets that a member was slow, as one that is awake does", "[slow]") {
+  Texts t(false, {});
+  run_with_slow_disks(t, {t.follower}, 5s);
+  t.group.node(t.follower).storage.is_slow = false;
+  t.group.node(t.follower).storage.confirm_all();
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = true;
+  t.group.run_for(5s);
+  REQUIRE(t.status(t.leader).is_asleep);
+  CHECK(health_of(t, t.follower, t.leader).sync_time >= 100ms);
+  t.group.run_for(30s);
+  REQUIRE(t.status(t.leader).is_asleep);
+  CHECK_FALSE(t.group.run_until([&] { return !t.status(t.leader).is_asleep; }, 70s));
+  CHECK(health_of(t, t.follower, t.leader).sync_time == 0ms);
+  CHECK(transfer(t, t.follower));
+}
+
+// Catches a node that takes its own log's word for it, although that log lacks the last change.
+TEST_CASE("a node that lags after its start still corrects its address", "[slow]") {
+  Texts t(false, {});
+  t.group.node(t.third).address = "n" + to_string(t.third);
+  t.write("the commit index is stored with this entry");
+  t.take_down(t.third);
+  t.write("missed");
+  MembershipChange change;
+  change.update.push_back({t.third, "elsewhere"});
+  const auto changed = HandGroup::nobody();
+  t.group.replica(t.leader).change_membership(change, HandGroup::tell(changed));
+  REQUIRE(t.await(changed));
+  t.restart(t.third);
+  // It hears of its leader before it gets the entries.
+  t.group.replica(t.third).receive({t.leader, t.third, t.status(t.leader).term, Heartbeat{}});
+  t.group.run_for(200ms);
+  t.group.reconnect();
+  t.group.run_for(3s);
+  CHECK(t.status(t.leader).membership.membership->find(t.third)->address ==
+        t.group.node(t.third).address);
 }
 
 TEST_CASE("a transfer goes to the member that can serve", "[slow]") {

@@ -212,13 +212,15 @@ void Core::applied(Index upto, Instant now) {
     restoring_.reset();
   }
   applied_ = std::max(applied_, upto);
-  if (const std::optional<Instant> since = applying_since()) {
-    fitness_.applies.ended(std::min(*since, now_), now_, options_.timing.election_timeout);
-  }
+  const std::optional<Instant> since = applying_since();
+  const std::size_t before = unapplied_.size();
   while (!unapplied_.empty() && unapplied_.front().index <= upto) {
     unapplied_bytes_ -= unapplied_.front().bytes;
     unapplied_.pop_front();
   }
+  if (!since) return;
+  fitness_.applies.ended(std::min(*since, now_), now_, options_.timing.election_timeout,
+                         before - unapplied_.size());
 }
 
 void Core::compacted(const SnapshotMeta& base) {

@@ -165,7 +165,7 @@ class Core {
   /// Bytes of the peer arrived at `at`, and all that it sent before its clock showed `clock` has
   /// been received. What it sent later is held up by the link, which is no silence of the peer.
   void peer_is_sending(NodeId peer, Duration clock, Instant at, Instant now);
-  /// On a leader that has sent nothing for a while: its next messages may wait behind others.
+  /// After a time without messages: the next ones from the leader may wait behind others.
   void await_first_answers(Instant now);
   /// On a follower: answers heartbeats that the link may be holding up.
   void reassure_leader(Instant now);
@@ -398,6 +398,7 @@ class Core {
     PeerSession session;
     Duration clock{0};   ///< The leader's; 0: not known.
     Instant answered{};  ///< Or the bytes that have come since.
+    Instant next_due{};  ///< Until then any bytes of its node are contact.
   };
 
   Options options_;

@@ -24,7 +24,7 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
     return;
   }
   if (id != leader_ || leader_lost_) return;
-  const Instant contact = delayed(leader_heard_.clock);
+  const Instant contact = now_ < leader_heard_.next_due ? at : delayed(leader_heard_.clock);
   if (contact <= last_leader_contact_) return;
   election_deadline_ += contact - last_leader_contact_;
   last_leader_contact_ = contact;
@@ -42,9 +42,12 @@ Instant Core::first_answer_due() const {
 void Core::await_first_answers(Instant now) {
   constexpr int queue_max = 5;
   now_ = std::max(now_, now);
-  if (!is_leader()) return;
-  for (auto& [id, peer] : leading()->peers) {
-    peer.first_answer_due = now_ + queue_max * options_.timing.election_timeout;
+  const Instant due = now_ + queue_max * options_.timing.election_timeout;
+  if (Leader* leader = leading()) {
+    for (auto& [id, peer] : leader->peers) peer.first_answer_due = due;
+  } else {
+    // The leader's node has sent nothing for this group while it slept, and that is no silence.
+    leader_heard_.next_due = due;
   }
 }
 

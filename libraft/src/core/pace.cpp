@@ -5,9 +5,6 @@
 namespace raft::core {
 namespace {
 
-/// In election timeouts without work. An idle member does not count as slow for ever.
-constexpr int median_counts_for = 60;
-
 /// The share of `value` that `time` has of the span of the mean.
 Duration weighed(Duration value, Duration time, Duration election_timeout) {
   const Duration span = 2 * election_timeout;
@@ -18,14 +15,14 @@ Duration weighed(Duration value, Duration time, Duration election_timeout) {
 
 }  // namespace
 
-void Pace::ended(Instant begun, Instant now, Duration election_timeout) {
+void Pace::ended(Instant begun, Instant now, Duration election_timeout, std::size_t entries) {
+  // Writes that are confirmed together have taken the time of one.
+  if (begun < now && ended_ == now) return;
   const Duration busy = now - std::max(begun, ended_);
   mean_ += weighed(busy, busy, election_timeout) - weighed(mean_, now - ended_, election_timeout);
   ended_ = now;
-  // Pieces that have waited behind the last one would count the same pause again.
-  if (begun < last_ended_) return;
-  last_ = {std::max(now - begun, Duration{1}), last_[0], last_[1]};
-  last_ended_ = now;
+  const Duration each = busy / static_cast<Duration::rep>(std::max(entries, std::size_t{1}));
+  last_ = {std::max(each, Duration{1}), last_[0], last_[1]};
 }
 
 Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {

@@ -226,7 +226,7 @@ bool Replica::is_quiet(Instant now) const {
 
 /// The host asks a sleeping replica this once a second.
 bool Replica::needs_to_wake(Instant now) const {
-  return context_.shortage() || context_.machine.has_trouble() ||
+  return context_.shortage() || context_.machine.has_trouble() || sleep_.has_outdated_health(now) ||
          !repair_.comparisons().is_idle(now) || !snapshots_.compaction().share().is_idle();
 }
 

@@ -56,6 +56,21 @@ bool Sleep::has_given_up(NodeId peer) const {
          is_gone(known->second, context_.options.timing, *asleep_since_);
 }
 
+bool Sleep::has_outdated_health(Instant now) const {
+  const core::Leader* const leader = core_.leader_state();
+  const Timing& timing = context_.options.timing;
+  if (!asleep_since_ || leader == nullptr ||
+      now - *asleep_since_ < core::Pace::median_counts_for * timing.election_timeout) {
+    return false;
+  }
+  const auto is_slow = [&](const Health& health) {
+    return core::is_much_slower(health.sync_time + health.apply_delay, {}, timing.election_timeout);
+  };
+  return is_slow(core_.health()) || std::ranges::any_of(leader->peers, [&](const auto& item) {
+           return !is_gone(item.second, timing, *asleep_since_) && is_slow(item.second.health);
+         });
+}
+
 void Sleep::received(NodeId from, const SleepRequest& request) {
   if (from == core_.leader()) sleep_asked_ = request;
   if (context_.has_failed()) to_wake_.push_back(from);  // Its leader must not count on it.
@@ -77,8 +92,10 @@ void Sleep::sleep_if_idle() {
     }
     return;
   }
-  const Index last = core_.log().last_index();
-  if (std::exchange(last_when_busy_, last) != last) busy_at_ = now;
+  // A peer's backlog shows in its health for two election timeouts, and would stay for the sleep.
+  std::uint64_t work = core_.log().last_index().value;
+  for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
+  if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;
   if (now - busy_at_ < 2 * context_.options.timing.election_timeout ||
       !context_.ports.driver.shares_heartbeats())
     return;
@@ -99,13 +116,15 @@ void Sleep::wake_up(NodeId by) {
   const Instant now = busy_at_ = looked_at_clock_ = context_.ports.driver.now();
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
-    core_.await_first_answers(now);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);
   } else {
     const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(core_.leader());
     core_.stood_still(std::max(heard ? heard->silent_since : now, *since) - *since);
     if (heard) context_.leader_clock.heard(core_.term(), heard->clock, heard->at);
     to_wake_.push_back(core_.leader());
+  }
+  if (by != core_.leader()) {
+    core_.await_first_answers(now);
   }
   std::erase(to_wake_, by);
   context_.wake();

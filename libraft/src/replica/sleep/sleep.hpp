@@ -2,6 +2,7 @@
 // stand in for the group's own. They also stand still while the process is suspended.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <vector>
@@ -29,6 +30,10 @@ class Sleep {
   /// Whether this leader fell asleep without the peer, which must wake it when it is back.
   bool has_given_up(NodeId peer) const;
 
+  /// Whether this leader fell asleep with a member that was slow, and has slept until that member
+  /// has forgotten it. Members report their health only while the group is awake.
+  bool has_outdated_health(Instant now) const;
+
   /// `by`: a peer that is awake.
   void wake_up(NodeId by = {});
   /// A request keeps the group awake for a while. Returns now().
@@ -54,8 +59,8 @@ class Sleep {
   std::optional<Instant> asleep_since_;
   std::optional<SleepRequest> sleep_asked_;  ///< By the leader, in this turn.
   std::vector<NodeId> to_wake_;
-  Instant busy_at_{};  ///< The last request, entry or waking.
-  Index last_when_busy_;
+  Instant busy_at_{};                 ///< The last request, entry, apply on a peer, or waking.
+  std::uint64_t work_when_busy_ = 0;  ///< The sum of the last index and the peers' applied ones.
 };
 
 /// Whether a leader has not heard the peer for an election timeout.
