@@ -1,6 +1,6 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -35,8 +35,9 @@ add_custom_target(compat_programs)
 add_dependencies(raft_tests compat_programs)
 
 raft_test(compat_test USES libraft::raft
-  SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp)
-raft_test(compat_core_test SOURCES core_9ee54bd_test.cpp USES libraft::core)
+  SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
+          interface_8814f5e_test.cpp)
+raft_test(compat_core_test SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp USES libraft::core)
 
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
@@ -56,16 +57,23 @@ compat_program(b8cf9d4_simulate_rocksdb examples/b8cf9d4/simulate_rocksdb.cpp
 compat_program(9ee54bd_change_feed examples/9ee54bd/change_feed.cpp libraft::raft)
 compat_program(9ee54bd_simulate_rocksdb examples/9ee54bd/simulate_rocksdb.cpp
   libraft::sim libraft::rocksdb)
+compat_program(8814f5e_change_feed examples/8814f5e/change_feed.cpp libraft::raft)
+compat_program(8814f5e_drive_the_core examples/8814f5e/drive_the_core.cpp libraft::core)
+compat_program(8814f5e_tutorial_main examples/8814f5e/tutorial/main.cpp libraft::raft)
+compat_program(8814f5e_tutorial_simulate examples/8814f5e/tutorial/simulate.cpp libraft::sim)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
-foreach(release b8cf9d4 9ee54bd)
+foreach(release b8cf9d4 9ee54bd 8814f5e)
   compat_test(groups.${release} library.${release}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
 endforeach()
-compat_test(marks.9ee54bd library.9ee54bd opens_library.py $<TARGET_FILE:groups_user> 9ee54bd marks)
+foreach(release 9ee54bd 8814f5e)
+  compat_test(marks.${release} library.${release}
+    opens_library.py $<TARGET_FILE:groups_user> ${release} marks)
+endforeach()
 
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
@@ -85,9 +93,10 @@ set(server $<TARGET_FILE:kvserver>)
 foreach(release ${releases})
   compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of 9ee54bd include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of 8814f5e include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.9ee54bd stored.b8cf9d4 surface.py ${server} 9ee54bd)
+compat_test(surface.8814f5e stored.b8cf9d4 surface.py ${server} 8814f5e)
+compat_test(kvctl.8814f5e own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -97,6 +106,11 @@ compat_program(9ee54bd_cache_user examples/9ee54bd/clients/cache_user.cpp
 target_include_directories(9ee54bd_cache_user PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/copied)
 compat_test(clients.9ee54bd own
   clients.py ${server} ${clients} 9ee54bd $<TARGET_FILE:9ee54bd_cache_user>)
+
+# From 8814f5e on the clients are also packages.
+compat_program(8814f5e_cache_user examples/8814f5e/clients/cache_user.cpp kvserver::client_tls)
+compat_test(clients.8814f5e own
+  packages.py ${server} ${clients} 8814f5e $<TARGET_FILE:8814f5e_cache_user>)
 
 foreach(part damage offline)
   compat_test(converts.${part} stored.aa8bf2e converts.py ${part} ${server})
@@ -109,7 +123,7 @@ if(TARGET fault_shim)
 endif()
 
 # With the real servers of the releases that can share a cluster with this one.
-foreach(release c412ef1 b8cf9d4 9ee54bd)
+foreach(release c412ef1 b8cf9d4 9ee54bd 8814f5e)
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/${release})
   raft_register(compat.build.${release}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${folder}

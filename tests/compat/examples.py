@@ -6,8 +6,23 @@ import sys
 import tempfile
 
 from rig.checks import expect
+from rig.process import Console, scratch
 
 MEMBERS = ["127.0.0.1:24677", "127.0.0.1:24678", "127.0.0.1:24679"]
+
+
+def follow_tutorial(program, folder):
+    """Three nodes count, and a fourth one replaces the first."""
+    one, two, _, four = (Console(folder, f"node-{n}", 120).start(program, n) for n in "1234")
+    for node, line, ending in (
+        (one, "up", "1"),
+        (two, "get", "1"),
+        (two, "add 4", "members 1 2 3 4"),
+        (two, "remove 1", "members 2 3 4"),
+        (four, "down", "0"),
+    ):
+        answer = node.ask(line)
+        expect(answer.endswith(ending), f"{node} answers {line!r} with {answer!r}")
 
 
 def main(programs, release, folder):
@@ -28,6 +43,13 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    if release == "8814f5e":
+        feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
+        check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")
+        check(start("drive_the_core"), "1: ab\n2: ab\n3: ab\n")
+        expect(output(start("tutorial_simulate", "1..3")), "the simulation printed nothing")
+        follow_tutorial(os.path.abspath(f"{programs}/{release}_tutorial_main"), folder)
+        return
     if release == "9ee54bd":
         check(start("change_feed", "first"), "first\n")
         check(start("change_feed", "second"), "first\nsecond\n")
@@ -65,5 +87,5 @@ def main(programs, release, folder):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as top:
+    with scratch() as top:
         main(*sys.argv[1:], top) if len(sys.argv) == 3 else sys.exit(__doc__)

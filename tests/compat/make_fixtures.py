@@ -13,6 +13,10 @@ cache      is one node with tokens and an eviction order, raised from version 1;
 From 9ee54bd on there is also one cluster of both stores:
 
 disputed   was founded by --members, and has a split in which a copy sides with the wrong node
+
+From 8814f5e on there is a further node for each store:
+
+full       has sessions whose writes the state machine refused for lack of room, and was killed
 """
 import base64
 import concurrent.futures
@@ -20,12 +24,14 @@ import hashlib
 import http.server
 import json
 import os
+import re
+import socket
 import subprocess
 import sys
 import tarfile
 import time
 
-from releases import FIXTURES, RELEASES, VERSIONS, library_port
+from releases import FIXTURES, VERSIONS, library_port
 from rig.checks import expect, wait_for
 from rig.node import Node, bearer, nodes_at, path_of, wait_ready, wait_voters
 from rig.ports import HOST
@@ -54,6 +60,8 @@ RIGHTS = [
 MAX_DATA = 48 << 10
 KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
 COST = 1024  # Of each evictable key, against MAX_DATA.
+# A release's stored clusters of kvserver take 80 ports from this one on.
+FIRST_PORTS = {"8814f5e": 24700}
 
 
 def text(data):
@@ -477,6 +485,50 @@ def make_disputed(binary, release, port, out):
                split={"key": "disputed", "values": values, "copies": [3], "trusted": 2})
 
 
+def overfill(writer, value):
+    """Pipelines more writes than fit, so that the node proposes them before its store is full.
+
+    Each key is also the name of its write's session. Returns the keys that were refused.
+    """
+    keys = [b"burst-%d" % number for number in range(32)]
+    head = b"PUT /v1/kv/%s HTTP/1.1\r\nHost: localhost\r\nIdempotency-Key: %s:1\r\n"
+    head += b"Content-Length: %d\r\n\r\n" % len(value)
+    last = b"GET /livez HTTP/1.0\r\n\r\n"
+    with socket.create_connection((HOST, writer.node.port), 60) as connection:
+        connection.sendall(b"".join(head % (key, key) + value for key in keys) + last)
+        responses = connection.makefile("rb").read().split(b"HTTP/1.1 ")[1:]
+    for key, response in zip(keys, responses):
+        if response.startswith(b"201"):
+            writer.note(key, value, int(re.search(rb'ETag: "(\d+)"', response)[1]))
+        else:
+            expect(response.startswith(b"507"), f"a write is answered with {response[:200]}")
+            writer.gone(key)
+    return [key for key in keys if key in writer.absent]
+
+
+def make_full(binary, release, store, port, out):
+    name, limit, value = f"{store}-full", f"--max-data={MAX_DATA}", b"v" * 256
+    with scratch() as folder:
+        node = Node(binary, folder, 1, port)
+        writer = Writer(node)
+        wait_ready([node.start("--bootstrap", f"--store={store}", limit)])
+        writer.put_permanent(b"ballast", MAX_DATA // 2)
+        writer.put_permanent(b"filling", MAX_DATA // 2 - COST)
+        wait_for([node], lambda: node.status()["bytes_max"] == MAX_DATA, "the limit is logged", 20)
+        repeated, refused, *_ = overfill(writer, value)
+        writer.delete(b"ballast")
+        # Only a session that remembers the state machine's refusal rejects another request.
+        for key in (repeated, refused):
+            reply = node.ask("PUT", path_of(key), b"other", {"Idempotency-Key": key + b":1"})
+            expect(reply.status == 422, f"another request is answered with {reply.status}")
+        once = repeated.decode() + ":1"
+        writer.note(repeated, value, writer.remembered(once, "PUT", repeated, value))
+        (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
+        freeze([node], writer, node.status(), out / name, release, store=store,
+               backup=f"{name}.backup", backup_port=port + 2, flags=[limit],
+               refused={"key": refused.decode(), "value": value.decode()})
+
+
 def begin_to_join(node, member, contact, flags):
     """The node gets the answer that a member gave while it was up, and then reaches no member."""
 
@@ -497,19 +549,21 @@ def begin_to_join(node, member, contact, flags):
 def main(binary, library_user, groups_user, release):
     out = FIXTURES / release
     out.mkdir(exist_ok=True)
-    number = RELEASES.index(release)
+    first_port = FIRST_PORTS[release]
     for at, store in enumerate(("memory", "rocksdb")):
-        edges_port = 24900 + 20 * number + 10 * at
+        edges_port = first_port + 40 + 10 * at
         for offset, shape in ((0, "plain"), (10, "compacted")):
             if not (out / f"{store}-{shape}.json").exists():
-                port = 24500 + 40 * number + 20 * at + offset
+                port = first_port + 20 * at + offset
                 make(binary, release, store, shape, port, edges_port + 8, out)
         if not (out / f"{store}-edges.json").exists():
             make_edges(binary, release, store, edges_port, out)
         if VERSIONS[release] >= 2 and not (out / f"{store}-cache.json").exists():
-            make_cache(binary, release, store, 24506 + 40 * number + 20 * at, out)
+            make_cache(binary, release, store, first_port + 6 + 20 * at, out)
+        if VERSIONS[release] >= 4 and not (out / f"{store}-full.json").exists():
+            make_full(binary, release, store, first_port + 70 + 4 * at, out)
     if VERSIONS[release] >= 3 and not (out / "mixed-disputed.json").exists():
-        make_disputed(binary, release, 24980, out)
+        make_disputed(binary, release, first_port + 60, out)
     for name, version, command in (
         ("library", 0, [library_user, "write"]),
         ("groups", 2, [groups_user, "write"]),

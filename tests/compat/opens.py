@@ -3,8 +3,8 @@
 
 Each fixture of the release is unpacked to a temporary folder and its nodes are started. Every node
 must show exactly the expected keys, values, ETags and versions, remember the sessions, and take one
-more write. Tokens, an eviction order, a split and the synced end of a log, where the fixture has
-them, must act as the writer expects.
+more write. Tokens, an eviction order, a split, a refused write and the synced end of a log, where
+the fixture has them, must act as the writer expects.
 Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
@@ -105,6 +105,14 @@ def check_eviction(node, prefix, cost_of_each, order):
     node.ask("DELETE", "/v1/kv?prefix=pushing/&timeout=50s")
 
 
+def check_refusal(node, key, value):
+    """The session still knows its refused write, and a new attempt runs now that there is room."""
+    headers = {"Idempotency-Key": f"{key}:1"}
+    for body, wanted in (("another request", 422), (value, 201)):
+        status = node.ask("PUT", path_of(key) + "?timeout=50s", body, headers).status
+        expect(status == wanted, f"the session of a refused write answers {status}, not {wanted}")
+
+
 def check_lost_end(node, flags):
     """Only log/synced shows that a write-ahead log was cut short. The file is put back."""
     wal = max(node.data.glob("log/*.log"))
@@ -162,6 +170,8 @@ def check(nodes, expected):
             check_session(node, once, VERSIONS[expected["release"]] >= 2)
     for node in nodes:
         check_keys(node, expected)
+    if "refused" in expected:
+        check_refusal(nodes[0], **expected["refused"])
     reply = nodes[-1].ask("PUT", "/v1/kv/one-more?timeout=50s", b"new")
     expect(reply.status == 201, f"one more write is {reply.status}")
     expect(

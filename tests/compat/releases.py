@@ -3,8 +3,9 @@ import pathlib
 import tarfile
 
 # The releases, the oldest first, and the newest cluster version that each can run.
-VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3}
+VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3, "8814f5e": 4}
 RELEASES = list(VERSIONS)
+LIBRARY_PORTS = dict(zip(RELEASES, (24656, 24661, 24666, 24671, 24680)))
 FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
 
 
@@ -14,7 +15,7 @@ def since(release):
 
 
 def library_port(release):
-    return 24656 + 5 * RELEASES.index(release)
+    return LIBRARY_PORTS[release]
 
 
 def unpack(release, name, folder):

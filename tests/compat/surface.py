@@ -10,6 +10,7 @@ import base64
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -25,8 +26,9 @@ from rig.node import Node, bearer, nodes_at, path_of, wait_ready, wait_voters
 from rig.ports import HOST, take_ports
 from rig.process import scratch
 
-# The releases that a check applies to. V1 to V3 are those that run that cluster version.
-OLD, V1, V2, V3 = ("aa8bf2e",), since("c412ef1"), since("b8cf9d4"), since("9ee54bd")
+# The releases that a check applies to. V1 to V4 are those that run that cluster version.
+OLD = ("aa8bf2e",)
+V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
@@ -90,6 +92,12 @@ FLAGS = {
         "members": ("", "1=127.0.0.1:7000, 2=127.0.0.1:24899"),
         "io-threads": ("", "64"),
     },
+    V4: {
+        "http-cert": ("", None),
+        "http-key": ("", None),
+        "join-ca": ("", None),
+        "keep-slow-leader": ("false", "true"),
+    },
 }
 
 # Other ways to write the values of flags.
@@ -103,6 +111,7 @@ SPELLINGS = {
         "--priority=0",
     ],
     V3: ["--io-threads=0", "--hold-version=3", "--compare-every=1s", "--election-timeout=1m"],
+    V4: ["--hold-version=4", "--allow-host=a.example,", "--log-level=http=error,info"],
 }
 
 METRICS = {
@@ -137,6 +146,11 @@ METRICS = {
         "gauge": """raft_comparison_absent{peer} raft_member_health{peer,state}
             raft_member_applied_index{peer} raft_member_sync_seconds{peer}
             raft_member_apply_delay_seconds{peer}""",
+    },
+    V4: {
+        "gauge": """process_resident_memory_bytes process_virtual_memory_bytes process_open_fds
+            process_max_fds process_threads process_start_time_seconds""",
+        "counter": "process_cpu_seconds_total",
     },
 }
 
@@ -794,6 +808,43 @@ class Surface:
         finally:
             one.stop(kill=True), two.stop(kill=True)
 
+    def certificates(self):
+        """Each form of the command writes the files that it wrote, and leaves the others alone."""
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+
+        def expect_written(names, *words, code=0):
+            before = {file: file.read_bytes() for file in folder.iterdir()}
+            self.command("certificates", f"--dir={folder}", *words, code=code)
+            written = {f.name for f in folder.iterdir() if f.read_bytes() != before.get(f)}
+            expect(written == set(names.split()), f"{words} writes {sorted(written)}")
+
+        one, two = "node-1.pem node-1.key", "node-2.pem node-2.key"
+        expect_written(f"ca.pem ca.key tokens {one} {two}", "10.0.0.1", "10.0.0.2,kv2.example")
+        expect_written("node-4.pem node-4.key", "--days=30", "4=10.0.0.4,kv4.example")
+        expect_written(f"{one} {two}", "--renew", "10.0.0.1", "10.0.0.2,kv2.example")
+        expect_written(one, "--renew", "1=10.0.0.9")
+        expect_written("", "--help")
+        expect_written("", "--days=soon", "10.0.0.1", code=2)
+        for name in ("ca.key", "node-1.key", "tokens"):
+            expect((folder / name).stat().st_mode & 0o077 == 0, f"others can read {name}")
+
+    def certificate_for_clients(self):
+        """The HTTP port has a certificate of another CA than the Raft port."""
+        node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
+        for folder in ("inner", "outer"):
+            (node.folder / folder).mkdir()
+            self.command("certificates", f"--dir={node.folder / folder}", "4=kv4.example")
+        # The rig's client trusts the CA that these flags name.
+        client = Node(self.binary, node.folder, 4, node.port,
+                      [f"--tls-ca={node.folder}/outer/ca.pem"])
+        node.start("--bootstrap", "--tls-cert=inner/node-4.pem", "--tls-key=inner/node-4.key",
+                   "--tls-ca=inner/ca.pem", "--http-cert=outer/node-4.pem",
+                   "--http-key=outer/node-4.key", "--join-ca=outer/ca.pem")
+        try:
+            wait_for([node], lambda: client.ask("GET", "/readyz").status == 200, "it serves", 120)
+        finally:
+            node.stop(kill=True)
+
     def healing(self):
         """A stored node with a compacted log has lost its store, and its peers are down."""
         stored = json.loads((FIXTURES / "b8cf9d4" / "rocksdb-compacted.json").read_text())
@@ -884,6 +935,8 @@ class Surface:
         self.follower.stop(kill=True)
         self.check("503 healing", self.healing, releases=V2)
         self.check("--members, --io-threads, anonymous readers", self.listed, releases=V3)
+        self.check("kvserver certificates", self.certificates, releases=V4)
+        self.check("--http-cert, --http-key", self.certificate_for_clients, releases=V4)
         self.check(
             "exit code 69 for replace without a majority",
             self.command,

@@ -23,17 +23,19 @@ endforeach()
 # The checker with all that this tree has built. tests/compat builds the earlier releases.
 set(releases ${CMAKE_CURRENT_BINARY_DIR}/../compat)
 set(check ${CMAKE_CURRENT_BINARY_DIR}/check)
-set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${releases}/9ee54bd/kvserver)
+set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${releases}/8814f5e/kvserver)
 list(JOIN words "' '" words)
 file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
   FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
 
 raft_register(promises.upgrade COMMAND ${check} --store=mixed --seed=1 --only comparison restore
-  PROPERTIES FIXTURES_REQUIRED 9ee54bd)
-# This release runs only older cluster versions, so the version rises and the release is refused.
-raft_register(promises.upgrade.b8cf9d4
-  COMMAND ${check} --store=mixed --seed=1 --previous=${releases}/b8cf9d4/kvserver --only comparison
-  PROPERTIES FIXTURES_REQUIRED b8cf9d4)
+  PROPERTIES FIXTURES_REQUIRED 8814f5e)
+# These releases run only older cluster versions, so the version rises and the release is refused.
+foreach(release b8cf9d4 9ee54bd)
+  raft_register(promises.upgrade.${release} COMMAND ${check} --store=mixed --seed=1
+    --previous=${releases}/${release}/kvserver --only comparison
+    PROPERTIES FIXTURES_REQUIRED ${release})
+endforeach()
 foreach(store memory rocksdb)
   raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1 --previous=
     PROPERTIES COST 1)
