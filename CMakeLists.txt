@@ -31,3 +31,8 @@ if(LIBRAFT_BUILD_TESTS)
   enable_testing()
   add_subdirectory(tests)
 endif()
+
+# Most targets ask for a unity build, which is quicker as a whole but compiles a layer for each edit.
+if(PROJECT_IS_TOP_LEVEL AND DEFINED CMAKE_UNITY_BUILD AND NOT CMAKE_UNITY_BUILD)
+  libraft_compile_files_alone(${PROJECT_SOURCE_DIR})
+endif()

@@ -76,6 +76,12 @@ install_packages() {
     die "$(tail -n 20 build/apt.log)"
 }
 
+# configure_tree FOLDER [CMAKE ARGUMENT...]: prints CMake's output only if it fails.
+configure_tree() {
+  mkdir -p "$1"
+  cmake -G Ninja -S . -B "$@" >"$1/configure.log" 2>&1 || die "$(cat "$1/configure.log")"
+}
+
 # build_tree FOLDER "TARGET ..." [CMAKE ARGUMENT...]: configures and builds; does only what has changed.
 build_tree() {
   local folder=$1 targets start=$SECONDS quiet=()
@@ -84,9 +90,7 @@ build_tree() {
   say "building $folder"
   # On a terminal ninja shows its progress in one line; elsewhere only what goes wrong.
   [ -t 1 ] || quiet=(--quiet)
-  mkdir -p "$folder"
-  cmake -G Ninja -S . -B "$folder" "$@" >"$folder/configure.log" 2>&1 ||
-    die "$(cat "$folder/configure.log")"
+  configure_tree "$folder" "$@"
   # With huge pages the compilers fault in fewer of them.
   GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C "$folder" "${quiet[@]}" "${targets[@]}" ||
     die "building $folder failed"

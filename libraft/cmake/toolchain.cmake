@@ -84,6 +84,16 @@ function(libraft_precompile target)
   endif()
 endfunction()
 
+# libraft_compile_files_alone(FOLDER) turns off the unity builds of all targets in and below it.
+function(libraft_compile_files_alone folder)
+  get_directory_property(targets DIRECTORY ${folder} BUILDSYSTEM_TARGETS)
+  set_property(TARGET ${targets} PROPERTY UNITY_BUILD OFF)
+  get_directory_property(subfolders DIRECTORY ${folder} SUBDIRECTORIES)
+  foreach(subfolder ${subfolders})
+    libraft_compile_files_alone(${subfolder})
+  endforeach()
+endfunction()
+
 set(LIBRAFT_LESS_OPTIMISED "" CACHE STRING
     "Further options for the parts that take longest to compile and hold no data, such as -O1")
 

@@ -16,6 +16,8 @@ find_program(python python3 REQUIRED)
 raft_register(tidy_growth QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/growth.py)
 raft_register(tidy_reference QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/reference.py)
 raft_register(tidy_sizes_test QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/sizes_test.py)
+raft_register(tidy_development_tree
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/development_tree.py)
 raft_register(tidy_format COMMAND tidy_test "[format]")
 set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")
