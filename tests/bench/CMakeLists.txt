@@ -3,9 +3,3 @@ target_link_libraries(cache-bench PRIVATE kvserver_store libraft::rocksdb libraf
 
 add_executable(raft-bench EXCLUDE_FROM_ALL raft_bench.cpp)
 target_link_libraries(raft-bench PRIVATE libraft::raft Boost::program_options libraft_flags)
-
-add_executable(idle-bench EXCLUDE_FROM_ALL idle_bench.cpp)
-target_link_libraries(idle-bench PRIVATE libraft::raft libraft_flags)
-
-add_executable(bare-server EXCLUDE_FROM_ALL bare_server.cpp)
-target_link_libraries(bare-server PRIVATE libraft_flags)

@@ -1,13 +1,7 @@
-"""Loads one node of a cluster with wrk, and tells what a request costs its nodes.
-
-With COUNT_SO=PATH, the library built from count.c, the costs include allocations, system calls and
-Raft frames.
-"""
+"""Loads one node of a cluster with wrk, and tells what a request costs its nodes."""
 import contextlib
 import dataclasses
-import os
 import re
-import struct
 import subprocess
 from collections import defaultdict
 from pathlib import Path
@@ -16,11 +10,6 @@ from loaded import LoadedCluster
 from rig.node import Node
 
 Costs = dict[str, float]
-
-# The columns of count.c, in its order.
-COUNTED = ("mallocs malloc_bytes sends sent_bytes receives empty_receives polls syncs appends "
-           "accepts heartbeats heartbeat_replies other_frames").split()
-COLUMNS, ROWS = 32, 64
 
 # The requests are made beforehand, so that wrk takes little of the processor.
 SCRIPT = """
@@ -72,12 +61,6 @@ def number_in(text: str, pattern: str) -> float:
 
 
 class MeasuredCluster(LoadedCluster):
-    def add(self) -> Node:
-        node = super().add()
-        if library := os.environ.get("COUNT_SO"):
-            node.variables.update(LD_PRELOAD=os.path.abspath(library), COUNTS=str(self.folder))
-        return node
-
     def used(self, node: Node) -> Costs:
         """What a node has used so far. Its first thread runs the strand."""
         pid = node.process.pid
@@ -90,10 +73,6 @@ class MeasuredCluster(LoadedCluster):
                 used["switches"] += runs
         used["faults"] = int(Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[7])
         used["disk_bytes"] = number_in(Path(f"/proc/{pid}/io").read_text(), r"\nwrite_bytes: (\d+)")
-        with contextlib.suppress(FileNotFoundError):
-            counts = Path(self.folder, f"{pid}.counts").read_bytes()
-            table = struct.unpack(f"{ROWS * COLUMNS}Q", counts)
-            used.update({name: sum(table[at::COLUMNS]) for at, name in enumerate(COUNTED)})
         return used
 
     def measure(self, method: str, connections: int, *, seconds: int = 2, value_bytes: int = 128,

@@ -4,7 +4,6 @@ Each is a context manager that keeps its data in a temporary directory below the
 """
 import contextlib
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -19,8 +18,6 @@ from rig.checks import wait_for
 from rig.network import Network
 from rig.ports import take_ports
 from rig.process import Process, scratch
-
-GO_PACKAGES = Path("/usr/share/gocode")
 
 
 @dataclass
@@ -99,29 +96,6 @@ def etcd(flags: Sequence[str] = ("--enable-v2",),
         running.wait_until("etcd has a leader",
                            lambda: sum(etcd_state(port)[0] for port in running.ports) == 1)
         running.port = max(running.ports, key=etcd_state)
-        yield running
-
-
-def can_build_minikv() -> bool:
-    has_raft = (GO_PACKAGES / "src/github.com/hashicorp/raft-boltdb").is_dir()
-    return has_raft and shutil.which("go") is not None
-
-
-@contextlib.contextmanager
-def minikv() -> Iterator[Running]:
-    with scratch(".") as folder:
-        running, binary = Running(folder), folder / "minikv"
-        subprocess.run(["go", "build", "-o", binary, "."], cwd=Path(__file__).with_name("minikv"),
-                       env={**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_PACKAGES)},
-                       check=True)
-        ports = [take_ports(2) for _ in range(3)]
-        running.port = ports[0][0]
-        for node, (http, raft) in enumerate(ports, 1):
-            running.spawn(binary, f"--node={node}", f"--http=127.0.0.1:{http}",
-                          f"--raft=127.0.0.1:{raft}",
-                          "--bootstrap" if node == 1 else f"--join=127.0.0.1:{running.port}")
-            running.wait_until("minikv leads", lambda: fetch(running.port, "/set?key=up&value=1"))
-            running.wait_until("minikv has replicated", lambda: fetch(http, "/get?key=up"))
         yield running
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares kvserver with etcd and minikv, or with another kvserver, under the same HTTP load.
+"""Compares kvserver with etcd, or with another kvserver, under the same HTTP load.
 
     tests/bench/side_by_side.py --kvserver KVSERVER
     tests/bench/side_by_side.py --kvserver NEW --baseline OLD --only kvserver,baseline
@@ -74,11 +74,6 @@ def etcd_v3_requests(value: str) -> dict[str, Request]:
             "stale read": call("range", serializable=True)}
 
 
-def minikv_requests(value: str) -> dict[str, Request]:
-    return {"write": Request("GET", f"/set?key=KEY&value={value}"),
-            "stale read": Request("GET", "/get?key=KEY")}
-
-
 def lua_script(request: Request, keys: int) -> str:
     def expression(text: str) -> str:
         number = f"math.random({keys})"
@@ -132,8 +127,6 @@ def available_systems(args: argparse.Namespace) -> dict[str, System]:
     if shutil.which("etcd"):
         systems["etcd-v2"] = System(peers.etcd, etcd_v2_requests(value))
         systems["etcd-v3"] = System(peers.etcd, etcd_v3_requests(value))
-    if peers.can_build_minikv():
-        systems["minikv"] = System(peers.minikv, minikv_requests(value))
     return systems
 
 
