@@ -97,19 +97,22 @@ endfunction()
 set(LIBRAFT_LESS_OPTIMISED "" CACHE STRING
     "Further options for the parts that take longest to compile and hold no data, such as -O1")
 
+# The target whose precompiled headers those parts use. From version 13 on, g++ refuses headers that
+# were precompiled at another level of optimisation.
+set(libraft_first_less_optimised raft_util)
+if(LIBRAFT_LESS_OPTIMISED AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND
+   CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+  set(libraft_first_less_optimised raft_net)
+endif()
+
 # libraft_compile_quickly(TARGET): a library of many templates that mostly waits. To optimise it with
 # a sanitizer's checks takes longer than all that is saved.
 function(libraft_compile_quickly target)
   if(LIBRAFT_SANITIZE)
     target_compile_options(${target} PRIVATE -O0)
     libraft_precompile(${target} raft_net)
-    return()
-  endif()
-  target_compile_options(${target} PRIVATE ${LIBRAFT_LESS_OPTIMISED})
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
-    # A newer g++ refuses a header that was precompiled at another level of optimisation.
-    libraft_precompile(${target} raft_net)
   else()
-    libraft_precompile(${target})
+    target_compile_options(${target} PRIVATE ${LIBRAFT_LESS_OPTIMISED})
+    libraft_precompile(${target} ${libraft_first_less_optimised})
   endif()
 endfunction()

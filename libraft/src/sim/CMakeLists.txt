@@ -22,6 +22,7 @@ raft_layer(sim TOGETHER SOURCES
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
   USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
+libraft_precompile(raft_sim ${libraft_first_less_optimised})
 target_compile_options(raft_sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
 
 # Two units, so that two cores share the work.
