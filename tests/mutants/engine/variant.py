@@ -6,7 +6,7 @@ build.ninja of its own, so Ninja decides what to compile and link again.
 import re
 import shlex
 import subprocess
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
@@ -80,37 +80,30 @@ def write_if_changed(file: Path, text: str) -> None:
 
 
 class Variant:
-    def __init__(self, build: Path, name: str, programs: Collection[str] = ("raft-sim",),
-                 compiler: Sequence[str] = ()) -> None:
-        """`compiler`, with any flags, replaces the compiler of the build."""
+    def __init__(self, build: Path, programs: Collection[str]) -> None:
         self.build = build.resolve()
-        self.work = self.build / "variants" / name
+        self.work = self.build / "variants/mutants"
         self.programs = {program: read_program(self.build, program) for program in sorted(programs)}
-        self.compiler = list(compiler)
 
     def files_of(self, program: str) -> list[Path]:
         return [file for unit in self.programs[program].units for file in unit.files]
 
-    def make(self, texts: Mapping[Path, str | None], jobs: int) -> None:
-        """Compiles the units that contain a file of `texts`, and links the programs into `work`.
-
-        A file whose text is None is compiled as it is.
-        """
+    def make(self, texts: Mapping[Path, str], jobs: int) -> None:
+        """Compiles the units that contain a file of `texts`, and links the programs into `work`."""
         paths = {file: SOURCES / file for name in self.programs for file in self.files_of(name)}
         for file, text in texts.items():
-            if text is not None:
-                paths[file] = self.work / "src" / file
-                write_if_changed(paths[file], f'bool mutant_is_on(int);\n#line 1 "{file}"\n{text}')
+            paths[file] = self.work / "src" / file
+            write_if_changed(paths[file], f'bool mutant_is_on(int);\n#line 1 "{file}"\n{text}')
         steps = {}
         for name, program in self.programs.items():
-            link = [*(self.compiler or program.link[:1]), *program.link[1:]]
+            link = list(program.link)
             objects = ["switch.o"]
             steps["switch.o"] = self.compile_step("switch.o", [link[0], "-fPIC"], SWITCH)
             for unit in program.units:
                 if any(file in texts for file in unit.files):
                     target = f"objects/{unit.files[0]}.o"
                     includes = "".join(f'#include "{paths[file]}"\n' for file in unit.files)
-                    steps[target] = self.compile_step(target, self.compiler_for(unit), includes)
+                    steps[target] = self.compile_step(target, unit.compiler, includes)
                     objects.append(target)
             # The new objects come before the archives, so the linker takes only the rest there.
             at = link.index("-o")
@@ -123,12 +116,6 @@ class Variant:
                                errors="replace", stdout=subprocess.PIPE)
         if built.returncode != 0:
             raise Error(f"{built.stdout}the build in {self.work} failed")
-
-    def compiler_for(self, unit: Unit) -> list[str]:
-        if not self.compiler:
-            return unit.compiler
-        return [*self.compiler, *(word for word in unit.compiler
-                                  if word.startswith(("-D", "-I", "-std=", "-fPI")))]
 
     def compile_step(self, target: str, compiler: list[str], text: str) -> str:
         """Compiles at -O1, because -O2 takes longer than it saves in one check."""
