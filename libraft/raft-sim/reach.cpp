@@ -86,7 +86,6 @@ std::vector<Family> listed() {
         "links break",
         "mistakes",
         "reads",
-        "strangers",
         "streams",
         "the leader is lost",
         "the leader stops",

@@ -7,7 +7,6 @@
 
 #include "scenarios/scenarios.hpp"
 #include "sim/calm_cluster.hpp"
-#include "sim/clients/status_check.hpp"
 #include "sim/machine/register_machine.hpp"
 #include "sim/run/script.hpp"
 
@@ -116,20 +115,6 @@ TEST_CASE("a snapshot carries a wrong state to another machine", "[sim][swarm]")
   CHECK(digest(1) == digest(2));
   cluster.world.run_for(100ms);
   CHECK(cluster.world.has_copied_flaw({}));
-}
-
-TEST_CASE("a status that differs from the truth is A7", "[sim][swarm]") {
-  CalmCluster cluster;
-  const NodeId id = cluster.follower();
-  Status status = cluster.world.replica(id)->status();
-  check_status(cluster.world, id, {}, status, {});
-  REQUIRE(cluster.violation().empty());
-  SECTION("leader") { status.leader = id; }
-  SECTION("applied") { status.applied = status.commit.next(); }
-  SECTION("voters") { status.voters_needed = 3; }
-  SECTION("damage") { status.damage = Error{Errc::corrupt, {}}; }
-  check_status(cluster.world, id, {}, status, {});
-  CHECK(cluster.violation().starts_with("A7"));
 }
 
 TEST_CASE("writes that stop while machines hang are V16", "[sim][swarm]") {

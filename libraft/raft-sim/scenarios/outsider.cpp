@@ -37,16 +37,12 @@ class HollowMachine final : public DurableStateMachine {
   }
   Index durable_index() const override { return store_.applied; }
   void request_durable(Index) override {}
-  std::optional<Error> damage() const override {
-    return store_.is_damaged ? std::optional(Error{Errc::corrupt, "a rotten block"}) : std::nullopt;
-  }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override {
     if (const Result<Bytes> all = read_all(snapshot); !all) return all.error();
     store_ = {};
     return commit(applied, meta);
   }
-  bool has_prior_state() const override { return store_.has_prior_state; }
 
  private:
   HollowStore& store_;
@@ -133,9 +129,7 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
   void log_unread(GroupId, Index) override {}
 
   Instant now() override { return Instant(world_.now()); }
-  replica::Home home() const override {
-    return {node_.advertised.empty() ? node_.address : node_.advertised, "its disk", node_.quiet};
-  }
+  replica::Home home() const override { return {node_.address, "its disk", node_.quiet}; }
   Transport& transport() override { return transport_; }
   void wake() override { is_woken_ = true; }
   bool stores(GroupId asked) override {
@@ -215,11 +209,6 @@ Result<void> Outsider::erase() {
 }
 
 Status Outsider::status() const { return life_ ? life_->group.status() : Status{}; }
-
-std::optional<Errc> Outsider::failure() const {
-  const std::optional<Error> error = status().failure;
-  return error ? std::optional(error->code) : std::nullopt;
-}
 
 bool Outsider::leads() const {
   const Status now = status();

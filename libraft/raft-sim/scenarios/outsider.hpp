@@ -16,8 +16,6 @@ namespace raft::sim {
 struct HollowStore {
   Index applied{};
   std::map<Bytes, Bytes> meta{};
-  bool has_prior_state = false;
-  bool is_damaged = false;
 };
 
 /// Runs the production host with one group. Its disk and its store outlast its processes.
@@ -36,7 +34,6 @@ class Outsider {
   Result<void> erase();
 
   Status status() const;
-  std::optional<Errc> failure() const;
   /// Whether it leads, and has applied all of its log.
   bool leads() const;
   /// As its disk has it; 0: none.
@@ -45,8 +42,7 @@ class Outsider {
 
   NodeId id;
   std::string address;
-  std::string advertised;  ///< Empty: the address.
-  Duration quiet{0};       ///< See replica::Home.
+  Duration quiet{0};  ///< See replica::Home.
   Disk disk;
   std::optional<HollowStore> store;  ///< Absent: the state machine is volatile.
 

@@ -53,7 +53,6 @@ std::vector<Scenario> table(const Stage& stage) {
       {"links break", breaks_links, {reset}},
       {"a priority rises", raises_priority, {priorities}},
       {"a node catches up", catches_up, {stop}},
-      {"strangers", meets_strangers, {bit_flip}},
       {"mistakes", makes_mistakes, {wipe}},
       {"the leader hangs or lags", stalls_leader, {machine_hang}, hangs, last},
       {"a minority hangs", stalls_followers, {machine_hang, machine_full}, hangs, last},

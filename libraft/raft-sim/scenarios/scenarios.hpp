@@ -57,13 +57,12 @@ void leaves_one_learner(Stage& stage);    ///< H7: the voters heal from a learne
 void copies_wrong_state(Stage& stage);    ///< H3, H5, H8: a wrong state and its copy do not win.
 void restarts_wrong_state(Stage& stage);  ///< H4: a restart does not undo a verdict.
 
-// strangers.cpp
-void meets_strangers(Stage& stage);  ///< O1: what a stranger sends costs only its connection.
+// contradictions.cpp
 /// O2: a replica that a member contradicts stops. The cluster is of no use afterwards.
 void contradicts(Stage& stage);
 
 // mistakes.cpp
-void makes_mistakes(Stage& stage);  ///< O3: a wrong start is refused with its reason.
+void makes_mistakes(Stage& stage);  ///< O3: a disk fails at a start. Ends with first starts.
 
 // starts.cpp
 /// O3 to O5: nodes start, lose their disks and get old ones back, with drawn options. They have a

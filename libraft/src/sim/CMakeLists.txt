@@ -8,7 +8,7 @@ raft_layer(sim TOGETHER SOURCES
   checkers/reads.cpp checkers/receipts.cpp
   clients/calls.cpp clients/clients.cpp clients/history.cpp clients/inquiries.cpp
   clients/linearizability_search.cpp clients/linearizability_witness.cpp clients/operator.cpp
-  clients/outstanding_changes.cpp clients/register_search.cpp clients/status_check.cpp
+  clients/outstanding_changes.cpp clients/register_search.cpp
   disk/disk.cpp disk/disk_faults.cpp disk/simulated_engine.cpp disk/simulated_files.cpp
   disk/simulated_storage.cpp
   faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp

@@ -6,7 +6,6 @@
 #include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/snapshots/snapshots.hpp"
-#include "sim/clients/status_check.hpp"
 #include "sim/world/process.hpp"
 #include "sim/world/world.hpp"
 #include "storage/snapshot_format.hpp"
@@ -234,8 +233,9 @@ void GroupLife::tick() {
   checkers_.waiting(view(), status.pending_proposals,
                     status.pending_reads - std::min(status.pending_reads, stale_reads));
   checkers_.after_step(view(), world_.now());
-  check_status(world_, node_.id, id_, status, counters_);
-  counters_ = status.counters;
+  if (status.comparison) {
+    world_.effects().reach(std::string("verdict ") + to_string(status.comparison->verdict));
+  }
 }
 
 void GroupLife::stepped() {

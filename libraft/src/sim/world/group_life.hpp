@@ -140,7 +140,6 @@ class GroupLife final : private replica::Worker {
   Duration chunk_at_{0};        ///< When the last chunk of a snapshot came.
   Duration verdict_age_{0};     ///< For how long it has been out of service on a working disk.
   Duration failure_age_{0};     ///< For how long it has run on with a failed machine.
-  Counters counters_;           ///< As of the last status.
   Duration started_at_{0};
   ClusterVersion version_;  ///< In force after the last step.
 };

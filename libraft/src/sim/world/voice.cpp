@@ -26,7 +26,6 @@ void Voice::say(LogLevel level, std::string_view line) {
   }
   if (level < LogLevel::warning) return;
   ++warnings_;
-  if (level == LogLevel::error) ++errors_;
   std::string kind(line);
   std::erase_if(kind, [](char c) { return c >= '0' && c <= '9'; });
   Repetitions& seen = kinds_[kind];

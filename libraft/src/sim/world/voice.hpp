@@ -21,7 +21,6 @@ class Voice {
   util::Log log();
   /// Errors included.
   std::uint64_t warnings() const { return warnings_; }
-  std::uint64_t errors() const { return errors_; }
   /// Whether a warning or an error has begun with these words.
   bool has_warned(std::string_view beginning) const;
 
@@ -36,7 +35,6 @@ class Voice {
   World& world_;
   const NodeId node_;
   std::uint64_t warnings_ = 0;
-  std::uint64_t errors_ = 0;
   std::map<std::string, Repetitions, std::less<>> kinds_;  ///< Lines without their digits.
 };
 
