@@ -3,29 +3,49 @@ from __future__ import annotations
 
 import base64
 import collections
+import concurrent.futures
 import contextlib
+import contextvars
+import functools
 import http.client
+import inspect
 import json
+import math
 import os
 import re
+import select
 import socket
 import ssl
 import threading
 import time
 import uuid
+import weakref
 from dataclasses import dataclass
-from typing import (IO, Any, Callable, Generic, Iterable, Iterator, List, Mapping, NamedTuple,
-                    TypeVar, Union, cast)
+from datetime import timedelta
+from typing import (IO, Any, Awaitable, Callable, Generator, Generic, Iterable, Iterator, List,
+                    Mapping, NamedTuple, Sequence, TypeVar, Union, cast)
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 ANSWERS = (404, 410, 412)  # The caller handles these like a success.
-RETRYABLE = (500, 503, 504)
+RETRYABLE = (500, 503, 504)  # Of kvserver's own statuses. A proxy's 502 is retried too.
+
+_CALLS_MAX = 64  # In flight for one Cache, apart from watches and long polls.
+_BATCH_OPERATIONS_MAX = 128
+_QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is the timeout.
+_QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
+_CONNECT_TIMEOUT = 3  # The default of Cache.connect.
+_X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 
 Key = Union[str, bytes]
 Value = Union[str, bytes, bytearray, memoryview, IO[str], IO[bytes], Iterator[bytes], List[bytes]]
-Ttl = Union[float, str]  # Seconds, or a duration such as "1h".
+Seconds = Union[float, timedelta]
+Ttl = Union[float, timedelta, str]  # Seconds, or a duration such as "1h".
 Path = Union[str, "os.PathLike[str]"]
 T = TypeVar("T")
+
+
+class _Default(int):
+    """A default, which can be told from the same number given by the caller."""
 
 
 class Response(NamedTuple):
@@ -118,6 +138,46 @@ def _change_index(response: Response) -> int:
     return int(response.headers["ETag"].strip('W/"'))
 
 
+def _seconds(duration: object) -> float:
+    """Reads a duration as the server does. The server judges whether it is well-formed."""
+    if isinstance(duration, timedelta):
+        return duration.total_seconds()
+    if not isinstance(duration, (str, bytes)):
+        return duration if isinstance(duration, int) else float(cast(float, duration))
+    units = {"ms": 0.001, "milli": 0.001, "m": 60, "h": 3600, "d": 86400, "w": 604800}
+    parts = re.findall(rf"(\d*\.?\d+)\s*({'|'.join(units)})?", str(duration).lower())
+    return sum(float(number) * units.get(unit, 1) for number, unit in parts)
+
+
+def _duration_text(seconds: float) -> str:
+    """Rounds up, since a time to live of 0 means for ever."""
+    milliseconds = math.ceil(round(seconds * 1000, 6)) or int(seconds > 0)
+    return f"{milliseconds}ms" if milliseconds % 1000 else f"{milliseconds // 1000}s"
+
+
+def _for_server(value: object) -> object:
+    if not isinstance(value, timedelta):
+        return value
+    if value < timedelta(0):
+        raise ValueError(f"a duration must not be negative: {value!r}")
+    return _duration_text(value.total_seconds())
+
+
+def _query_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
+    """Splits the keys into lists that each fit into one query."""
+    part: list[bytes] = []
+    size = 0
+    for key in keys:
+        length = len("&key=") + len(quote(key, safe=""))
+        if part and (len(part) == _QUERY_KEYS_MAX or size + length > _QUERY_BYTES_MAX):
+            yield part
+            part, size = [], 0
+        part.append(key)
+        size += length
+    if part:
+        yield part
+
+
 def _failure(node: str, cause: Response | Exception, applied: str | None = None) -> CacheError:
     """The message is the server's error document, or else names the node and the cause."""
     if isinstance(cause, Response):
@@ -143,13 +203,106 @@ def _setting(argument: Path | None, variable: str) -> str:
     return os.environ.get(variable, "") if argument is None else os.fspath(argument)
 
 
+@functools.lru_cache(maxsize=256)
+def _parse_url(node: str, scheme: str) -> SplitResult:
+    with contextlib.suppress(ValueError):
+        url = urlsplit((node if "://" in node else scheme + node).rstrip("/"))
+        if (url.scheme in ("http", "https") and url.hostname and url.port != 0
+                and not re.search("[@?#]", node)):
+            return url
+    shown = re.sub("[^/]*@", "...@", node)
+    raise ValueError(f"a node is HOST:PORT or a URL such as https://HOST:PORT, not {shown!r}")
+
+
+class _QuickResponse(http.client.HTTPResponse):
+    """Reads the head of a usual reply itself, and leaves any other reply to http.client.
+
+    http.client's parser for headers takes as long as all the rest of a call.
+    """
+
+    HEAD = re.compile(rb"HTTP/1\.1 (200|201|404|412) ([^\r\n]*)\r\n((?:[\w-]+: .*\r\n)+)\r\n")
+    FRAMING = re.compile(r"\n(content-length|transfer-encoding|connection): (.*)\r")
+
+    def begin(self) -> None:
+        head = self.HEAD.match(self.fp.peek())
+        lines = head[3].decode("latin-1") if head else ""
+        framing = self.FRAMING.findall("\n" + lines.lower())
+        if not (head and len(framing) == 1 and framing[0][1].isdecimal()):
+            return super().begin()
+        self.fp.read(head.end())
+        self.headers = self.msg = headers = http.client.HTTPMessage()
+        for line in lines[:-2].split("\r\n"):
+            name, _, value = line.partition(": ")
+            headers.set_raw(name, value)
+        self.status = self.code = int(head[1])
+        self.reason, self.version = head[2].decode("latin-1"), 11
+        self.chunked = self.will_close = False
+        self.length = int(framing[0][1])  # For HEAD, `read` ignores it.
+
+
+class _Limits(NamedTuple):
+    """The seconds that one attempt may take."""
+    timeout: float  # The server gives up first, or its reason would never arrive.
+    connecting: float  # The longest silence while the client connects,
+    answering: float  # and afterwards.
+
+    def open(self, connection: http.client.HTTPConnection) -> None:
+        """Connects if need be. A timeout that an override of `connect` has chosen stays."""
+        is_ours = connection.timeout == _CONNECT_TIMEOUT
+        if connection.sock is None:
+            try:
+                connection.timeout = self.connecting if is_ours else connection.timeout
+                connection.connect()
+            finally:
+                connection.timeout = _CONNECT_TIMEOUT if is_ours else connection.timeout
+        if is_ours and connection.sock and connection.sock.gettimeout() != self.answering:
+            connection.sock.settimeout(self.answering)
+
+
+_USUAL_LIMITS = _Limits(2, 3, 3)
+
+
+@dataclass
+class _Call:
+    """What the retry rules need to know of a request, and what its attempts have shown so far."""
+    timeout: float
+    patience: float
+    is_write: bool = False
+    may_repeat: bool = True
+    may_shorten: bool = True
+    wait: float | None = None  # Of a long poll.
+    applied: str = "no"
+    reported: tuple[str, Response | Exception] | None = None
+
+    def limits(self, patience_left: float, short: float | None) -> _Limits:
+        silence = self.timeout + min(1, max(self.timeout / 2, patience_left))
+        if short and self.may_shorten:
+            return _Limits(min(0.8, self.timeout), short / 2, short)
+        return _Limits(self.timeout, short / 2 if short else silence, silence + (self.wait or 0))
+
+    def record(self, node: str, outcome: Response | Exception, is_sent: bool) -> CacheError:
+        failure = _failure(node, outcome)
+        if self.is_write and is_sent and failure.applied != "no":
+            self.applied = "yes" if "yes" in (self.applied, failure.applied) else "unknown"
+        if failure.status or not self.reported or not isinstance(self.reported[1], Response):
+            self.reported = node, outcome  # A server's reason says more than a network error.
+        return failure
+
+    def failure(self) -> CacheError:
+        assert self.reported
+        return _failure(*self.reported, self.applied)
+
+
 class _Session:
     """A connection and a client name, which serve one call at a time."""
 
-    def __init__(self) -> None:
+    def __init__(self, pool: _Pool) -> None:
+        self.pool = pool
         self.connection: http.client.HTTPConnection | None = None
         self.node = ""  # Where the last attempt went.
+        self.limits = _USUAL_LIMITS  # Of the present attempt.
         self.is_connecting = False  # While true, the present attempt has sent nothing.
+        self.may_be_stale = False  # The attempt reuses a connection, and has no answer yet.
         self.name, self.sequence, self.name_expires = "", 0, 0.0
 
     def disconnect(self) -> None:
@@ -157,38 +310,92 @@ class _Session:
             self.connection.close()
         self.connection = None
 
+    def disconnect_if_closed(self) -> None:
+        """An idle connection is readable only if the node has closed it."""
+        if self.connection and self.connection.sock and hasattr(select, "poll"):
+            poll = select.poll()
+            poll.register(self.connection.sock, select.POLLIN)
+            if poll.poll(0):
+                self.disconnect()
+
+
+# Overrides of `attempt` pass no session on. Unlike a thread's id, this tells greenlets apart too.
+_session_in_use: contextvars.ContextVar[_Session | None]
+_session_in_use = contextvars.ContextVar("session_in_use", default=None)
+
+
+class _Turn:
+    """The place of a call in the queue of a pool."""
+
+    def __init__(self) -> None:
+        self.thread, self.is_pending = threading.get_ident(), threading.Lock()
+        self.is_pending.acquire()
+
 
 class _Pool:
-    """The sessions of one process. It has no lock, because a fork would copy a held one."""
+    """The sessions of one process, and the calls that use them or wait for them."""
 
     def __init__(self) -> None:
         self.idle: list[_Session] = []
-        self.busy: dict[int, _Session] = {}  # By thread.
+        self.turns: list[_Turn] = []  # The first _CALLS_MAX are in flight.
+        self.turns_lock = threading.RLock()  # A signal handler may call during a call.
+        self.is_slow = False  # The last attempt took so long that a short one might fail.
+        self.is_failing = False  # The last call ran out of patience.
+
+    def in_use(self) -> _Session | None:
+        session = _session_in_use.get()
+        return session if session and session.pool is self else None
 
     def current(self) -> _Session:
-        """The session of this thread's call, or else the one that the next call takes."""
-        if session := self.busy.get(threading.get_ident()):
+        """The session of the caller's call, or else the one that the next call takes."""
+        if session := self.in_use():
             return session
         while not (last := self.idle[-1:]):
-            self.idle.append(_Session())
+            self.idle.append(_Session(self))
         return last[0]
 
     @contextlib.contextmanager
-    def take(self) -> Iterator[_Session]:
-        thread = threading.get_ident()
-        outer = self.busy.get(thread)  # A signal handler may call during a call.
+    def take(self, is_bounded: bool) -> Iterator[tuple[_Session, float]]:
+        """Yields a session, and the seconds that the caller has waited for its turn."""
+        turn = _Turn() if is_bounded and not self.in_use() else None
         try:
-            session = self.idle.pop()
-        except IndexError:
-            session = _Session()
-        self.busy[thread] = session
-        try:
-            yield session
+            waited = self._await(turn) if turn else 0
+            try:
+                session = self.idle.pop()
+            except IndexError:
+                session = _Session(self)
+            outer = _session_in_use.set(session)
+            try:
+                yield session, waited
+            finally:
+                _session_in_use.reset(outer)
+                session.limits = _USUAL_LIMITS
+                self.idle.append(session)
+                if len(self.idle) > _CALLS_MAX:
+                    with contextlib.suppress(IndexError):
+                        self.idle.pop(0).disconnect()
         finally:
-            del self.busy[thread]
-            if outer:
-                self.busy[thread] = outer
-            self.idle.append(session)
+            if turn:
+                self._end(turn)
+
+    def _await(self, turn: _Turn) -> float:
+        with self.turns_lock:
+            self.turns.append(turn)
+            if len(self.turns) <= _CALLS_MAX:
+                return 0
+            shares_thread = any(other.thread == turn.thread for other in self.turns[:_CALLS_MAX])
+        begun = time.monotonic()
+        # A greenlet that blocked its thread would stop the calls that it waits for.
+        while not turn.is_pending.acquire(blocking=not shares_thread):
+            time.sleep(0.001 * len(self.turns) / _CALLS_MAX)
+        return time.monotonic() - begun
+
+    def _end(self, turn: _Turn) -> None:
+        with self.turns_lock:
+            position = self.turns.index(turn)
+            del self.turns[position]
+            if position < _CALLS_MAX <= len(self.turns):
+                self.turns[_CALLS_MAX - 1].is_pending.release()
 
     def close(self) -> None:
         with contextlib.suppress(IndexError):
@@ -197,7 +404,7 @@ class _Pool:
 
 
 class _OfSession(Generic[T]):
-    """An attribute of a Cache that is kept in the session which the calling thread uses."""
+    """An attribute of a Cache that is kept in the session which the caller uses."""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = name
@@ -217,13 +424,19 @@ class Cache:
     sequence: _OfSession[int] = _OfSession()
     name_expires: _OfSession[float] = _OfSession()
     name: _OfSession[str] = _OfSession()
+    _attempt_timeout: float = 2  # For a Cache that an earlier release has pickled.
 
-    def __init__(self, *nodes: str, patience: float = 10, ca: Path | None = None,
-                 cert: Path | None = None, key: Path | None = None, token: str | None = None,
-                 token_file: Path | None = None) -> None:
-        listed = " ".join(nodes) if nodes else os.environ.get("KV_URLS", "")
+    def __init__(self, *nodes: str | Sequence[str], patience: Seconds = _Default(10),
+                 ca: Path | None = None, cert: Path | None = None, key: Path | None = None,
+                 token: str | None = None, token_file: Path | None = None,
+                 timeout: Seconds = 2) -> None:
+        """A node has `timeout` seconds for one attempt, and a call is retried for `patience`."""
+        listed = " ".join(each if isinstance(each, str) else " ".join(each) for each in nodes)
+        listed = listed if nodes else os.environ.get("KV_URLS", "")
         self.nodes = tuple(listed.replace(",", " ").split())  # The first one is in use.
-        self.patience = patience  # For how many seconds a request is retried.
+        self.patience, self._attempt_timeout = _seconds(patience), _seconds(timeout)
+        if not 0 < self._attempt_timeout <= 600:
+            raise ValueError(f"the timeout must be above 0 and at most 600 s, not {timeout!r}")
         self._ca, self._cert = _setting(ca, "KV_CA"), _setting(cert, "KV_CERT")
         self._key = _setting(key, "KV_KEY")
         self._token = _setting(token, "KV_TOKEN") if token_file is None else token
@@ -254,6 +467,18 @@ class Cache:
         response = self.send("GET", "kv/" + _key_text(key))
         return response.value if response.status == 200 else None
 
+    def get_many(self, keys: Iterable[Key]) -> List[bytes | None]:
+        """Returns the values in the order of the keys. A long list takes several requests."""
+        if isinstance(keys, (str, bytes)):
+            raise TypeError("get_many takes a list of keys, not one key")
+        parts = _query_parts([_key_bytes(key) for key in keys])
+        return [value for part in parts for value in self._get_part(part)]
+
+    def ttl(self, key: Key) -> float | None:
+        """Returns the seconds that the key has left, math.inf if it is permanent, or None."""
+        response = self.send("HEAD", "kv/" + _key_text(key))
+        return float(response.headers.get("X-KV-TTL", "inf")) if response.status == 200 else None
+
     def entry(self, key: Key) -> Entry | None:
         """Returns the value with the index that `compare_and_swap` needs."""
         response = self.send("GET", "kv/" + _key_text(key))
@@ -275,6 +500,31 @@ class Cache:
     def delete(self, key: Key) -> None:
         self._check(self.send("DELETE", "kv/" + _key_text(key)))
 
+    def remove(self, key: Key) -> bool:
+        """Deletes the key, and returns whether it existed."""
+        response = self.send("DELETE", "kv/" + _key_text(key), strict=True)
+        if response.status == 404 and _failure("", response).detail == "no such key":
+            return False
+        self._check(response)
+        return True
+
+    def delete_prefix(self, prefix: Key) -> int:
+        """Deletes all keys with the prefix, a batch at a time, and returns how many there were."""
+        if not _key_bytes(prefix):
+            raise ValueError("the prefix is empty, and would delete all keys")
+        deleted = 0
+        try:
+            # Unlike the server's route for prefixes, each of these steps can be retried safely.
+            for page in self._pages(prefix, keys=True, limit=_BATCH_OPERATIONS_MAX):
+                if page.entries:
+                    results = self.batch({"op": "delete", "key": entry.key} for entry in page)
+                    deleted += sum(result.outcome == "deleted" for result in results)
+        except CacheError as error:
+            if deleted:
+                error.applied = "unknown"  # A part of the call has taken effect.
+            raise
+        return deleted
+
     def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None) -> int:
         response = self.send("POST", "kv/" + _key_text(key), op="incr", by=by, ttl=ttl)
         return int(self._check(response).value)
@@ -286,20 +536,14 @@ class Cache:
 
     def list(self, prefix: Key = "", *, keys_only: bool = False) -> Listing:
         """Reads all keys with the prefix, in byte order. Each page is one consistent state."""
-        entries: List[Entry] = []
-        index, after = None, None
-        while index is None or after:
-            response = self.send("GET", "kv", prefix=_key_bytes(prefix), after=after,
-                                 keys=keys_only or None)
-            page = json.loads(self._check(response).value)
-            entries += [Entry(_key_text(_field(item, "key") or b""), _field(item, "value") or b"",
-                              item.get("change_index", 0)) for item in page["items"]]
-            index, after = page["index"] if index is None else index, page.get("next")
-        return Listing(entries, index)
+        pages = [*self._pages(prefix, keys=keys_only or None)]
+        return Listing([entry for page in pages for entry in page], pages[0].index)
 
     def batch(self, operations: Iterable[Mapping[str, Any]]) -> List[Result]:
         """Applies all operations or none. Each has `op`, `key`, and `value`, `by`, `ttl`, `cas`."""
-        encoded = [dict(operation) for operation in operations]
+        encoded: List[dict[str, Any]]
+        encoded = [{name: _for_server(field) for name, field in dict(operation).items()}
+                   for operation in operations]
         for operation in encoded:
             for name, convert in (("key", _key_bytes), ("value", as_bytes)):
                 if name in operation:
@@ -315,6 +559,7 @@ class Cache:
         return Watch(self, prefix, start, keys_only)
 
     def fill_once(self, key: Key, compute: Callable[[], Value], ttl: Ttl = 300) -> bytes:
+        """Returns the key's value. If it has none, one caller computes it while the others wait."""
         key = _key_text(key)
         lock = "fill/" + key
         while True:
@@ -322,64 +567,95 @@ class Cache:
             if response.status == 200:
                 return response.value
             try:
-                if self.incr(lock, ttl=30) == 1:
-                    break
+                # Earlier releases take the lock by increasing it to 1, so they find it taken.
+                response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=30)
             except RequestFailed as error:
                 if error.status != 403 or lock == key + ".fill-lock":
                     raise
                 lock = key + ".fill-lock"  # A token that may write the key may write this one.
                 continue
-            # Another client computes the value. Wait until the key changes.
-            self.send("GET", "kv/" + key, index=response.headers["X-Raft-Index"], wait="2s")
+            if response.status != 412:
+                break
+            # Another client computes the value, and releases the lock also if that fails.
+            self.send("GET", "kv/" + lock, index=response.headers["X-Raft-Index"], wait="2s")
+        taken_at = _change_index(self._check(response))
         try:
             value = self.get(key)  # The previous holder of the lock may have just set it.
             if value is None:
                 value = as_bytes(compute())
-                self.set(key, value, ttl)
+                response = self.send("PUT", "kv/" + key, value, cas=0, ttl=ttl)
+                if response.status != 412:
+                    self._check(response)
+                elif (newer := self.get(key)) is not None:
+                    return newer
             return value
         finally:
-            self.delete(lock)
+            self._release_fill_lock(lock, taken_at)
 
     def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
         """Returns the response, with its body in `value`, or raises RequestFailed."""
         content, headers = as_bytes(body), self._request_headers()
-        if path.startswith("kv/") or (method, path) in (("GET", "kv"), ("POST", "batch")):
-            # The server must give up before the client does, or its reason never arrives.
-            parameters["timeout"] = parameters.get("timeout") or "2s"
-        query = {name: value for name, value in parameters.items() if value is not None}
-        target = f"/v1/{quote(_key_bytes(path))}?{urlencode(query)}"
-        with self._pool().take() as session:
-            if method != "GET":
+        query = {name: _for_server(each) for name, each in parameters.items() if each is not None}
+        if query.get("cas") == "*":  # Only the header can demand that the key exists.
+            headers["If-Match"] = str(query.pop("cas"))
+        is_data = path.startswith("kv/") or path in ("kv", "batch")
+        needs_timeout = is_data and not query.get("timeout")
+        if needs_timeout:
+            query.pop("timeout", None)
+        call = self._plan(method, path, query)
+        target = f"/v1/{quote(_key_bytes(path))}?{urlencode(query, doseq=True) if query else ''}"
+        if needs_timeout:
+            target += "&timeout=" if query else "timeout="
+        is_named = call.is_write and call.may_repeat
+
+        def attempt() -> Response:
+            timeout = _duration_text(session.limits.timeout) if needs_timeout else ""
+            response = self.attempt(method, target + timeout, content, headers)
+            if (response.status == 409 and is_named and call.applied == "no"
+                    and session.sequence > 1 and _failure("", response).code == "session_expired"):
+                session.name_expires = 0  # The cluster does not know the name.
+                headers["Idempotency-Key"] = self.next_idempotency_key()
+                return self.attempt(method, target + timeout, content, headers)
+            return response
+
+        with self._pool().take(is_bounded=call.wait is None) as (session, waited):
+            call.patience = self._patience_after(waited)
+            if is_named:
                 headers["Idempotency-Key"] = self.next_idempotency_key()
             try:
-                return self._retry(session, method != "GET",
-                                   lambda: self.attempt(method, target, content, headers))
-            except BaseException as error:
-                outcome = (error.status, error.applied) if isinstance(error, CacheError) else None
-                if outcome != (403, "no"):
-                    session.disconnect()
-                    session.name_expires = 0
-                elif method != "GET":
+                return self._retry(session, call, attempt)
+            except CacheError as error:
+                if is_named and (error.status, error.applied) == (403, "no"):
                     session.sequence -= 1  # The cluster has not seen this number.
+                elif is_named and 400 <= error.status < 500 and session.sequence == 1:
+                    session.name_expires = 0  # The cluster would refuse number 2 of this name.
+                raise
+            except BaseException:
+                session.disconnect()  # The answer may still arrive.
+                session.name_expires = 0
                 raise
 
     def attempt(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
         session = self._pool().current()
         node = session.node = session.node or self.nodes[0]
         session.is_connecting = True
+        session.disconnect_if_closed()
         connection = session.connection = session.connection or self.connect(node)
-        if connection.sock is None:
-            connection.connect()
+        session.may_be_stale = connection.sock is not None
+        session.limits.open(connection)
         session.is_connecting = False
         connection.request(method, self._url(node).path + target, body or None, headers)
         response = connection.getresponse()
+        session.may_be_stale = False
         return Response(response.status, response.headers, response.read())
 
-    def connect(self, node: str, timeout: float = 3) -> http.client.HTTPConnection:
+    def connect(self, node: str, timeout: float = _CONNECT_TIMEOUT) -> http.client.HTTPConnection:
         url = self._url(node)
-        if url.scheme == "https":
-            return http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls())
-        return http.client.HTTPConnection(url.netloc, timeout=timeout)
+        connection = (http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls())
+                      if url.scheme == "https"
+                      else http.client.HTTPConnection(url.netloc, timeout=timeout))
+        connection.response_class = _QuickResponse
+        return connection
 
     def next_idempotency_key(self) -> str:
         """Keeps a name until it has been idle for a minute, since each one costs the cluster."""
@@ -401,39 +677,114 @@ class Cache:
         if nodes[0] == node:  # Another thread may have moved on already.
             self.nodes = nodes[1:] + nodes[:1]
 
-    def _retry(self, session: _Session, is_write: bool,
-               attempt: Callable[[], Response]) -> Response:
+    def _get_part(self, keys: List[bytes]) -> List[bytes | None]:
+        if len(keys) == 1:
+            return [self.get(keys[0])]
+        try:
+            page = json.loads(self._check(self.send("GET", "kv", key=keys)).value)
+        except RequestFailed as error:
+            if error.status not in (413, 414):
+                raise
+            half = len(keys) // 2
+            return self._get_part(keys[:half]) + self._get_part(keys[half:])
+        return [item and _field(item, "value") for item in page["items"]]
+
+    def _pages(self, prefix: Key, **parameters: Any) -> Iterator[Listing]:
+        after = None
+        while True:
+            response = self.send("GET", "kv", prefix=_key_bytes(prefix), after=after, **parameters)
+            page = json.loads(self._check(response).value)
+            yield Listing([Entry(_key_text(_field(item, "key") or b""),
+                                 _field(item, "value") or b"", item.get("change_index", 0))
+                           for item in page["items"]], page["index"])
+            if not (after := page.get("next")):
+                return
+
+    def _release_fill_lock(self, lock: str, taken_at: int) -> None:
+        """Spares a lock that has expired and is another client's. After an error, it expires."""
+        index = taken_at
+        with contextlib.suppress(CacheError):
+            while self.send("DELETE", "kv/" + lock, cas=index).status == 412:
+                # A waiting client of an earlier release increases the lock, which stays ours.
+                response = self.send("GET", "kv/" + lock)
+                if response.headers.get("X-KV-Create-Index") != str(taken_at):
+                    return
+                index = _change_index(response)
+
+    def _plan(self, method: str, path: str, query: Mapping[str, object]) -> _Call:
+        call = _Call(self._attempt_timeout, self.patience, is_write=method not in ("GET", "HEAD"))
+        if call.is_write:
+            call.may_repeat = (method, path) != ("DELETE", "kv")  # It takes no Idempotency-Key.
+            call.may_shorten = path.startswith("kv/") or path == "batch"
+        elif "index" in query:
+            call.wait, call.may_shorten = _seconds(query.get("wait", 30)), False
+        if "timeout" in query:
+            call.timeout, call.may_shorten = _seconds(query["timeout"]) or call.timeout, False
+        return call
+
+    def _patience_after(self, waited: float) -> float:
+        """Waiting for other calls uses up a call's patience only while the cluster is failing."""
+        if not waited or not self._pool().is_failing:
+            return self.patience
+        if waited >= self.patience:
+            cause = TimeoutError("the call was not sent, because the calls before it have failed")
+            raise _failure(self.nodes[0], cause, "no")
+        return self.patience - waited
+
+    def _retry(self, session: _Session, call: _Call, attempt: Callable[[], Response]) -> Response:
+        """Follows the manual's retry rules. Returns a success or one of the ANSWERS."""
         if not self.nodes:
             raise ValueError("no node is known: pass their URLs, or set KV_URLS")
-        deadline = time.monotonic() + self.patience
-        applied, untrusted = "no", set()
-        reported: tuple[str, Response | Exception] | None = None
+        pool, first_begun = session.pool, time.monotonic()
+        deadline = first_begun + call.patience + (call.wait or 0)
+        short = min(1, 1.5 * self._attempt_timeout)
+        is_short = len(self.nodes) > 1 and call.patience > short and not pool.is_slow
+        untrusted = set()
         while True:
-            node = self.nodes[0]
+            node, begun = self.nodes[0], time.monotonic()
             if session.node not in ("", node):
                 session.disconnect()
-            session.node, session.is_connecting = node, False
-            outcome: Response | Exception
+            session.node, session.is_connecting, session.may_be_stale = node, False, False
+            session.limits = call.limits(deadline - begun, short if is_short else None)
+            outcome = self._outcome_of(attempt, session, call)
+            now = time.monotonic()
+            if call.wait is None:
+                pool.is_slow = now - begun > short / 2
+            if isinstance(outcome, Response) and (outcome.status < 300
+                                                  or outcome.status in ANSWERS):
+                pool.is_failing = False
+                return outcome
+            failure = call.record(node, outcome, is_sent=not session.is_connecting)
+            if 400 <= failure.status < 500 or failure.code == "memory_full":
+                pool.is_failing = False
+                raise call.failure()  # Any other node would answer the same.
+            self.use_next_node()
+            if isinstance(outcome, ssl.SSLCertVerificationError):
+                untrusted.add(node)
+            if (failure.status not in (0, 502, *RETRYABLE) or untrusted.issuperset(self.nodes)
+                    or not (call.may_repeat or call.applied == "no")):
+                raise call.failure()
+            if now > deadline and not is_short:
+                pool.is_failing = True
+                raise call.failure()
+            is_short = False
+            time.sleep(0.05 if now < first_begun + 10 else 0.5)
+
+    @staticmethod
+    def _outcome_of(attempt: Callable[[], Response], session: _Session,
+                    call: _Call) -> Response | Exception:
+        try:
             try:
-                outcome = attempt()
-                if outcome.status < 300 or outcome.status in ANSWERS:
-                    return outcome
-                may_retry = outcome.status in RETRYABLE
-            except (OSError, http.client.HTTPException) as error:
-                outcome = error
-                if isinstance(error, ssl.SSLCertVerificationError):
-                    untrusted.add(node)
-                may_retry = not untrusted.issuperset(self.nodes)
-            failure = _failure(node, outcome)
-            if is_write and not session.is_connecting and failure.applied != "no":
-                applied = "yes" if "yes" in (applied, failure.applied) else "unknown"
-            if failure.status or not reported or not isinstance(reported[1], Response):
-                reported = node, outcome  # A server's reason says more than a network error.
-            if failure.status != 403:
-                self.use_next_node()
-            if not may_retry or time.monotonic() > deadline:
-                raise _failure(*reported, applied)
-            time.sleep(0.05)
+                return attempt()
+            except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError) as error:
+                if not (session.may_be_stale and call.may_repeat):
+                    raise
+                # The node may have closed the idle connection just as the request was sent.
+                call.record(session.node, error, is_sent=True)
+                session.disconnect()
+                return attempt()
+        except (OSError, http.client.HTTPException) as error:
+            return error
 
     def _check(self, response: Response) -> Response:
         if response.status >= 300:
@@ -449,20 +800,15 @@ class Cache:
         return self._pools[pid]
 
     def _url(self, node: str) -> SplitResult:
-        scheme = "https://" if self._ca or self._cert else "http://"
-        with contextlib.suppress(ValueError):
-            url = urlsplit((node if "://" in node else scheme + node).rstrip("/"))
-            if (url.scheme in ("http", "https") and url.hostname and url.port != 0
-                    and not re.search("[@?#]", node)):
-                return url
-        shown = re.sub("[^/]*@", "...@", node)
-        raise ValueError(f"a node is HOST:PORT or a URL such as https://HOST:PORT, not {shown!r}")
+        return _parse_url(node, "https://" if self._ca or self._cert else "http://")
 
     def _tls(self) -> ssl.SSLContext:
         if not self._context:
             what = f"the CA {self._ca}"
             try:
                 context = ssl.create_default_context(cafile=self._ca or None)
+                if self._ca:  # The cluster's CA may be an intermediate one.
+                    context.verify_flags |= _X509_V_FLAG_PARTIAL_CHAIN
                 if self._cert:
                     what = f"the client certificate {self._cert} with its key {self._key}"
                     context.load_cert_chain(self._cert, self._key or None)
@@ -482,11 +828,12 @@ class Cache:
                 raise ValueError(f"cannot read the token file: {error}") from error
         elif not token:
             return dict(self.headers)
-        if not re.fullmatch(r"[^\x00-\x20\x7f]+", token.strip()):
+        token = token.lstrip("\ufeff").strip()
+        if not re.fullmatch(r"[^\x00-\x20\x7f]+", token):
             raise ValueError("a token is one word, and a token file holds only that word")
         if "authorization" in map(str.lower, self.headers):
             return dict(self.headers)
-        bearer = "Bearer " + token.strip().encode().decode("latin-1")
+        bearer = "Bearer " + token.encode().decode("latin-1")
         return {"Authorization": bearer, **self.headers}
 
 
@@ -494,11 +841,13 @@ class _Stream:
     """One watch request to one node. `response` has a body only if the node refuses it."""
 
     def __init__(self, cache: Cache, node: str, prefix: Key, start: int | None,
-                 keys_only: bool) -> None:
-        query = f"format=ndjson&timeout=2s&keys={keys_only}&prefix={quote(_key_bytes(prefix))}"
+                 keys_only: bool, limits: _Limits = _USUAL_LIMITS) -> None:
+        query = f"format=ndjson&timeout={_duration_text(limits.timeout)}&keys={keys_only}"
+        query += f"&prefix={quote(_key_bytes(prefix))}"
         query += "" if start is None else f"&from={start}"
         self.node, self.pid, self.connection = node, os.getpid(), cache.connect(node)
         try:
+            limits.open(self.connection)
             self.connection.request("GET", f"{cache._url(node).path}/v1/watch?{query}",
                                     headers=cache._request_headers())
             self.socket = self.connection.sock
@@ -540,7 +889,7 @@ class Watch:
         self._ready: collections.deque[Event] = collections.deque()
         self._stream: _Stream | None = None
         self._is_closed, self._is_reading, self._has_gap = False, False, False
-        self._open()
+        self._open(cache.patience)
 
     def __enter__(self) -> Watch:
         return self
@@ -559,7 +908,8 @@ class Watch:
                 if stream := self._stream:
                     self._read(stream)
                 else:
-                    self._open()
+                    patience = self._cache.patience
+                    self._open(math.inf if isinstance(patience, _Default) else patience)
         except BaseException:
             self._disconnect()  # A part of an entry may have been read.
             raise
@@ -582,20 +932,21 @@ class Watch:
         if stream:
             stream.close()
 
-    def _open(self) -> None:
+    def _open(self, patience: float) -> None:
         def attempt() -> Response:
             if self._is_closed:
                 raise StopIteration
-            stream = _Stream(cache, session.node, self._prefix, self._start, self._keys_only)
+            stream = _Stream(cache, session.node, self._prefix, self._start, self._keys_only,
+                             session.limits)
             self._stream = stream if stream.response.status == 200 else None
             return stream.response
 
         cache = self._cache
-        with cache._pool().take() as session:
-            response = cache._retry(session, False, attempt)
+        with cache._pool().take(is_bounded=False) as (session, _):
+            response = cache._retry(session, _Call(cache._attempt_timeout, patience), attempt)
         if response.status == 410 and self._start is not None:
             self._start, self._has_gap = None, True
-            return self._open()
+            return self._open(patience)
         self._start = int(cache._check(response).headers["X-KV-Watch-From"])
         if self._has_gap:  # Reported only now, so that data read again misses no change.
             self._ready.append(Event("overflow", self._start - 1, None, None))
@@ -617,3 +968,197 @@ class Watch:
         if not self._is_closed:
             self._cache._leave(stream.node)
             time.sleep(0.05)
+
+
+def _in_own_thread(work: Callable[[], T]) -> concurrent.futures.Future[T]:
+    """Runs work that may wait for long, and so must not occupy the thread of another call."""
+    future: concurrent.futures.Future[T] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=contextvars.copy_context().run, args=(run,), daemon=True).start()
+    return future
+
+
+async def _result_of(future: concurrent.futures.Future[T]) -> T:
+    import asyncio  # Only programs that use it pay for its import.
+    return await asyncio.wrap_future(future)
+
+
+class _Workers:
+    """The threads of an AsyncCache in one process."""
+
+    def __init__(self) -> None:
+        self.pid = os.getpid()
+        self.threads = concurrent.futures.ThreadPoolExecutor(_CALLS_MAX, "kvserver")
+        self.calls: set[object] = set()  # Those that run or wait.
+        self.fill_locks: weakref.WeakValueDictionary[object, Any] = weakref.WeakValueDictionary()
+
+
+class AsyncCache:
+    """A Cache for asyncio, with the same settings and calls. They run on threads of its own.
+
+    A cancelled call is not sent if it still waits for a thread, and otherwise runs to its end.
+    """
+
+    def __init__(self, *nodes: str | Sequence[str], **settings: Any) -> None:
+        self.cache = Cache(*nodes, **settings)
+        self._own_workers = _Workers()
+
+    async def __aenter__(self: T) -> T:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        self.cache.close()
+
+    async def get(self, key: Key) -> bytes | None:
+        return await self._run(lambda: self.cache.get(key))
+
+    async def get_many(self, keys: Iterable[Key]) -> List[bytes | None]:
+        return await self._run(lambda: self.cache.get_many(keys))
+
+    async def ttl(self, key: Key) -> float | None:
+        return await self._run(lambda: self.cache.ttl(key))
+
+    async def entry(self, key: Key) -> Entry | None:
+        return await self._run(lambda: self.cache.entry(key))
+
+    async def set(self, key: Key, value: Value, ttl: Ttl | None = None) -> None:
+        await self._run(lambda: self.cache.set(key, value, ttl))
+
+    async def compare_and_swap(self, key: Key, value: Value, index: int,
+                               ttl: Ttl | None = None) -> int | None:
+        return await self._run(lambda: self.cache.compare_and_swap(key, value, index, ttl))
+
+    async def delete(self, key: Key) -> None:
+        await self._run(lambda: self.cache.delete(key))
+
+    async def remove(self, key: Key) -> bool:
+        return await self._run(lambda: self.cache.remove(key))
+
+    async def delete_prefix(self, prefix: Key) -> int:
+        return await self._run(lambda: self.cache.delete_prefix(prefix))
+
+    async def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None) -> int:
+        return await self._run(lambda: self.cache.incr(key, by, ttl))
+
+    async def touch(self, key: Key, ttl: Ttl) -> bool:
+        return await self._run(lambda: self.cache.touch(key, ttl))
+
+    async def list(self, prefix: Key = "", *, keys_only: bool = False) -> Listing:
+        return await self._run(lambda: self.cache.list(prefix, keys_only=keys_only))
+
+    async def batch(self, operations: Iterable[Mapping[str, Any]]) -> List[Result]:
+        return await self._run(lambda: self.cache.batch(operations))
+
+    def watch(self, prefix: Key = "", *, start: int | None = None,
+              keys_only: bool = False) -> AsyncWatch:
+        return AsyncWatch(lambda: self.cache.watch(prefix, start=start, keys_only=keys_only))
+
+    async def fill_once(self, key: Key, compute: Callable[[], Value | Awaitable[Value]],
+                        ttl: Ttl = 300) -> bytes:
+        """Calls `compute` on a thread. If it returns an awaitable, the caller's loop awaits it."""
+        import asyncio
+        loop, made = asyncio.get_running_loop(), time.monotonic()
+
+        async def awaited(result: Awaitable[Value]) -> Value:
+            return await result
+
+        def computed() -> Value:
+            result = compute()
+            if inspect.isawaitable(result):
+                return asyncio.run_coroutine_threadsafe(awaited(result), loop).result()
+            return cast(Value, result)
+
+        if (value := await self.get(key)) is not None:
+            return value
+        # The tasks that miss one key take turns, so that they need one thread and one long poll.
+        async with self._workers().fill_locks.setdefault((loop, _key_bytes(key)), asyncio.Lock()):
+            self.cache._patience_after(time.monotonic() - made)
+            filling = _in_own_thread(lambda: self.cache.fill_once(key, computed, ttl))
+            return await _result_of(filling)
+
+    async def send(self, method: str, path: str, body: Value = b"",
+                   **parameters: object) -> Response:
+        request = functools.partial(self.cache.send, method, path, body, **parameters)
+        if parameters.get("index") is not None:
+            return await _result_of(_in_own_thread(request))
+        return await self._run(request)
+
+    async def _run(self, call: Callable[[], T]) -> T:
+        workers, made = self._workers(), time.monotonic()
+        must_wait = len(workers.calls) >= _CALLS_MAX
+
+        def run() -> T:
+            if must_wait:
+                self.cache._patience_after(time.monotonic() - made)
+            return call()
+
+        future = workers.threads.submit(run)
+        workers.calls.add(future)
+        future.add_done_callback(workers.calls.discard)
+        return await _result_of(future)
+
+    def _workers(self) -> _Workers:
+        if self._own_workers.pid != os.getpid():  # A fork copies no threads.
+            self._own_workers = _Workers()
+        return self._own_workers
+
+
+class AsyncWatch:
+    """An asynchronous iterator of events. It begins when it is awaited, entered or iterated."""
+
+    def __init__(self, begin: Callable[[], Watch]) -> None:
+        self._begin, self._is_closed = begin, False
+        self._watch: concurrent.futures.Future[Watch] | None = None
+        self._next: concurrent.futures.Future[Event | None] | None = None
+
+    def __await__(self) -> Generator[Any, None, AsyncWatch]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> AsyncWatch:
+        await self._begun()
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    def __aiter__(self) -> AsyncWatch:
+        return self
+
+    async def __anext__(self) -> Event:
+        """After a cancellation, a further call gets the event that this one was waiting for."""
+        if self._is_closed:
+            raise StopAsyncIteration
+        watch = await self._begun()
+        self._next = self._next or _in_own_thread(lambda: next(watch, None))
+        try:
+            event = await _result_of(self._next)
+        except Exception:
+            self._next = None
+            raise
+        self._next = None
+        if event is None:
+            raise StopAsyncIteration
+        return event
+
+    async def close(self) -> None:
+        def close_if_begun(watch: concurrent.futures.Future[Watch]) -> None:
+            if not watch.exception():
+                watch.result().close()
+
+        self._is_closed = True
+        if self._watch:
+            self._watch.add_done_callback(close_if_begun)
+
+    async def _begun(self) -> Watch:
+        self._watch = self._watch or _in_own_thread(self._begin)
+        return await _result_of(self._watch)

@@ -1,64 +1,143 @@
 """A rate limit, a lock and a near cache on the client in cache.py."""
 from __future__ import annotations
 
+import contextvars
 import http.client
-import json
+import logging
+import math
 import os
 import threading
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Sequence
 
 # A copy of this file finds cache.py on the search path, also from within a package.
 if TYPE_CHECKING or __package__ == "kvserver_client":
-    from .cache import Cache, _change_index, _Stream
+    from .cache import (Cache, CacheError, Key, Seconds, Value, _change_index, _duration_text,
+                        _failure, _key_text, _seconds, _Stream)
 else:
-    from cache import Cache, _change_index, _Stream
+    from cache import (Cache, CacheError, Key, Seconds, Value, _change_index, _duration_text,
+                       _failure, _key_text, _seconds, _Stream)
 
 
-def is_allowed(cache: Cache, user: str, limit: int = 100, seconds: float = 60, *,
+def is_allowed(cache: Cache, user: str, limit: int = 100, seconds: Seconds = 60, *,
                prefix: str = "") -> bool:
     """Counts a request of the user in the key `prefix` + rate/USER."""
     return cache.incr(prefix + "rate/" + user, ttl=seconds) <= limit
 
 
-class Lock:
-    """Exclusive, but not fair. `number` is a fencing token. Keep `ttl` at a minute or less."""
+class LockLost(RuntimeError):
+    """The caller does not hold the lock: it has expired, or was released or never taken."""
 
-    def __init__(self, cache: Cache, name: str, ttl: float = 30, *, prefix: str = "") -> None:
+
+class _Hold:
+    """One acquisition of a Lock."""
+
+    def __init__(self, number: int) -> None:
+        self.number, self.pid, self.is_released = number, os.getpid(), False
+
+
+# What this thread or greenlet has acquired.
+_own_holds: contextvars.ContextVar[tuple[_Hold, ...]]
+_own_holds = contextvars.ContextVar("own_holds", default=())
+
+
+class Lock:
+    """Exclusive, but not fair. `number` is a fencing token. Keep `ttl` at a minute or less.
+
+    Threads may share a Lock, and each acts on its own acquisition. A thread without one acts for
+    the holder, provided that only one acquisition is unreleased.
+    """
+
+    _holds: Sequence[_Hold] = ()
+
+    def __init__(self, cache: Cache, name: str, ttl: Seconds = 30, *, prefix: str = "") -> None:
         """All contenders must use the same `prefix`, which is put before the key lock/NAME."""
         self.cache = cache
         self.key = prefix + "lock/" + name
         self.ttl = ttl
 
     def __enter__(self) -> Lock:
-        path = "kv/" + self.key
-        while True:
-            response = self.cache.send("PUT", path, cas=0, ttl=self.ttl)
-            if response.status == 201:
-                self.number = _change_index(response)
-                self.pid = os.getpid()
-                return self
-            if response.status != 412:
-                self.cache._check(response)
-            # Another client holds the lock. Wait until the key changes.
-            self.cache.send("GET", path, index=response.headers["X-Raft-Index"], wait="2s")
+        Lock.acquire(self)  # A subclass may have an `acquire` of its own that calls this method.
+        return self
 
     def __exit__(self, *error: object) -> None:
-        if self.pid == os.getpid():  # A forked child does not release its parent's lock.
-            self.cache.send("DELETE", "kv/" + self.key, cas=self.number)
+        Lock.release(self)
 
-    def set(self, key: str, value: str) -> None:
-        """Renews the lock and writes in one transaction, or raises RuntimeError."""
-        operations = [{"op": "touch", "key": self.key, "cas": self.number, "ttl": self.ttl},
-                      {"op": "put", "key": key, "value": value}]
-        if self.cache.send("POST", "batch", json.dumps(operations)).status == 412:
-            raise RuntimeError("the lock is no longer ours")
+    @property
+    def number(self) -> int:
+        return (self._hold() or self._last_hold).number
+
+    @number.setter
+    def number(self, number: int) -> None:
+        hold = self._last_hold = _Hold(number)
+        holds = vars(self).setdefault("_holds", [])
+        for earlier in _own_holds.get():
+            if earlier in holds:
+                self._end(earlier)
+        holds.append(hold)
+        _own_holds.set((*(own for own in _own_holds.get() if not own.is_released), hold))
+
+    def acquire(self, timeout: Seconds | None = None) -> bool:
+        """Returns False if the lock is still taken after `timeout` seconds. 0 tries once."""
+        path = "kv/" + self.key
+        deadline = time.monotonic() + (math.inf if timeout is None else _seconds(timeout))
+        while (response := self.cache.send("PUT", path, cas=0, ttl=self.ttl)).status == 412:
+            if (left := deadline - time.monotonic()) <= 0:
+                return False
+            # Another client holds the lock. Wait until the key changes.
+            self.cache.send("GET", path, index=response.headers["X-Raft-Index"],
+                            wait=_duration_text(min(2, left)))
+        self.number, self.pid = _change_index(self.cache._check(response)), os.getpid()
+        return True
+
+    def release(self) -> bool:
+        """Returns whether the caller held the lock until now."""
+        hold = self._hold()
+        if not hold or hold.pid != os.getpid():  # A forked child leaves its parent's lock alone.
+            return False
+        self._end(hold)
+        return self.cache.send("DELETE", "kv/" + self.key, cas=hold.number).status < 300
+
+    def renew(self) -> None:
+        """Lets the lock last for another `ttl`, or raises LockLost."""
+        self._renew_with()
+
+    def is_lost(self) -> bool:
+        """Asks the cluster. The lock may expire right afterwards, so write with `set`."""
+        hold, entry = self._hold(), self.cache.entry(self.key)
+        return not (hold and entry and entry.index == hold.number)
+
+    def set(self, key: Key, value: Value) -> None:
+        """Renews the lock and writes in one transaction, or raises LockLost."""
+        self._renew_with({"op": "put", "key": key, "value": value})
+
+    def _renew_with(self, *operations: dict[str, Any]) -> None:
+        if not (hold := self._hold()):
+            raise LockLost("the lock is no longer ours")
+        renewal = {"op": "touch", "key": self.key, "cas": hold.number, "ttl": self.ttl}
+        try:
+            self.cache.batch([renewal, *operations])
+        except CacheError as error:
+            if error.status == 412:
+                raise LockLost("the lock is no longer ours") from None
+            if error.status != 410:  # After a 410 it is applied, and only the answer is gone.
+                raise
+
+    def _hold(self) -> _Hold | None:
+        holds = list(self._holds)
+        candidates = [hold for hold in _own_holds.get() if hold in holds] or holds
+        return candidates[0] if len(candidates) == 1 else None
+
+    def _end(self, hold: _Hold) -> None:
+        hold.is_released = True
+        vars(self)["_holds"].remove(hold)
 
 
 class NearCache:
     """Keeps the values under a prefix in this process until a watch reports a change."""
 
-    def __init__(self, prefix: str, *nodes: str, age: float = 60, **settings: Any) -> None:
+    def __init__(self, prefix: str, *nodes: str | Sequence[str], age: Seconds = 60,
+                 **settings: Any) -> None:
         """The nodes and the settings are those of a Cache."""
         self.cache = Cache(*nodes, **settings)
         if not self.cache.nodes:
@@ -67,7 +146,7 @@ class NearCache:
         self.nodes = self.cache.nodes
         self._is_closed = False
         self._stream: _Stream | None = None
-        self.age = age
+        self.age = _seconds(age)
         self.start_locks: dict[int, threading.Lock] = {}  # By process id.
         self.start()
 
@@ -86,15 +165,19 @@ class NearCache:
 
     def start(self) -> None:
         """Runs once in each process, because a fork copies held locks but no threads."""
-        self.cache_lock = threading.Lock()  # `reading` tracks one read at a time.
         self.values: dict[str, tuple[bytes | None, float]] = {}  # With their times of expiry.
-        self.reading: str | None = None  # The key being read, unless it has changed meanwhile.
+        self._reads: dict[object, str] = {}  # Those in flight whose key has not changed meanwhile.
+        self._is_refused = False  # While the cluster refuses the watch, no value is kept.
         self.values_lock = threading.Lock()
+        # Programs written for earlier releases use these two.
+        self.cache_lock = threading.Lock()
+        self.reading: str | None = None
         self.last_id = ""  # Where the watch resumes.
         threading.Thread(target=self.watch, args=(self.prefix,), daemon=True).start()
         self.pid = os.getpid()
 
-    def get(self, key: str) -> bytes | None:
+    def get(self, key: Key) -> bytes | None:
+        key = _key_text(key)
         if self._is_closed:
             return self.cache.get(key)
         if self.pid != os.getpid():
@@ -104,26 +187,31 @@ class NearCache:
         value, expires = self.values.get(key, (None, 0))
         if time.monotonic() < expires:
             return value
-        with self.cache_lock:
-            self.reading = key
-            expires = time.monotonic() + self.age
+        read, expires = object(), time.monotonic() + self.age
+        with self.values_lock:
+            self._reads[read] = key
+        try:
             value = self.cache.get(key)
             with self.values_lock:
                 if len(self.values) >= 10_000:
                     self.values.clear()
-                if self.reading == key:
+                if read in self._reads and not self._is_refused:
                     self.values[key] = (value, expires)
+        finally:
+            with self.values_lock:
+                self._reads.pop(read, None)
         return value
 
-    def forget(self, key: str | None) -> None:
+    def forget(self, key: Key | None) -> None:
         """Drops one key, or all of them if `key` is None."""
         with self.values_lock:
             if key is None:
                 self.values.clear()
+                self._reads.clear()
             else:
+                key = _key_text(key)
                 self.values.pop(key, None)
-            if key is None or key == self.reading:
-                self.reading = None
+                self._reads = {read: other for read, other in self._reads.items() if other != key}
 
     def watch(self, prefix: str) -> None:
         while not self._is_closed:
@@ -139,11 +227,23 @@ class NearCache:
         stream = self._stream = _Stream(self.cache, node, prefix, start, keys_only=True)
         if stream.response.status != 200:
             self.last_id = ""
+            self._note_refusal(_failure(node, stream.response))
             return
         if not self.last_id:  # A new watch does not report earlier changes.
             self.forget(None)
+        self._is_refused = False
         while not self._is_closed and (event := stream.read()):
             if event["event"] != "progress":
                 self.forget(event.get("key"))  # An overflow has no key.
             self.last_id = str(event.get("id", self.last_id))
         stream.close()
+
+    def _note_refusal(self, error: CacheError) -> None:
+        """A gap in the history or a node's failure is no refusal: the next watch will succeed."""
+        is_refusal = (error.status < 500 and error.status != 410) or error.code == "overloaded"
+        if is_refusal and not self._is_refused:
+            self._is_refused = True
+            self.forget(None)
+            logging.getLogger("kvserver_client").warning(
+                "the near cache of %r keeps no values, since its watch is refused: %s",
+                self.prefix, error.detail)
