@@ -1,5 +1,6 @@
 # A client of kvserver for bash and curl 7.84 or newer: set KV_URLS and source this file, or set
 # `nodes` afterwards. Each call reads KV_CA, KV_CERT, KV_KEY, KV_TOKEN and KV_TOKEN_FILE.
+# cache_timeout and cache_patience hold the seconds for one attempt and for all retries.
 # Keys must be URL-encoded: a space is %20.
 nodes=${KV_URLS:-http://localhost:6000 http://localhost:6001 http://localhost:6002}
 
@@ -13,40 +14,17 @@ fi
 cache_node=
 
 # send METHOD KEY QUERY [CURL OPTION...] sets the variables status, value, index and applied.
-# It calls no other function, so `export -f send` is enough for a child shell.
+# The helpers below it read and set its local variables. All times are in milliseconds.
 send() {
-  local method=$1 key=$2 query=$3 IFS=$' \t\n' token=${KV_TOKEN:-} scheme=http order=() tls=()
-  local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node url idempotency_key deadline
-  local output code exit_code sent outcome cause hopeless reported=''
-  local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
-  facts+='%header{x-kv-applied},%{errormsg}'
+  local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() curlrc=''
+  local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key
+  local patience timeout wait=0 short now deadline output code exit_code outcome hopeless
+  local reported=''
   shift 3
   status=000 value='' index='' applied=no
   key=${key//'#'/%23} key=${key//'?'/%3F} key=${key// /%20}
-  # The server must give up before the client does, or its reason never arrives.
-  [[ "&$query" == *"&timeout="* ]] || query+="${query:+&}timeout=2s"
-
-  read -r -d '' -a order <<<"${nodes//,/ }" || true
-  if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
-    token=$(cat -- "$KV_TOKEN_FILE") || value="cannot read the token file $KV_TOKEN_FILE"
-  fi
-  if [[ $token =~ ^[[:space:]]*([^[:space:][:cntrl:]]+)[[:space:]]*$ ]]; then
-    token=${BASH_REMATCH[1]}
-  elif [ -n "$token${KV_TOKEN_FILE:-}" ]; then
-    value=${value:-a token is one word, and a token file holds only that word}
-  fi
-  [ -z "${KV_CA:-}" ] || scheme=https tls+=(--cacert "$KV_CA")
-  [ -z "${KV_CERT:-}" ] || scheme=https tls+=(--cert "${KV_CERT//:/\\:}")
-  [ -z "${KV_KEY:-}" ] || tls+=(--key "$KV_KEY")
-  if [ -n "${KV_KEY:-}" ] && [ -z "${KV_CERT:-}" ]; then
-    value="a client key (KV_KEY) needs its certificate (KV_CERT)"
-  fi
-  ((${#order[@]})) || value="no node is known: set nodes, or KV_URLS before this file is sourced"
-  for node in ${order[@]+"${order[@]}"}; do
-    if [[ $node == *://* && ${node,,} != http://* && ${node,,} != https://* ]]; then
-      value="a node is HOST:PORT or a URL such as https://HOST:PORT, not $node"
-    fi
-  done
+  cache_read_settings
+  cache_read_durations
   [ -z "$value" ] || { echo "$value" >&2 && return 1; }
 
   # The mark shows that the descriptor has not been given to another file.
@@ -55,34 +33,19 @@ send() {
   for at in "${!order[@]}"; do
     [ "${order[at]}" = "$last" ] || continue
     order=("${order[@]:at}" "${order[@]:0:at}")
+    short=0  # This node has answered before, and may merely be slow.
     break
   done
 
   read -r idempotency_key </proc/sys/kernel/random/uuid
-  deadline=$((SECONDS + ${cache_patience:-10}))
+  read -r now _ </proc/uptime
+  deadline=$((10#${now/./}0 + patience + wait))
   while true; do
     hopeless=0
     for node in "${order[@]}"; do
-      url=${node%/}
-      [[ $url == *://* ]] || url=$scheme://$url
-      # The output is the body and a line of facts. The token and the value of cache_set stay out
-      # of the command line, which other users can read and whose size is limited.
-      exit_code=0
-      output=$(
-        if [ -n "${cache_input+set}" ]; then exec < <(printf %s "$cache_input"); fi
-        curl -s --globoff --path-as-is -m 3 -X "$method" -H "Idempotency-Key: $idempotency_key:1" \
-          -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
-          -w "$facts" "$url/v1/kv/$key?$query"
-      ) || exit_code=$?
-      IFS=, read -r code sent cache_size index outcome cause <<<"${output##*$'\n'}"
-      output=${output%$'\n'*}
-      # There was no response, or only a part of one.
-      ((exit_code == 0)) || code=000 outcome='' output=${cause:-curl exits with $exit_code}
-      case $code in
-        2??) outcome=yes ;;
-        4??) outcome=${outcome:-no} ;;
-        *) ((${sent:-0} > 0)) || outcome=no ;;
-      esac
+      cache_attempt "$@"
+      short=0
+      read -r now _ </proc/uptime
       if [[ $method != GET && $outcome != no && $applied != yes ]]; then
         applied=${outcome:-unknown}
       fi
@@ -91,22 +54,121 @@ send() {
       if [[ $code == [24]?? && $node != "$last" ]]; then
         cache_node=$node
         # The file is overwritten in place, so that a concurrent call always finds the mark.
-        if [ "$mark" = kvserver-node ]; then echo "$mark $node" 1<>"$memory" || true; fi
+        # When bash exports a function, it drops the 1 of `1<>`, so this uses another descriptor.
+        if [ "$mark" = kvserver-node ]; then echo "$mark $node" 3<>"$memory" >&3 || true; fi
       fi
       case $code:$exit_code in
         2??:* | 404:* | 410:*) return 0 ;;
         412:*) applied=no && return 0 ;;  # An earlier attempt would have failed alike.
         000:3 | 000:58 | 000:60 | 000:77 | 000:127) hopeless=$((hopeless + 1)) ;;
-        000:* | 500:* | 503:* | 504:*) ;;  # Try the next node.
+        000:* | 500:* | 502:* | 503:* | 504:*) ;;  # Try the next node.
         *) break 2 ;;
       esac
     done
     # Waiting mends neither a URL, nor a certificate, nor a missing curl.
-    ((hopeless < ${#order[@]} && SECONDS < deadline)) || break
+    ((hopeless < ${#order[@]} && 10#${now/./}0 < deadline)) || break
     sleep 0.1
   done
   echo "$reported: $status ${value%$'\n'} (applied: $applied)" >&2
   return 1
+}
+
+# Leaves the reason in `value` if a setting is unusable.
+cache_read_settings() {
+  local file
+  token=${KV_TOKEN:-}
+  read -r -d '' -a order <<<"${nodes//,/ }" || true
+  if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
+    token=$(cat -- "$KV_TOKEN_FILE") || value="cannot read the token file $KV_TOKEN_FILE"
+  fi
+  if [[ ${token#$'\xef\xbb\xbf'} =~ ^[[:space:]]*([^[:space:][:cntrl:]]+)[[:space:]]*$ ]]; then
+    token=${BASH_REMATCH[1]}
+  elif [ -n "$token${KV_TOKEN_FILE:-}" ]; then
+    value=${value:-a token is one word, and a token file holds only that word}
+  fi
+  # The token replaces one in curl's own settings, since the server refuses two.
+  for file in "${CURL_HOME:-}/.curlrc" "${XDG_CONFIG_HOME:-}/.curlrc" "${HOME:-}/.curlrc"; do
+    [ -f "$file" ] || continue
+    if [ -n "$token" ] && grep -qsi authorization: "$file"; then curlrc=$file; fi
+    break
+  done
+  [ -z "${KV_CA:-}" ] || scheme=https tls+=(--cacert "$KV_CA")
+  [ -z "${KV_CERT:-}" ] || scheme=https tls+=(--cert "${KV_CERT//:/\\:}")
+  # Without a certificate, a KV_KEY that names no PEM file is a variable of the script's own.
+  if [ -n "${KV_KEY:-}" ] && [ -n "${KV_CERT:-}" ]; then
+    tls+=(--key "$KV_KEY")
+  elif [ -f "${KV_KEY:-}" ] && grep -qs -e -----BEGIN -- "$KV_KEY"; then
+    value="a client key (KV_KEY) needs its certificate (KV_CERT)"
+  fi
+  ((${#order[@]})) || value="no node is known: set nodes, or KV_URLS before this file is sourced"
+  for node in ${order[@]+"${order[@]}"}; do
+    if [[ $node == *://* && ${node,,} != http://* && ${node,,} != https://* ]]; then
+      value="a node is HOST:PORT or a URL such as https://HOST:PORT, not $node"
+    fi
+  done
+}
+
+# `short` is the silence that ends the first attempt, or 0 if that attempt gets the full time.
+cache_read_durations() {
+  local LC_ALL=C name exponent
+  if ! { printf -v patience %.0f "${cache_patience:-10}e3" &&
+    printf -v timeout %.0f "${cache_timeout:-2}e3" && ((timeout > 0)); } 2>/dev/null; then
+    value="cache_patience and cache_timeout are seconds, and cache_timeout is above 0"
+    return
+  fi
+  short=$((timeout * 3 / 2 < 1000 ? timeout * 3 / 2 : 1000))
+  ((${#order[@]} > 1 && patience > short)) || short=0
+  [[ "&$query" != *"&index="* ]] || wait=30000
+  for name in timeout wait; do
+    if [[ "&$query&" =~ \&$name=([0-9]+(\.[0-9]+)?)(ms|s)?\& ]]; then
+      if [ "${BASH_REMATCH[3]}" = ms ]; then exponent=0; else exponent=3; fi
+      printf -v "$name" %.0f "${BASH_REMATCH[1]}e$exponent"
+    elif [[ "&$query" == *"&$name="* ]]; then
+      printf -v "$name" 600000  # The server's limit stands in for a duration in another unit.
+    fi
+  done
+}
+
+# cache_attempt [CURL OPTION...] asks `node` once, and sets code, exit_code, output and outcome.
+cache_attempt() {
+  local url=${node%/} target="$key?$query" asked=$timeout margin silence connecting sent cause
+  local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
+  facts+='%header{etag},%header{x-kv-create-index},%header{x-kv-applied},%{errormsg}'
+  [[ $url == *://* ]] || url=$scheme://$url
+  margin=$((deadline - 10#${now/./}0))
+  margin=$((margin < timeout / 2 ? timeout / 2 : margin))
+  silence=$((timeout + (margin < 1000 ? margin : 1000)))
+  connecting=$((short ? short / 2 : silence))
+  # The server must give up before the client does, or its reason never arrives.
+  if [[ "&$query" != *"&timeout="* ]]; then
+    if ((short && !wait)); then silence=$short asked=$((timeout < 800 ? timeout : 800)); fi
+    if ((asked % 1000)); then asked+=ms; else asked=$((asked / 1000))s; fi
+    target+="${query:+&}timeout=$asked"
+  fi
+  printf -v connecting %d.%03d $((connecting / 1000)) $((connecting % 1000))
+  printf -v silence %d.%03d $(((silence + wait) / 1000)) $(((silence + wait) % 1000))
+  # The output is the body and a line of facts. The token and the value of cache_set stay out of
+  # the command line, which other users can read and whose size is limited.
+  exit_code=0
+  output=$(
+    unset http_proxy https_proxy HTTPS_PROXY all_proxy ALL_PROXY  # No other client obeys them.
+    if [ -n "${cache_input+set}" ]; then exec < <(printf %s "$cache_input"); fi
+    curl ${curlrc:+-q} -K <([ -z "$curlrc" ] || grep -vi authorization: "$curlrc") \
+      -s --globoff --path-as-is --connect-timeout "$connecting" -m "$silence" -X "$method" \
+      -H "Idempotency-Key: $idempotency_key:1" \
+      -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
+      -w "$facts" "$url/v1/kv/$target"
+  ) || exit_code=$?
+  IFS=, read -r code sent cache_size index cache_etag cache_created outcome cause \
+    <<<"${output##*$'\n'}"
+  output=${output%$'\n'*}
+  # There was no response, or only a part of one.
+  ((exit_code == 0)) || code=000 outcome='' output=${cause:-curl exits with $exit_code}
+  case $code in
+    2??) outcome=yes ;;
+    4??) outcome=${outcome:-no} ;;
+    *) ((${sent:-0} > 0)) || outcome=no ;;
+  esac
 }
 
 cache_usage() {
@@ -129,6 +191,23 @@ cache_output() {
     printf %s "$text"
   fi
   [ "${PIPESTATUS[*]}" = "0 0" ]
+}
+
+# cache_add_absent KEY VALUE TTL succeeds with the status 412 if the key is present.
+cache_add_absent() {
+  local cache_input=$2
+  send PUT "$1" "cas=0${3:+&ttl=$3}" --data-binary @- || return
+  [[ $status == 2?? || $status == 412 ]] || cache_refused
+}
+
+# cache_release_fill_lock KEY INDEX spares a lock that has expired and is another client's.
+cache_release_fill_lock() {
+  local status value index applied changed=$2
+  while send DELETE "$1" "cas=$changed" && [ "$status" = 412 ]; do
+    # A waiting client of an earlier release increases the lock, which stays ours.
+    send GET "$1" "" && [ "$cache_created" = "$2" ] || return 0
+    changed=${cache_etag//[^0-9]/}
+  done
 }
 
 # cache_get KEY fails if the key is absent.
@@ -167,24 +246,39 @@ cache_incr() {
 # cache_fill_once KEY TTL COMMAND [ARGUMENT...]
 cache_fill_once() {
   (($# >= 3)) || cache_usage "cache_fill_once KEY TTL COMMAND [ARGUMENT...]" || return
-  local key=$1 ttl=$2 cache_lock=fill/$1 cache_seen result failed=0
+  local key=$1 ttl=$2 cache_lock=fill/$1 cache_taken cache_newer result failed=0
   shift 2
   while true; do
     if cache_get "$key"; then return 0; fi
     [ "$status" = 404 ] || return 1
-    cache_seen=$index
-    if ! cache_incr "$cache_lock" 1 30 >/dev/null 2>&1; then
+    # Earlier releases take the lock by increasing it to 1, so they find it taken.
+    if ! cache_add_absent "$cache_lock" 1 30 2>/dev/null; then
       [[ $status == 403 && $cache_lock != "$key.fill-lock" ]] || cache_refused || return
       cache_lock=$key.fill-lock  # A token that may write the key may write this one.
       continue
     fi
-    [ "$value" != 1 ] || break
-    # Another client computes the value. Wait until the key changes.
-    send GET "$key" "index=$cache_seen&wait=2s" || return 1
+    [ "$status" = 412 ] || break
+    # Another client computes the value, and releases the lock also if that fails.
+    send GET "$cache_lock" "index=$index&wait=2s" || return 1
   done
+  cache_taken=${cache_etag//[^0-9]/}
   if ! result=$(cache_get "$key"); then  # The previous holder of the lock may have just set it.
-    result=$(cache_output "$@") && cache_set "$key" "$result" "$ttl" || failed=1
+    result=$(cache_output "$@") && cache_add_absent "$key" "$result" "$ttl" || failed=1
+    if [[ $failed == 0 && $status == 412 ]] && cache_newer=$(cache_get "$key"); then
+      result=$cache_newer
+    fi
   fi
-  cache_delete "$cache_lock"
+  cache_release_fill_lock "$cache_lock" "$cache_taken"
   [ "$failed" = 0 ] && printf '%s\n' "$result"
 }
+
+# A script may export only the public functions to a child shell, with `export -f`. So those that
+# need helpers begin by defining them.
+eval "$(
+  helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
+    cache_refused cache_output cache_add_absent cache_release_fill_lock)
+  for name in send cache_set cache_delete cache_incr cache_fill_once; do
+    definition=$(declare -f "$name")
+    printf '%s() {\n%s\n%s\n}\n' "$name" "$helpers" "${definition#*$'\n'}"
+  done
+)"
