@@ -10,7 +10,7 @@ raft_register(clients.languages
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/languages.py $<TARGET_FILE:kvserver>)
 raft_register(clients.conformance
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/conformance.py $<TARGET_FILE:kvserver>
-          cpp=$<TARGET_FILE:clients_driver>)
+          cpp=$<TARGET_FILE:clients_driver> --kvctl $<TARGET_FILE:kvctl>)
 raft_register(clients.dashboard
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import base64
 import contextlib
 import itertools
 import json
@@ -12,117 +13,29 @@ import signal
 import socket
 import ssl
 import sys
-import threading
 import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Callable, Iterator, NamedTuple
-from urllib.parse import quote, unquote_to_bytes
+from typing import Iterator
 
-from common import plain_environment, same
+import fill_cases
+import retry_cases
+from common import run as run_program
+from common import same
+from driving import ADMIN, SHOP, Case, Client, dead_url, fails, groups, needs
 from front import Exchange, Front
 from rig.checks import PATIENCE, Wrong, expect
 from rig.cluster import Cluster
-from rig.node import Reply, path_of
-from rig.ports import HOST, take_ports
-from rig.process import Process, scratch
+from rig.node import path_of
+from rig.ports import HOST
+from rig.process import scratch
 from rig.tls import tls_flags
 
 HERE = pathlib.Path(__file__).resolve().parent
 DRIVERS = {"python": [sys.executable, "-B", HERE / "driver.py"],
            "javascript": ["node", HERE / "driver.mjs"], "shell": ["bash", HERE / "driver.sh"]}
-ADMIN, SHOP = "9d1c5e0b7a3f4862c1d0", "5f1c9a7e3b6d2840a7e9"
 ODD_KEYS = [b"a b+c", b"?#%&=;", b"%41", b"a//b/", b"./../x/..", "Köln/€".encode(), b"{a,b}[1-2]",
             b"\"'\\\n\t", b"\xff\xfe\x00", b"k" * 4000]
-
-
-class Failure(NamedTuple):
-    status: int
-    code: str | None
-    applied: str
-    message: bytes
-
-
-def decoded(word: str) -> Any:
-    if word[0] == ":":
-        return unquote_to_bytes(word[1:])
-    return None if word == "-" else int(word) if word.lstrip("-").isdigit() else word
-
-
-def encoded(word: object) -> str:
-    return ":" + quote(word) if isinstance(word, bytes) else "-" if word is None else str(word)
-
-
-def groups(words: list[Any], size: int) -> list[tuple[Any, ...]]:
-    return list(zip(*[iter(words)] * size))
-
-
-class Client:
-    """One language's driver, with keys of its own under `prefix`."""
-
-    def __init__(self, cluster: Cluster, name: str, command: list[Any], case: str) -> None:
-        self.cluster, self.name, self.command = cluster, name, command
-        self.prefix, self.ca = f"shop/{name}/{case}/".encode(), f"{cluster.folder}/node.pem"
-        self.urls = [f"https://{node.http}" for node in cluster.nodes]
-        self.driver, self.node = Process(cluster.folder, name), cluster.nodes[0]
-
-    def start(self, **variables: str) -> None:
-        self.stop()
-        self.driver.launch(self.command, stdin=-1, stdout=-1, stderr=None, text=True,
-                           env=plain_environment(self.cluster.folder, **variables))
-
-    def stop(self) -> None:
-        """A client must not keep its process alive at the end of the input."""
-        if process := self.driver.process:
-            process.stdin.close()
-            same(process.wait(PATIENCE), 0)
-
-    def open(self, *urls: str, patience: int = PATIENCE, **given: str | None) -> Any:
-        settings = {"urls": ",".join(urls or self.urls), "ca": self.ca, "cert": None, "key": None,
-                    "token": ADMIN, **given}
-        return self.ask("open", patience, *(text and text.encode() for text in settings.values()))
-
-    def ask(self, *words: object) -> Any:
-        process = self.driver.process
-        print(*map(encoded, words), file=process.stdin, flush=True)
-        watchdog = threading.Timer(PATIENCE + 30, process.kill)
-        watchdog.start()
-        line = process.stdout.readline()
-        watchdog.cancel()
-        expect(line, f"the driver hangs or has ended at {words!r:.200}")
-        kind, *answer = map(decoded, line.split())
-        return answer if kind == "ok" else Failure(*answer)
-
-    def __call__(self, call: str, key: bytes, *words: object) -> Any:
-        return self.ask(call, self.prefix + key, *words)
-
-    def direct(self, method: str, target: str, body: bytes | None = None) -> Reply:
-        """Asks a node without the client, through elections."""
-        headers = {} if method == "GET" else {"Idempotency-Key": os.urandom(16).hex()}
-        replies = []
-
-        def is_answered() -> bool:
-            replies.append(self.node.ask(method, target, body, headers))
-            return replies[-1].status < 500
-
-        self.cluster.wait(is_answered, f"{method} {target} is answered")
-        return replies[-1]
-
-    def stored(self, key: bytes) -> Reply:
-        return self.direct("GET", path_of(self.prefix + key))
-
-    def ttl(self, key: bytes) -> float:
-        return float(self.stored(key).headers.get("X-KV-TTL", 0))
-
-
-def fails(answer: Any, status: int, code: str | None, applied: str, words: bytes = b"") -> None:
-    expect(isinstance(answer, Failure), f"{answer!r:.600} instead of an error")
-    same(answer[:3], (status, code, applied))
-    expect(words in answer.message, f"{answer.message!r} lacks {words!r}")
-
-
-def dead_url() -> str:
-    return f"http://{HOST}:{take_ports(1)[0]}"
 
 
 def values_arrive_unchanged(client: Client) -> None:
@@ -137,12 +50,17 @@ def values_arrive_unchanged(client: Client) -> None:
 
 
 def odd_keys_arrive_unchanged(client: Client) -> None:
-    for number, key in enumerate(ODD_KEYS):
+    # No command line can hold a zero byte.
+    keys = [key.replace(b"\0", b"\1") if client.name == "kvctl" else key for key in ODD_KEYS]
+    for number, key in enumerate(keys):
         same(client("set", key, b"%d" % number, None), [])
         same((client.stored(key).body, client("get", key)), (b"%d" % number, [b"%d" % number]))
-    if client.name != "shell":
-        same(client("list", b"")[::3], sorted(client.prefix + key for key in ODD_KEYS))
-        same(client("list", b"\xff")[:2], [client.prefix + b"\xff\xfe\x00", b"8"])
+    if client.has("list"):
+        same(client("list", b"")[::3], sorted(client.prefix + key for key in keys))
+        same(client("list", b"\xff")[:2], [client.prefix + keys[8], b"8"])
+    if client.has("many"):
+        same(client.ask("many", *(client.prefix + key for key in keys)),
+             [b"%d" % number for number in range(len(keys))])
 
 
 def counters_and_lifetimes(client: Client) -> None:
@@ -150,10 +68,9 @@ def counters_and_lifetimes(client: Client) -> None:
     same(client("set", b"word", b"text", 3600), [])
     expect(0 < client.ttl(b"n") <= 3600 and 0 < client.ttl(b"word") <= 3600, "no time to live")
     fails(client("incr", b"word", 1, None), 412, "precondition_failed", "no", b"no whole number")
-    same([client("fill", b"page", value) for value in (b"a", b"b")], [[b"a"], [b"a"]])
-    same(client.direct("GET", path_of(b"fill/" + client.prefix + b"page")).status, 404)
 
 
+@needs("cas")
 def compare_and_swap_and_touch(client: Client) -> None:
     same([client("entry", b"key"), client("touch", b"key", 60)], [[None], [0]])
     (first,) = client("cas", b"key", b"a", 0)
@@ -164,6 +81,7 @@ def compare_and_swap_and_touch(client: Client) -> None:
     expect(0 < client.ttl(b"key") <= 3600, "touch sets no time to live")
 
 
+@needs("batch")
 def batches_are_atomic(client: Client) -> None:
     a, b, c, d, n = (client.prefix + key for key in (b"a", b"\xff", b"c", b"d", b"n"))
     same(client.ask("batch", "put", a, b"\x00\xfe", 0, "put", b, b"", None, "put", c, b"c", None),
@@ -176,32 +94,83 @@ def batches_are_atomic(client: Client) -> None:
                              ("deleted", None), ("found", b"5")])
 
 
-def lists_have_all_pages(client: Client) -> None:
-    keys = [client.prefix + b"%04d" % number for number in range(1100)]
+def put_keys(client: Client, count: int) -> list[bytes]:
+    """Each key is its own value."""
+    keys = [client.prefix + b"%04d" % number for number in range(count)]
     for part in groups(keys, 110):
         puts = [{"op": "put", "key": key.decode(), "value": key.decode()} for key in part]
         same(client.direct("POST", "/v1/batch", json.dumps(puts).encode()).status, 200)
+    return keys
+
+
+@needs("list")
+def lists_have_all_pages(client: Client) -> None:
+    keys = put_keys(client, 1100)
     listed = groups(client("list", b""), 3)
     same([entry[:2] for entry in listed], list(zip(keys, keys)))
     same([listed[-1][2], client("list", b"none")], [client("entry", b"1099")[1], []])
 
 
+@needs("many")
+def many_keys_are_read_without_a_write(client: Client) -> None:
+    keys, large = put_keys(client, 330), bytes(range(97, 123)) * 10_000
+    absent = [client.prefix + b"\xff" * 1000 + b"%d" % number for number in range(12)]
+    same(client("set", b"large", large, None), [])
+    same(client("set", b"empty", b"", None), [])
+    client.open(token=SHOP[::-1])  # It may only read.
+    same(client.ask("many"), [])
+    same(client.ask("many", *keys, *absent, keys[0], keys[0]),
+         [*keys, *[None] * 12, keys[0], keys[0]])
+    # These values exceed the 4 MiB of one answer.
+    same(client.ask("many", *[client.prefix + b"large"] * 17, client.prefix + b"empty"),
+         [*[large] * 17, b""])
+
+
+@needs("remove", "clear")
+def deletions_say_what_they_found(client: Client) -> None:
+    put_keys(client, 330)
+    same([client("remove", b"0000"), client("remove", b"0000")], [[1], [0]])
+    same([client("set", key, b"", None) for key in (b"0\xff", b"1")], [[], []])
+    client.open(token=SHOP, timeout=60)
+    same([client("clear", b"0"), client("clear", b"0")], [[330], [0]])
+    fails(client.ask("clear", b""), 0, None, "no")
+    same(client("list", b"")[::3], [client.prefix + b"1"])
+    client.open(client.urls[0] + "/wrong")
+    fails(client("remove", b"1"), 404, "not_found", "no")
+
+
+@needs("ttl")
+def the_time_to_live_can_be_read(client: Client) -> None:
+    same([client("set", b"brief", b"1", 3600), client("set", b"lasting", b"1", None)], [[], []])
+    same([client("ttl", b"lasting"), client("ttl", b"absent")], [["forever"], [None]])
+    expect(3_000_000 < client("ttl", b"brief")[0] <= 3_600_000, "a wrong time to live")
+
+
 def settings_come_from_the_environment(client: Client) -> None:
     token_file = client.cluster.folder / f"{client.name}.token"
-    token_file.write_text(ADMIN + "\n")
+    token_file.write_bytes(f"\ufeff{ADMIN}\r\n".encode())
     bare = [node.http for node in client.cluster.nodes]
     for variables in ({"KV_URLS": ", ".join(client.urls), "KV_TOKEN_FILE": str(token_file)},
-                      {"KV_URLS": " ".join(bare), "KV_TOKEN": ADMIN, "KV_TOKEN_FILE": "absent"}):
+                      {"KV_URLS": " ".join(bare), "KV_TOKEN": ADMIN + "\n",
+                       "KV_TOKEN_FILE": "absent"}):
         client.start(KV_CA=client.ca, **variables)
-        same(client.ask("open", PATIENCE, *[None] * 5), [])
+        same(client.ask("open", PATIENCE, *[None] * 6), [])
         same(client("set", b"key", b"1", None), [])
     client.start(KV_URLS=dead_url(), KV_CA="absent", KV_TOKEN="wrong")
     same([client.open(), client("get", b"key")], [[], [b"1"]])
 
 
+def the_variables_for_proxies_are_ignored(client: Client) -> None:
+    with Front(client.node, Exchange.bad_gateway) as proxy, Front(client.node) as plain:
+        client.start(http_proxy=proxy.url, all_proxy=proxy.url)
+        same([client.open(plain.url), client("get", b"key")], [[], [None]])
+        same(proxy.requests, [])
+
+
 def bad_settings_are_refused(client: Client) -> None:
     for settings in ({"urls": dead_url().replace("http", "ftp")}, {"ca": "absent.pem"},
-                     {"token": "a\r\nB: c"}, {"token": "admin " + ADMIN}, {"key": client.ca}):
+                     {"token": "a\r\nB: c"}, {"token": "admin " + ADMIN}, {"key": client.ca},
+                     {"timeout": 0}):
         client.start()
         fails(client.open(patience=0, **settings) or client("get", b"key"), 0, None, "no")
     client.start(KV_TOKEN_FILE="absent.token")
@@ -214,6 +183,27 @@ def tls_is_verified(client: Client) -> None:
         client.open(patience=1, **settings)
         fails(client("set", b"key", b"1", None), 0, None, "no")
     same(client.stored(b"key").status, 404)
+
+
+def an_intermediate_ca_is_trusted(client: Client) -> None:
+    folder = client.cluster.folder / f"chain-{client.name}"
+    folder.mkdir()
+    for name, signer, extension in (("root", None, "keyUsage=keyCertSign"),
+                                    ("ca", "root", "keyUsage=keyCertSign"),
+                                    ("node", "ca", f"subjectAltName=IP:{HOST}")):
+        run_program(folder, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}", "-addext",
+                    extension, "-keyout", f"{name}.key", "-out", f"{name}.pem",
+                    *(["-CA", f"{signer}.pem", "-CAkey", f"{signer}.key"] if signer else []))
+    (folder / "both.pem").write_text("".join((folder / name).read_text()
+                                             for name in ("ca.pem", "root.pem")))
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    tls.load_cert_chain(folder / "node.pem", folder / "node.key")
+    with Front(client.node, tls=tls) as front:
+        # Node.js 18 cannot end a chain at an intermediate CA.
+        for name in ["both.pem"] + ["ca.pem"] * (client.name != "javascript"):
+            same([client.open(front.url, ca=f"{folder}/{name}"), client("get", b"key")],
+                 [[], [None]])
 
 
 def a_proxy_may_have_a_path_and_demand_a_certificate(client: Client) -> None:
@@ -236,30 +226,26 @@ def a_proxy_may_have_a_path_and_demand_a_certificate(client: Client) -> None:
 def a_token_may_have_one_prefix(client: Client) -> None:
     client.open(token="0000000000000000wrong")
     fails(client("get", b"key"), 401, "unauthorized", "no")
-    with Front(client.node) as front:
-        client.open(front.url, token=SHOP)
-        same([client("fill", b"page", value) for value in (b"a", b"b")], [[b"a"], [b"a"]])
-        locks = [unquote_to_bytes(each.path) for each in front.requests if each.command == "POST"]
-        expect(b"/v1/kv/fill/" + client.prefix + b"page?" in locks[0], f"it locks {locks}")
-        expect(client.prefix + b"page.fill-lock?" in locks[-1], f"it locks {locks}")
-    same(client.stored(b"page.fill-lock").status, 404)
     client.open(token=SHOP)
     fails(client.ask("set", b"other", b"1", None), 403, "forbidden", "no", b"begin with shop/")
     same(client("incr", b"n", 1, None), [1])
-    if client.name != "shell":
-        same(client("list", b"p")[:2], [client.prefix + b"page", b"a"])
+    if client.has("list"):
+        same(client("list", b"n")[:2], [client.prefix + b"n", b"1"])
         fails(client.ask("watch", b"other/", 1, 1), 403, "forbidden", "no")
-    client.open(token=SHOP[::-1])  # It may only read.
-    fails(client("fill", b"other", b"a"), 403, "forbidden", "no")
 
 
 def a_lost_answer_is_counted_once(client: Client) -> None:
-    with Front(client.node, Exchange.forward) as losing, Front(client.node) as whole:
-        client.open(losing.url, whole.url)
+    keys = []
+
+    def lose_the_first(exchange: Exchange) -> None:
+        keys.append(exchange.headers["Idempotency-Key"])
+        exchange.forward() if len(keys) == 1 else exchange.relay()
+
+    with Front(client.node, lose_the_first) as one, Front(client.node, lose_the_first) as other:
+        client.open(one.url, other.url)
         same([client("incr", b"n", 1, None) for _ in range(3)], [[1], [2], [3]])
-        same(*(front.requests[0].headers["Idempotency-Key"] for front in (losing, whole)))
-        keys = [each.headers["Idempotency-Key"] for each in whole.requests]
-        if client.name != "shell" and len(keys) == 3:  # A slow node causes retries and new names.
+        same(keys.pop(0), keys[0])
+        if client.has("sessions") and len(keys) == 3:  # A slow node causes retries and new names.
             name, _, sequence = keys[1].rpartition(":")
             same(keys[2], f"{name}:{int(sequence) + 1}")
 
@@ -273,19 +259,22 @@ def errors_say_whether_a_write_was_applied(client: Client) -> None:
         answer = client("set", b"key", b"1", None)
         client.cluster.wait(lambda: mute.requests[-1].command == "PUT", "the write is sent")
         fails(answer, 0, None, "unknown")
-    with Front(client.node, lambda each: each.refuse(507, "memory_full", "no")) as full, \
-            Front(client.node, lambda each: each.refuse(504, "timeout", "unknown")) as late:
-        client.open(full.url)
+    full = (507, "memory_full", "no")
+    refusals = [full, (504, "timeout", "unknown"), full]
+    with Front(client.node, lambda each: each.refuse(*refusals.pop(0))) as front:
+        client.open(front.url, timeout=PATIENCE)
         fails(client("set", b"key", b"1", None), 507, "memory_full", "no", b"made up")
-        client.open(late.url, full.url)
         fails(client("set", b"key", b"1", None), 507, "memory_full", "unknown")
 
 
+@needs("watch")
 def a_watch_resumes_where_it_was_cut(client: Client) -> None:
     a, b, c = (client.prefix + key for key in (b"a", b"\xff", b"c"))
     large = b"v" * 100_000
     (first,) = client("cas", b"a", large + b"middle" + large, 0)
-    client.ask("batch", "put", b, b"\xfe", None, "put", c, b"second", None)
+    puts = [{"op": "put", "key_base64": base64.b64encode(b).decode(), "value_base64": "/g=="},
+            {"op": "put", "key": c.decode(), "value": "second"}]
+    client.direct("POST", "/v1/batch", json.dumps(puts).encode())
     second = client("entry", b"c")[1]
     third = int(client.direct("DELETE", path_of(a)).headers["X-Raft-Index"])
     events = [("put", first, a, large + b"middle" + large), ("put", second, b, b"\xfe"),
@@ -303,6 +292,7 @@ def a_watch_resumes_where_it_was_cut(client: Client) -> None:
         expect(other.requests, "the watch does not move to the next node")
 
 
+@needs("watch")
 def a_watch_reports_a_gap_and_continues(client: Client) -> None:
     with ThreadPoolExecutor(1) as pool:
         answer = pool.submit(client, "watch", b"", 2**40, 2)
@@ -335,7 +325,8 @@ def a_hung_first_node_is_left_for_good(client: Client) -> None:
             for visits in itertools.count():
                 silent.accept()[0].close()
         retries = len(good.requests) - 5  # Only a failure of the good node leads back.
-        expect(1 <= visits <= 1 + retries, f"{visits} visits of the silent node")
+        beginnings = 1 if client.has("memory") else 5
+        expect(1 <= visits <= beginnings + retries, f"{visits} visits of the silent node")
 
 
 @contextlib.contextmanager
@@ -394,18 +385,19 @@ def without_a_majority_the_server_is_quoted(client: Client) -> None:
     fails(client("get", b"key"), 503, "no_leader", "no", b"leader")
 
 
-Case = Callable[[Client], None]
-BEYOND_THE_SHELL: list[Case] = [
-    compare_and_swap_and_touch, batches_are_atomic, lists_have_all_pages,
-    a_watch_resumes_where_it_was_cut, a_watch_reports_a_gap_and_continues]
 TROUBLES = {a_hung_first_node_is_left_for_good: hung_first_node,
             acknowledged_increments_equal_the_counter: dying_leaders,
             without_a_majority_the_server_is_quoted: no_majority}
 CASES: list[Case] = [
-    values_arrive_unchanged, odd_keys_arrive_unchanged, counters_and_lifetimes, *BEYOND_THE_SHELL,
-    settings_come_from_the_environment, bad_settings_are_refused, tls_is_verified,
+    values_arrive_unchanged, odd_keys_arrive_unchanged, counters_and_lifetimes,
+    compare_and_swap_and_touch, batches_are_atomic, lists_have_all_pages,
+    many_keys_are_read_without_a_write, deletions_say_what_they_found, the_time_to_live_can_be_read,
+    a_watch_resumes_where_it_was_cut, a_watch_reports_a_gap_and_continues,
+    settings_come_from_the_environment, the_variables_for_proxies_are_ignored,
+    bad_settings_are_refused, tls_is_verified, an_intermediate_ca_is_trusted,
     a_proxy_may_have_a_path_and_demand_a_certificate, a_token_may_have_one_prefix,
-    a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied, *TROUBLES]
+    a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied,
+    *fill_cases.CASES, *retry_cases.CASES, *TROUBLES]
 
 
 def run(case: Case, client: Client) -> str:
@@ -425,11 +417,15 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("kvserver")
     parser.add_argument("drivers", nargs="*", metavar="NAME=PROGRAM")
+    parser.add_argument("--kvctl", metavar="PROGRAM")
     parser.add_argument("--clients", nargs="+", metavar="NAME")
     parser.add_argument("--only", nargs="+", choices=[case.__name__ for case in CASES])
     options, has_failed = parser.parse_args(), False
     further = (word.split("=", 1) for word in options.drivers)
     drivers = {**DRIVERS, **{name: [os.path.abspath(program)] for name, program in further}}
+    if options.kvctl:
+        drivers["kvctl"] = [sys.executable, "-B", HERE / "driver_kvctl.py",
+                            os.path.abspath(options.kvctl)]
     if unknown := set(options.clients or ()) - set(drivers):
         raise Wrong(f"no driver for {unknown}")
     with scratch() as folder, ThreadPoolExecutor(len(drivers)) as pool:
@@ -450,10 +446,10 @@ def main() -> int:
             if options.only and case.__name__ not in options.only:
                 continue
             begun = time.monotonic()
-            cluster.clients = [name for name in options.clients or drivers
-                               if name != "shell" or case not in BEYOND_THE_SHELL]
             clients = [Client(cluster, name, drivers[name], str(CASES.index(case)))
-                       for name in cluster.clients]
+                       for name in options.clients or drivers]
+            clients = [each for each in clients if all(map(each.has, getattr(case, "needs", ())))]
+            cluster.clients = [each.name for each in clients]
             with TROUBLES.get(case, contextlib.nullcontext)(cluster):
                 faults = "".join(pool.map(run, itertools.repeat(case), clients))
             has_failed |= bool(faults)

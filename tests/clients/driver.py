@@ -1,9 +1,13 @@
 """The conformance suite's driver for cache.py: see README.md."""
 from __future__ import annotations
 
+import contextlib
 import itertools
+import math
 import pathlib
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from urllib.parse import quote, unquote_to_bytes
 
@@ -17,7 +21,9 @@ ARGUMENTS = {"put": "value", "incr": "by", "touch": "ttl"}
 def decoded(word: str) -> Any:
     if word[0] == ":":
         return unquote_to_bytes(word[1:])
-    return None if word == "-" else word if word.isalpha() else int(word)
+    if word == "-" or word.isalpha():
+        return None if word == "-" else word
+    return float(word) if "." in word else int(word)
 
 
 def data(value: str | bytes | None) -> str:
@@ -33,6 +39,42 @@ def batch(cache: Cache, words: list[Any]) -> list[object]:
     return [f"{result.outcome} {data(result.value)}" for result in cache.batch(operations)]
 
 
+def computed(value: bytes | None) -> bytes:
+    if value is None:
+        raise ValueError("the computation fails")
+    return value
+
+
+def poll(cache: Cache, key: bytes, index: int, wait: int) -> bytes | None:
+    path = "kv/" + key.decode(errors="surrogateescape")
+    response = cache.send("GET", path, index=index, wait=f"{wait}s")
+    return response.value if response.status == 200 else None
+
+
+def hold(cache: Cache, key: bytes, index: int, count: int) -> None:
+    def wait(is_watch: bool) -> None:
+        with contextlib.suppress(CacheError):
+            if not is_watch:
+                poll(cache, key, index, 60)
+                return
+            with cache.watch(key, start=index + 1) as events:
+                next(events)
+
+    for is_watch in [False, True] * count:
+        threading.Thread(target=wait, args=(is_watch,)).start()
+
+
+def burst(cache: Cache, key: bytes, count: int) -> list[object]:
+    def incr(_: int) -> object:
+        try:
+            return cache.incr(key)
+        except CacheError as error:
+            return error.applied
+
+    with ThreadPoolExecutor(count) as pool:
+        return list(pool.map(incr, range(count)))
+
+
 def answer(cache: Cache, call: str, *words: Any) -> list[object]:
     if call == "get":
         return [data(cache.get(*words))]
@@ -42,7 +84,7 @@ def answer(cache: Cache, call: str, *words: Any) -> list[object]:
     if call == "incr":
         return [cache.incr(*words)]
     if call == "fill":
-        return [data(cache.fill_once(words[0], lambda: words[1]))]
+        return [data(cache.fill_once(words[0], lambda: computed(words[1])))]
     if call == "entry":
         return [data(entry.value), entry.index] if (entry := cache.entry(*words)) else ["-"]
     if call == "cas":
@@ -53,6 +95,22 @@ def answer(cache: Cache, call: str, *words: Any) -> list[object]:
         return [f"{data(each.key)} {data(each.value)} {each.index}" for each in cache.list(*words)]
     if call == "batch":
         return batch(cache, list(words))
+    if call == "many":
+        return list(map(data, cache.get_many(words)))
+    if call == "remove":
+        return [int(cache.remove(*words))]
+    if call == "clear":
+        return [cache.delete_prefix(*words)]
+    if call == "ttl":
+        left = cache.ttl(*words)
+        return ["-" if left is None else "forever" if left == math.inf else int(1000 * left)]
+    if call == "poll":
+        return [data(poll(cache, *words))]
+    if call == "hold":
+        hold(cache, *words)
+        return []
+    if call == "burst":
+        return burst(cache, *words)
     with cache.watch(words[0], start=words[1]) as events:
         return [f"{event.type} {event.index} {data(event.key)} {data(event.value)}"
                 for event in itertools.islice(events, words[2])]
@@ -63,9 +121,11 @@ def main() -> None:
         call, *words = map(decoded, line.split())
         try:
             if call == "open":
-                urls, ca, cert, key, token = (word and word.decode() for word in words[1:])
-                cache = Cache(*urls.split(",") if urls else (), patience=words[0], ca=ca,
-                              cert=cert, key=key, token=token)
+                urls, ca, cert, key, token = (word and word.decode() for word in words[1:6])
+                seconds = {name: word for name, word in (("patience", words[0]),
+                                                         ("timeout", words[6])) if word is not None}
+                cache = Cache(*urls.split(",") if urls else (), ca=ca, cert=cert, key=key,
+                              token=token, **seconds)
                 print("ok", flush=True)
             else:
                 print("ok", *answer(cache, call, *words), flush=True)

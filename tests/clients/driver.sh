@@ -14,6 +14,11 @@ decode() {
 
 data() { printf ' :%s' "$(od -An -v -tx1 | tr -d '\n' | tr ' ' %)"; }
 
+compute() {
+  [ "$1" != - ] || { echo "the computation fails" >&2 && return 1; }
+  printf %s "$2"
+}
+
 # answer CALL KEY ARGUMENT TTL. The client takes its keys URL-encoded, as they arrive here.
 answer() {
   local content='' ttl=${4#-} code=-
@@ -23,15 +28,19 @@ answer() {
     set) cache_set "${2:1}" "$content" "$ttl" ;;
     delete) cache_delete "${2:1}" ;;
     incr) cache_incr "${2:1}" "$3" "$ttl" ;;
-    fill) cache_fill_once "${2:1}" 300 printf %s "$content" ;;
+    fill) cache_fill_once "${2:1}" 300 compute "$3" "$content" ;;
+    poll) send GET "${2:1}" "index=$3&wait=$4s" && [ "$status" = 200 ] && echo "$value" ;;
   esac >"$errors.out" 2>"$errors"; then
     printf ok
     case $1 in
-      get | fill) head -c -1 "$errors.out" | data ;;
+      get | fill | poll) head -c -1 "$errors.out" | data ;;
       incr) printf ' %s' "$(<"$errors.out")" ;;
     esac
   elif [ ! -s "$errors" ]; then
     printf 'ok -'
+  elif [ "$1$3" = fill- ]; then
+    printf 'error 0 - no'
+    data <"$errors"
   else
     [[ ! $value =~ \"code\":\ ?\"([a-z_]+) ]] || code=${BASH_REMATCH[1]}
     printf 'error %d %s %s' "$((10#$status))" "$code" "$applied"
@@ -42,7 +51,7 @@ answer() {
 
 while read -r -a words; do
   if [ "${words[0]}" = open ]; then
-    cache_patience=${words[1]}
+    cache_patience=${words[1]#-} cache_timeout=${words[7]#-}
     at=2
     for variable in nodes KV_CA KV_CERT KV_KEY KV_TOKEN; do decode $variable "${words[at++]}"; done
     echo ok

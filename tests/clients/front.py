@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import http.client
 import http.server
 import json
@@ -15,21 +16,21 @@ from rig.ports import HOST, take_ports
 
 
 class Exchange(http.server.BaseHTTPRequestHandler):
-    """One request. The connection closes after it."""
+    """One request. The connection closes after it, unless `answer` keeps it open."""
     protocol_version = "HTTP/1.1"
     server: Front
 
     def do_GET(self) -> None:
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.close_connection = True
-        self.server.requests.append(self)
+        self.server.requests.append(copy.copy(self))  # The next request reuses this object.
         with contextlib.suppress(*BROKEN_CONNECTION), contextlib.ExitStack() as self.cleanup:
             if self.path.startswith(self.server.path + "/"):
                 self.server.serve(self)
             else:
                 self.refuse(404, "not_found", "no")
 
-    do_PUT = do_POST = do_DELETE = do_GET
+    do_HEAD = do_PUT = do_POST = do_DELETE = do_GET
 
     def log_message(self, *words: Any) -> None:
         """The test's output is for its results."""
@@ -59,6 +60,16 @@ class Exchange(http.server.BaseHTTPRequestHandler):
                 return
         self.wfile.write(b"0\r\n\r\n" if response.chunked else b"")
 
+    def answer(self, status: int, body: bytes, keep_alive: bool = False) -> None:
+        """Answers in place of the node."""
+        head = f"HTTP/1.1 {status} Made up\r\nContent-Length: {len(body)}\r\n"
+        head += 'ETag: "1"\r\nX-Raft-Index: 1\r\n' + ("" if keep_alive else "Connection: close\r\n")
+        self.close_connection = not keep_alive
+        self.wfile.write(head.encode() + b"\r\n" + body)
+
+    def bad_gateway(self) -> None:
+        self.answer(502, b"<html><h1>502 Bad Gateway</h1></html>")
+
     def refuse(self, status: int, code: str, applied: str) -> None:
         body = json.dumps({"status": status, "code": code, "detail": "made up",
                            "applied": applied}).encode()
@@ -67,7 +78,8 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
 
 class Front(http.server.ThreadingHTTPServer):
-    """With `tls` it demands a client certificate, which kvserver itself never does."""
+    """With `tls` it can demand a client certificate, which kvserver itself never does."""
+    request_queue_size = 512
 
     def __init__(self, node: Node, serve: Callable[[Exchange], object] = Exchange.relay,
                  path: str = "", tls: ssl.SSLContext | None = None) -> None:

@@ -1,0 +1,108 @@
+"""The conformance suite's cases for fill_once."""
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
+from urllib.parse import unquote_to_bytes
+
+from common import same
+from driving import SHOP, Case, Client, fails, needs
+from front import Exchange, Front
+from rig.checks import PATIENCE, expect
+from rig.node import path_of
+
+
+def key_of(exchange: Exchange) -> bytes:
+    return unquote_to_bytes(exchange.path.partition("?")[0].removeprefix("/v1/kv/"))
+
+
+def lock_of(client: Client) -> bytes:
+    return b"fill/" + client.prefix + b"page"
+
+
+def lock_as_earlier_releases(client: Client) -> bytes:
+    """They hold the lock if the sum is 1."""
+    return client.direct("POST", path_of(lock_of(client)) + "?op=incr&ttl=3600").body
+
+
+def fill_while(client: Client, meanwhile: Callable[[], object]) -> list[bytes]:
+    """Calls `meanwhile` between the computation and the write of its value."""
+    pending = [meanwhile]
+
+    def serve(exchange: Exchange) -> None:
+        if (exchange.command, key_of(exchange)) == ("PUT", client.prefix + b"page") and pending:
+            pending.pop()()
+        exchange.relay()
+
+    with Front(client.node, serve) as front:
+        client.open(front.url, timeout=PATIENCE)
+        answer = client("fill", b"page", b"computed")
+    same(pending, [])
+    return answer
+
+
+@needs("fill")
+def a_value_is_filled_once(client: Client) -> None:
+    fails(client("fill", b"page", None), 0, None, "no")
+    same(client.direct("GET", path_of(lock_of(client))).status, 404)
+    same([client("fill", b"page", value) for value in (b"a", b"b")], [[b"a"], [b"a"]])
+    same(client.direct("GET", path_of(lock_of(client))).status, 404)
+
+
+@needs("fill")
+def filling_spares_a_newer_value(client: Client) -> None:
+    path = path_of(client.prefix + b"page")
+    same(fill_while(client, lambda: client.direct("PUT", path, b"newer")), [b"newer"])
+    same(client.stored(b"page").body, b"newer")
+
+
+@needs("fill")
+def filling_excludes_earlier_releases(client: Client) -> None:
+    sums = []
+    same(fill_while(client, lambda: sums.append(lock_as_earlier_releases(client))), [b"computed"])
+    same(sums, [b"2"])
+    same(client.direct("GET", path_of(lock_of(client))).status, 404)
+
+
+@needs("fill")
+def filling_spares_the_lock_of_the_next_holder(client: Client) -> None:
+    def expire_and_take() -> None:
+        client.direct("DELETE", path_of(lock_of(client)))
+        lock_as_earlier_releases(client)
+
+    same(fill_while(client, expire_and_take), [b"computed"])
+    same(client.direct("GET", path_of(lock_of(client))).body, b"1")
+
+
+@needs("fill")
+def a_waiting_caller_follows_the_lock(client: Client) -> None:
+    """A holder whose computation fails changes only the lock, and not the value's key."""
+    same(lock_as_earlier_releases(client), b"1")
+    with Front(client.node) as front, ThreadPoolExecutor(1) as pool:
+        client.open(front.url)
+        answer = pool.submit(client, "fill", b"page", b"second")
+        client.cluster.wait(lambda: answer.done() or any("wait=" in each.path
+                                                         for each in front.requests), "it waits")
+        same(client.stored(b"page").status, 404)
+        client.direct("DELETE", path_of(lock_of(client)))
+        same(answer.result(), [b"second"])
+        same({key_of(each) for each in front.requests if "wait=" in each.path}, {lock_of(client)})
+
+
+@needs("fill")
+def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
+    with Front(client.node) as front:
+        client.open(front.url, token=SHOP)
+        same([client("fill", b"page", value) for value in (b"a", b"b")], [[b"a"], [b"a"]])
+        written = [key_of(each) for each in front.requests if each.command == "PUT"]
+        expect(written[0] == lock_of(client) and client.prefix + b"page.fill-lock" in written,
+               f"it writes {written}")
+    same(client.stored(b"page.fill-lock").status, 404)
+    client.open(token=SHOP[::-1])  # It may only read.
+    fails(client("fill", b"other", b"a"), 403, "forbidden", "no")
+
+
+CASES: list[Case] = [
+    a_value_is_filled_once, filling_spares_a_newer_value, filling_excludes_earlier_releases,
+    filling_spares_the_lock_of_the_next_holder, a_waiting_caller_follows_the_lock,
+    filling_works_with_a_token_for_one_prefix]

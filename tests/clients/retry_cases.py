@@ -1,0 +1,235 @@
+"""The conformance suite's cases for nodes, retries and concurrent calls.
+
+A case that shows a short wait sets a `timeout` of minutes, so that a busy machine cannot blur the
+difference from a full one.
+"""
+from __future__ import annotations
+
+import contextlib
+import itertools
+import socket
+import threading
+import time
+from typing import Iterator
+
+from common import same
+from driving import Case, Client, fails, groups, needs
+from front import Exchange, Front
+from rig.checks import PATIENCE, expect
+from rig.node import path_of
+from rig.ports import HOST
+
+CALLS_MAX = 64
+
+
+def name_of(exchange: Exchange) -> str:
+    return exchange.headers["Idempotency-Key"].rpartition(":")[0]
+
+
+def answer_one(exchange: Exchange) -> None:
+    exchange.answer(200, b"1", keep_alive=True)
+
+
+@contextlib.contextmanager
+def within(seconds: float) -> Iterator[None]:
+    begun = time.monotonic()
+    yield
+    expect(time.monotonic() - begun < seconds, f"it takes more than {seconds} s")
+
+
+@contextlib.contextmanager
+def silent_url(drops_connections: bool = False) -> Iterator[str]:
+    """Linux drops connection attempts while the queue of a listening socket is full."""
+    with socket.create_server((HOST, 0), backlog=0 if drops_connections else 128) as silent, \
+            socket.create_connection(silent.getsockname()):
+        yield f"http://{HOST}:{silent.getsockname()[1]}"
+
+
+def a_bad_gateway_is_retried(client: Client) -> None:
+    def lose_the_answer(exchange: Exchange) -> None:
+        exchange.forward()
+        exchange.bad_gateway()
+
+    with Front(client.node, lose_the_answer) as proxy, Front(client.node) as good:
+        client.open(proxy.url, good.url)
+        same([client("incr", b"n", 1, None), client("get", b"n")], [[1], [b"1"]])
+        client.open(proxy.url, patience=0, timeout=PATIENCE)
+        fails(client("incr", b"n", 1, None), 502, None, "unknown")
+
+
+def an_error_of_the_caller_keeps_the_node(client: Client) -> None:
+    refusals = [(400, "bad_request"), (401, "unauthorized"), (413, "too_large"),
+                (507, "memory_full")]
+
+    def serve(exchange: Exchange) -> None:
+        if exchange.command == "PUT":
+            exchange.refuse(*refusals[int(exchange.body)], "no")
+        else:
+            answer_one(exchange)
+
+    with Front(client.node, serve) as first, Front(client.node, serve) as second:
+        client.open(first.url, second.url, patience=0, timeout=PATIENCE)
+        same(client("incr", b"n", 1, None), [1])
+        for number, refusal in enumerate(refusals):
+            fails(client("set", b"key", b"%d" % number, None), *refusal, "no")
+            same(client("incr", b"n", 1, None), [1])
+        same(second.requests, [])
+        if client.has("sessions"):
+            same(len(set(map(name_of, first.requests))), 1)
+
+
+@needs("sessions")
+def a_closed_idle_connection_keeps_the_node(client: Client) -> None:
+    """The node closes one connection after its answer, and the next as a request arrives."""
+    is_closed = threading.Event()
+
+    def answer_and_close(exchange: Exchange) -> None:
+        answer_one(exchange)
+        exchange.connection.shutdown(socket.SHUT_RDWR)
+        is_closed.set()
+
+    steps = [answer_and_close, answer_one, lambda exchange: None, answer_one]
+    with Front(client.node, lambda exchange: steps.pop(0)(exchange)) as first, \
+            Front(client.node, answer_one) as second:
+        client.open(first.url, second.url, patience=0, timeout=PATIENCE)
+        for _ in range(3):
+            same(client("incr", b"n", 1, None), [1])
+            expect(is_closed.wait(PATIENCE), "the connection stays open")
+        same((steps, second.requests), ([], []))
+        same(*(each.headers["Idempotency-Key"] for each in first.requests[-2:]))
+
+
+@needs("sessions")
+def a_forgotten_name_is_replaced(client: Client) -> None:
+    steps = [answer_one, lambda each: each.refuse(409, "session_expired", "unknown"), answer_one]
+    with Front(client.node, lambda exchange: steps.pop(0)(exchange)) as front:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        same([client("incr", b"n", 1, None) for _ in range(2)], [[1], [1]])
+        expect(name_of(front.requests[1]) != name_of(front.requests[2]), "it keeps the name")
+
+
+def a_deadline_may_be_below_a_second(client: Client) -> None:
+    with Front(client.node, lambda exchange: exchange.rfile.read()) as hung:
+        client.open(hung.url, patience=0, timeout=0.05)
+        with within(30):  # Each call would take more than a second otherwise.
+            for _ in range(30):
+                fails(client("get", b"key"), 0, None, "no")
+        client.cluster.wait(lambda: hung.requests, "a request arrives")
+        expect("timeout=50ms" in hung.requests[0].path, f"it asks for {hung.requests[0].path}")
+
+
+@needs("poll")
+def a_long_poll_outlasts_the_timeout(client: Client) -> None:
+    def answer_late(exchange: Exchange) -> None:
+        time.sleep(3.5)
+        answer_one(exchange)
+
+    with Front(client.node, answer_late) as front:
+        client.open(front.url, patience=0)
+        same(client("poll", b"key", 1, 60), [b"1"])
+
+
+def a_silent_first_node_costs_little(client: Client) -> None:
+    for drops_connections in (False, True):
+        with silent_url(drops_connections) as silent, Front(client.node, answer_one) as good:
+            client.open(silent, good.url, timeout=120)
+            with within(60):
+                same(client("incr", b"n", 1, None), [1])
+            expect("timeout=120s" in good.requests[0].path, "the second attempt is short too")
+
+
+def a_slow_cluster_is_served(client: Client) -> None:
+    def answer_slowly(exchange: Exchange) -> None:
+        time.sleep(1.2)
+        answer_one(exchange)
+
+    with Front(client.node, answer_slowly) as one, Front(client.node, answer_slowly) as other:
+        client.open(one.url, other.url, patience=1.1, timeout=PATIENCE)
+        same([client("incr", b"n", 1, None) for _ in range(3)], [[1]] * 3)
+        paths = [each.path for each in one.requests + other.requests]
+        short = sum("timeout=800ms" in path for path in paths)
+        expect(len(paths) - short <= 3 and short <= (1 if client.has("memory") else 3), paths)
+
+
+@needs("watch")
+def a_watch_outlasts_an_outage(client: Client) -> None:
+    path = path_of(client.prefix + b"key")
+    indexes = [int(client.direct("PUT", path, value).headers["X-Raft-Index"])
+               for value in (b"first", b"second")]
+    outage_ends = []
+
+    def serve(exchange: Exchange) -> None:
+        if not outage_ends:
+            exchange.relay(cut_after=b"second")
+            outage_ends.append(time.monotonic() + 11)  # Longer than the default patience.
+        elif time.monotonic() < outage_ends[0]:
+            exchange.bad_gateway()
+        else:
+            exchange.relay()
+
+    with Front(client.node, serve) as front:
+        client.open(front.url, patience=None, timeout=PATIENCE)
+        same([event[1] for event in groups(client("watch", b"", indexes[0], 2), 4)], indexes)
+    steps = [lambda exchange: exchange.relay(cut_after=b"second")]
+    with Front(client.node, lambda each: (steps.pop() if steps else Exchange.bad_gateway)(each)) \
+            as front:
+        client.open(front.url, patience=0.5, timeout=PATIENCE)
+        fails(client("watch", b"", indexes[0], 2), 502, None, "no")
+
+
+@needs("burst")
+def concurrent_calls_count_once(client: Client) -> None:
+    same(sorted(client("burst", b"n", 200)), list(range(1, 201)))
+
+
+@needs("burst")
+def concurrent_calls_share_a_bound_that_watches_leave_alone(client: Client) -> None:
+    is_over, is_full, sums = threading.Event(), threading.Event(), itertools.count(1)
+
+    def serve(exchange: Exchange) -> None:
+        if exchange.command == "GET":
+            is_over.wait(PATIENCE)
+            return exchange.refuse(403, "forbidden", "no")
+        number = next(sums)
+        if number == CALLS_MAX:
+            time.sleep(0.5)  # Calls beyond the bound would arrive now.
+            is_full.set()
+        is_full.wait(PATIENCE)
+        exchange.answer(200, b"%d" % number, keep_alive=True)
+
+    with Front(client.node, serve) as front, contextlib.ExitStack() as cleanup:
+        cleanup.callback(is_over.set)
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        same(client("hold", b"held", 1, CALLS_MAX), [])
+        client.cluster.wait(lambda: len(front.requests) == 2 * CALLS_MAX, "all of them wait")
+        same(sorted(client("burst", b"n", 300)), list(range(1, 301)))
+        writes = front.requests[2 * CALLS_MAX:]
+        same([len(set(map(name_of, writes))), len({each.client_address for each in writes})],
+             [CALLS_MAX, CALLS_MAX])
+
+
+@needs("burst")
+def only_an_unsent_call_is_not_applied(client: Client) -> None:
+    arrivals, is_full = itertools.count(1), threading.Event()
+
+    def serve(exchange: Exchange) -> None:
+        if next(arrivals) == CALLS_MAX:
+            time.sleep(1)  # The other calls begin to wait.
+            is_full.set()
+        is_full.wait(PATIENCE)
+        exchange.refuse(504, "timeout", "unknown")
+
+    with Front(client.node, serve) as front:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        outcomes, sent = client("burst", b"n", 200), len(front.requests)
+    same(sorted(outcomes), ["no"] * (200 - sent) + ["unknown"] * sent)
+    expect(sent < 200, "the waiting calls do not give up with those before them")
+
+
+CASES: list[Case] = [
+    a_bad_gateway_is_retried, an_error_of_the_caller_keeps_the_node,
+    a_closed_idle_connection_keeps_the_node, a_forgotten_name_is_replaced,
+    a_deadline_may_be_below_a_second, a_long_poll_outlasts_the_timeout,
+    a_silent_first_node_costs_little, a_slow_cluster_is_served, a_watch_outlasts_an_outage,
+    concurrent_calls_count_once, concurrent_calls_share_a_bound_that_watches_leave_alone,
+    only_an_unsent_call_is_not_applied]
