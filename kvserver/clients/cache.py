@@ -107,6 +107,8 @@ class ConditionFailed(CacheError, ValueError):
 
 def as_bytes(value: Any) -> bytes:
     """Takes text, bytes, an open file or chunks of bytes, and raises TypeError for the rest."""
+    if type(value) is bytes:
+        return value
     if hasattr(value, "read"):
         value = value.read()
     if isinstance(value, str):
@@ -214,30 +216,60 @@ def _parse_url(node: str, scheme: str) -> SplitResult:
     raise ValueError(f"a node is HOST:PORT or a URL such as https://HOST:PORT, not {shown!r}")
 
 
+class _LazyHeaders(http.client.HTTPMessage):
+    """Splits its lines only when a header is asked for, which most calls never do."""
+
+    def __init__(self, lines: str) -> None:
+        super().__init__()
+        del self._headers  # The list of names and values, which the property below replaces.
+        self._lines = lines
+
+    @functools.cached_property
+    def _headers(self) -> list[tuple[str, ...]]:
+        return [line.partition(": ")[::2] for line in self._lines.split("\r\n")]
+
+
 class _QuickResponse(http.client.HTTPResponse):
-    """Reads the head of a usual reply itself, and leaves any other reply to http.client.
+    """Reads the head of kvserver's usual reply itself, and leaves any other reply to http.client.
 
     http.client's parser for headers takes as long as all the rest of a call.
     """
 
-    HEAD = re.compile(rb"HTTP/1\.1 (200|201|404|412) ([^\r\n]*)\r\n((?:[\w-]+: .*\r\n)+)\r\n")
+    START = re.compile(rb"HTTP/1\.1 (200|201|404|412) ([\w ]*)\r\n(?=Server: kvserver\r\n)")
     FRAMING = re.compile(r"\n(content-length|transfer-encoding|connection): (.*)\r")
 
     def begin(self) -> None:
-        head = self.HEAD.match(self.fp.peek())
-        lines = head[3].decode("latin-1") if head else ""
-        framing = self.FRAMING.findall("\n" + lines.lower())
-        if not (head and len(framing) == 1 and framing[0][1].isdecimal()):
+        received = self.fp.peek()
+        start, end = self.START.match(received), received.find(b"\r\n\r\n")
+        if not start or end < 0:
             return super().begin()
-        self.fp.read(head.end())
-        self.headers = self.msg = headers = http.client.HTTPMessage()
-        for line in lines[:-2].split("\r\n"):
-            name, _, value = line.partition(": ")
-            headers.set_raw(name, value)
-        self.status = self.code = int(head[1])
-        self.reason, self.version = head[2].decode("latin-1"), 11
+        lines = received[start.end():end].decode("latin-1")
+        framing = self.FRAMING.findall(lines.lower() + "\r")
+        if len(framing) != 1 or not framing[0][1].isdecimal():
+            return super().begin()
+        self.fp.read(end + 4)
+        self.headers = self.msg = _LazyHeaders(lines)
+        self.status = self.code = int(start[1])
+        self.reason, self.version = start[2].decode(), 11
         self.chunked = self.will_close = False
         self.length = int(framing[0][1])  # For HEAD, `read` ignores it.
+
+
+def _usual_head(method: str, url: SplitResult, target: str, length: int,
+                headers: Mapping[str, str]) -> bytes | None:
+    """Returns None for a request that needs http.client's checks and conversions."""
+    if not headers.keys() <= {"Authorization", "Idempotency-Key"} or " " in method + target:
+        return None
+    lines = [f"{method} {url.path}{target} HTTP/1.1", "Host: " + url.netloc,
+             "Accept-Encoding: identity"]
+    if length or method != "GET":
+        lines.append(f"Content-Length: {length}")
+    for name, value in headers.items():
+        if type(value) is not str:
+            return None
+        lines.append(f"{name}: {value}")
+    text = "".join(lines)
+    return "\r\n".join([*lines, "\r\n"]).encode() if text.isascii() and text.isprintable() else None
 
 
 class _Limits(NamedTuple):
@@ -299,6 +331,8 @@ class _Session:
     def __init__(self, pool: _Pool) -> None:
         self.pool = pool
         self.connection: http.client.HTTPConnection | None = None
+        # The connection again, if no override of `connect` can have changed how it sends.
+        self.own_connection: http.client.HTTPConnection | None = None
         self.node = ""  # Where the last attempt went.
         self.limits = _USUAL_LIMITS  # Of the present attempt.
         self.is_connecting = False  # While true, the present attempt has sent nothing.
@@ -640,22 +674,37 @@ class Cache:
         node = session.node = session.node or self.nodes[0]
         session.is_connecting = True
         session.disconnect_if_closed()
-        connection = session.connection = session.connection or self.connect(node)
+        if not (connection := session.connection):
+            connection = session.connection = self.connect(node)
+            is_overridden = getattr(self.connect, "__func__", None) is not _OWN_CONNECT
+            session.own_connection = None if is_overridden else connection
         session.may_be_stale = connection.sock is not None
         session.limits.open(connection)
         session.is_connecting = False
-        connection.request(method, self._url(node).path + target, body or None, headers)
-        response = connection.getresponse()
-        session.may_be_stale = False
-        return Response(response.status, response.headers, response.read())
+        url, head = self._url(node), None
+        if connection is session.own_connection and type(body) is bytes:
+            head = _usual_head(method, url, target, len(body), headers)
+        if head:
+            connection.sock.sendall(head + body)
+            response: http.client.HTTPResponse = _QuickResponse(connection.sock, method=method)
+        else:
+            connection.request(method, url.path + target, body or None, headers)
+            response = connection.getresponse()
+        try:
+            if head:
+                response.begin()
+            session.may_be_stale = False
+            return Response(response.status, response.headers, response.read())
+        finally:
+            response.close()
+            if response.will_close:  # It is also true if the head has not arrived.
+                connection.close()
 
     def connect(self, node: str, timeout: float = _CONNECT_TIMEOUT) -> http.client.HTTPConnection:
         url = self._url(node)
-        connection = (http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls())
-                      if url.scheme == "https"
-                      else http.client.HTTPConnection(url.netloc, timeout=timeout))
-        connection.response_class = _QuickResponse
-        return connection
+        if url.scheme == "https":
+            return http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls())
+        return http.client.HTTPConnection(url.netloc, timeout=timeout)
 
     def next_idempotency_key(self) -> str:
         """Keeps a name until it has been idle for a minute, since each one costs the cluster."""
@@ -835,6 +884,9 @@ class Cache:
             return dict(self.headers)
         bearer = "Bearer " + token.encode().decode("latin-1")
         return {"Authorization": bearer, **self.headers}
+
+
+_OWN_CONNECT = Cache.connect
 
 
 class _Stream:
