@@ -2,8 +2,10 @@
 """Checks what each client owes to its own language, on one node without TLS."""
 import argparse
 import array
+import asyncio
 import copy
 import io
+import logging
 import multiprocessing
 import os
 import pathlib
@@ -12,10 +14,11 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 from unittest import mock
 
 from common import run, run_cases, same
-from front import Front
+from front import Exchange, Front
 from rig.checks import PATIENCE, Wrong, expect
 from rig.cluster import Cluster
 from rig.node import Node
@@ -24,8 +27,8 @@ from rig.process import scratch
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / "kvserver/clients"))
 
-from cache import Cache, ConditionFailed, RequestFailed  # noqa: E402
-from recipes import Lock, NearCache, is_allowed  # noqa: E402
+from cache import AsyncCache, Cache, ConditionFailed, RequestFailed  # noqa: E402
+from recipes import Lock, LockLost, NearCache, is_allowed  # noqa: E402
 
 FORK = multiprocessing.get_context("fork")
 SHOP = "5f1c9a7e3b6d2840a7e9"
@@ -187,6 +190,170 @@ def recipes_work_with_a_token_for_one_prefix(node: Node) -> None:
             same(near.get("shop/report"), b"made")
             cache.set("shop/report", "changed")
             expect(eventually(lambda: near.get("shop/report") == b"changed"), "it is stale")
+        # The watch of a wider prefix is refused.
+        with mock.patch.object(logging.getLogger("kvserver_client"), "warning") as warning, \
+                NearCache("", guarded.http, age=3600, patience=PATIENCE, token=SHOP) as near:
+            expect(eventually(lambda: warning.called), "the refusal is hidden")
+            for value in (b"1", b"2"):
+                cache.set("shop/report", value)
+                same(near.get("shop/report"), value)
+
+
+def a_near_cache_reads_side_by_side(node: Node) -> None:
+    """One read is held up after the node has answered it, while its key changes."""
+    cache, may_end = Cache(node.http, patience=PATIENCE), threading.Event()
+    has_read = threading.Event()
+
+    def serve(exchange: Exchange) -> None:
+        if "side/held" in exchange.path and not has_read.is_set():
+            value = exchange.forward().read()
+            has_read.set()
+            may_end.wait(PATIENCE)
+            exchange.answer(200, value)
+        else:
+            exchange.relay()
+
+    cache.set("side/held", "old")
+    with Front(node, serve) as front, ThreadPoolExecutor(1) as pool, \
+            NearCache("side/", front.url, age=3600, timeout=PATIENCE) as near:
+        expect(eventually(lambda: near.last_id), "the watch does not begin")
+        held = pool.submit(near.get, "side/held")
+        expect(has_read.wait(PATIENCE), "the read does not arrive")
+        same(near.get(b"side/bytes"), None)
+        cache.set("side/held", "new")
+        cache.set("side/bytes", "new")
+        is_fresh = eventually(lambda: near.get(b"side/bytes") == b"new")
+        may_end.set()
+        same([is_fresh, held.result(), near.get("side/held")], [True, b"old", b"new"])
+
+
+def a_lock_can_be_tried_renewed_and_lost(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    lock, rival = Lock(cache, "tried", timedelta(hours=1)), Lock(cache, "tried", 3600)
+    # Earlier releases take a lock with this request.
+    same(cache.send("PUT", "kv/lock/tried", cas=0, ttl=3600).status, 201)
+    same([lock.acquire(0), lock.acquire(timedelta(seconds=0.05)), lock.release()], [False] * 3)
+    threading.Timer(0.1, cache.delete, ["lock/tried"]).start()
+    same([lock.acquire(PATIENCE), lock.is_lost(), rival.acquire(0)], [True, False, False])
+    same(cache.send("PUT", "kv/lock/tried", cas=0, ttl=3600).status, 412)
+    cache.touch("lock/tried", 600)
+    lock.renew()
+    expect(cache.ttl("lock/tried") > 600, "the lock is not renewed")
+    cache.delete("lock/tried")
+    same([lock.is_lost(), rival.acquire(0), lock.is_lost()], [True, True, True])
+    raised(LockLost, lock.renew)
+    same([lock.release(), rival.is_lost(), rival.release()], [False, False, True])
+
+
+def threads_share_a_lock_or_hand_it_over(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    lock = Lock(cache, "shared", 3600)
+    with ThreadPoolExecutor(1) as other:
+        with lock:
+            number = lock.number
+            other.submit(lock.set, b"shared/\xff", b"\xfe").result()
+            cache.delete("lock/shared")  # It expires.
+            other.submit(lock.acquire).result()
+            same(lock.number, number)
+            raised(LockLost, lock.set, b"shared/\xff", "by the former holder")
+        same([cache.get(b"shared/\xff"), other.submit(lock.release).result()], [b"\xfe", True])
+
+
+def durations_may_be_timedeltas(node: Node) -> None:
+    hour = timedelta(hours=1)
+    cache = Cache([node.http], patience=timedelta(seconds=PATIENCE), timeout=timedelta(minutes=1))
+    cache.set("delta/set", "", hour)
+    cache.batch([{"op": "put", "key": "delta/batch", "value": "", "ttl": hour}])
+    cache.fill_once("delta/fill", lambda: "", hour)
+    is_allowed(cache, "ann", seconds=hour, prefix="delta/")
+    same([3000 < cache.ttl(entry.key) <= 3600 for entry in cache.list("delta/")], [True] * 4)
+    raised(ValueError, cache.touch, "delta/set", -hour)
+    cache.touch("delta/set", timedelta(microseconds=1))
+    expect(eventually(lambda: cache.ttl("delta/set") is None), "a tiny time means for ever")
+
+
+def a_write_without_a_name_is_not_repeated(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE, timeout=PATIENCE)
+    cache.set("route/a", "")
+    same(cache.send("DELETE", "kv", prefix="route/").value.strip(), b'{"deleted":1}')
+    with Front(node, Exchange.bad_gateway) as front:
+        cache.nodes = (front.url,)
+        error = raised(RequestFailed, lambda: cache.send("DELETE", "kv", prefix="route/"))
+        same((error.applied, len(front.requests)), ("unknown", 1))
+
+
+def unusual_replies_are_read_rightly(node: Node) -> None:
+    start = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\nETag: \"7\"\r\n"
+    chunks = b"Transfer-Encoding: chunked\r\n\r\n2\r\nva\r\n3\r\nlue\r\n0\r\n\r\n"
+    usual = start + b"Content-Length: 5\r\n\r\nvalue"
+    replies = [usual, start + chunks, start + b"Content-Length: 2\r\n" + chunks,
+               start + b"\r\nvalue", start + b"content-length:5\r\n\r\nvalue",
+               b"HTTP/1.1 100 Continue\r\n\r\n" + usual,
+               start + b"Long: " + b"x" * 20_000 + b"\r\nContent-Length: 5\r\n\r\nvalue"]
+    for reply in [*replies, usual[:-1]]:
+        with Front(node, lambda exchange: exchange.wfile.write(reply)) as front:
+            cache = Cache(front.url, patience=0, timeout=PATIENCE)
+            if reply in replies:
+                entry = cache.entry("key")
+                same((entry.value, entry.index), (b"value", 7))
+            else:
+                raised(RequestFailed, cache.get, "key")
+    cache = Cache(node.http, patience=PATIENCE)
+    headers = pickle.loads(pickle.dumps(cache.send("GET", "kv/absent"))).headers
+    same((headers["server"], headers.get_content_type()), ("kvserver", "application/problem+json"))
+    cache.headers = {"Authorization": "a\r\nB: c"}
+    raised(ValueError, cache.get, "absent")
+
+
+def an_override_of_connect_keeps_its_effect(node: Node) -> None:
+    class Patient(Cache):
+        def connect(self, node, timeout=PATIENCE):
+            connection = super().connect(node, timeout)
+            connection.request = mock.Mock(wraps=connection.request)
+            return connection
+
+    cache = Patient(node.http, patience=PATIENCE)
+    same(cache.get("absent"), None)
+    same((cache.connection.sock.gettimeout(), cache.connection.request.called), (PATIENCE, True))
+
+
+def asyncio_has_the_same_calls(node: Node) -> None:
+    async def compute() -> str:
+        await asyncio.sleep(0.05)
+        return str(await cache.incr("async/computed"))
+
+    async def use() -> None:
+        async with cache, cache.watch("async/a") as events:
+            waiting = asyncio.ensure_future(anext(events))
+            await asyncio.sleep(0.01)
+            waiting.cancel()
+            await cache.set("async/a", "1", timedelta(hours=1))
+            same((await anext(events)).value, b"1")
+            index = (await cache.entry("async/a")).index
+            # Long polls take no thread from the other calls.
+            polls = asyncio.gather(*(cache.send("GET", "kv/async/a", index=index, wait=PATIENCE)
+                                     for _ in range(70)))
+            sums = await asyncio.gather(*(cache.incr("async/n") for _ in range(500)))
+            same((sorted(sums), polls.done()), (list(range(1, 501)), False))
+            await cache.compare_and_swap("async/a", "2", index)
+            same({response.value for response in await polls}, {b"2"})
+            pages = await asyncio.gather(*(cache.fill_once("async/page", compute)
+                                           for _ in range(100)))
+            same(set(pages), {b"1"})
+            await cache.batch([{"op": "put", "key": "async/b", "value": "b"}])
+            await cache.delete("async/n")
+            same([await cache.touch("async/b", 0), await cache.ttl("async/b"),
+                  await cache.get_many(["async/b", "async/n"]), await cache.remove("async/b"),
+                  len(await cache.list("async/")), await cache.delete_prefix("async/")],
+                 [True, float("inf"), [b"b", None], True, 3, 3])
+        same([event async for event in events], [])
+
+    cache = AsyncCache(node.http, patience=PATIENCE)
+    asyncio.run(use())
+    same(in_child(lambda: asyncio.run(cache.incr("async/forked")))(), 1)
+    hooks = {"attempt", "connect", "next_idempotency_key", "use_next_node"}
+    calls = {name for name, member in vars(Cache).items() if callable(member) and name[0] != "_"}
+    same(calls - hooks - set(vars(AsyncCache)), set())
 
 
 def javascript_keeps_its_rules(node):
@@ -208,6 +375,14 @@ CASES = [
     a_name_is_kept_while_it_is_in_use,
     a_near_cache_survives_a_broken_event,
     recipes_work_with_a_token_for_one_prefix,
+    a_near_cache_reads_side_by_side,
+    a_lock_can_be_tried_renewed_and_lost,
+    threads_share_a_lock_or_hand_it_over,
+    durations_may_be_timedeltas,
+    a_write_without_a_name_is_not_repeated,
+    unusual_replies_are_read_rightly,
+    an_override_of_connect_keeps_its_effect,
+    asyncio_has_the_same_calls,
     javascript_keeps_its_rules,
     shell_keeps_its_rules,
 ]

@@ -43,3 +43,18 @@ refused cache_get sh/binary
 export nodes
 export -f send cache_get
 same "$(bash -c 'IFS=:; cache_get sh/a%20b')" 'sh/a b'
+export -f cache_set cache_delete cache_incr cache_fill_once
+same "$(bash -c 'cache_fill_once sh/child 60 echo made')" made
+same "$(bash -c 'cache_set sh/child' 2>&1)" "usage: cache_set KEY VALUE [TTL]"
+# The child remembers its node without a word on its output.
+same "$(cache_memory=$cache_memory nodes=$1/ bash -c 'cache_get sh/child')" made
+
+# A script may have a variable KV_KEY of its own.
+same "$(KV_KEY=sh/child cache_get sh/child)" made
+
+# A token replaces the one in curl's settings, and the other settings stay.
+mkdir curl
+printf '%s\n' 'header = "Authorization: Bearer old"' 'header = "X-KV-TTL: 0.001"' >curl/.curlrc
+CURL_HOME=curl KV_TOKEN=new cache_set sh/brief value
+while cache_get sh/brief >/dev/null; do sleep 0.05; done
+same "$status" 404
