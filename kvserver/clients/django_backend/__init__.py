@@ -1,0 +1,236 @@
+"""A cache backend for Django 3.2 and newer, which is installed as kvserver_client.django.
+
+Its folder has another name, since it would hide Django while the clients' folder is on sys.path.
+"""
+from __future__ import annotations
+
+import functools
+import hashlib
+import logging
+import pickle
+import re
+from typing import Any, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, TypeVar
+
+from asgiref.sync import sync_to_async
+from django.core.cache.backends import base  # type: ignore[import]
+from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
+
+from ..cache import _BATCH_OPERATIONS_MAX, Cache, RequestFailed, _change_index, _duration_text
+
+__all__ = ["DjangoCache"]
+
+_KEY_BYTES_MAX = 2000  # Percent-encoded, such a key still fits into a proxy's request line.
+_BATCH_BYTES_MAX = 1 << 20
+_TTL_MAX = 100 * 365 * 86400  # The server refuses more.
+_NO_ROOM = (413, 507)  # The value is too large, or the cluster is full.
+_EXPIRED = "expired"  # In place of a time to live.
+
+T = TypeVar("T")
+
+
+@functools.lru_cache(maxsize=None)
+def _shared_cache(*nodes: str, **settings: Any) -> Cache:
+    """Django makes a backend for each thread and task, and all of them share the connections."""
+    return Cache(*nodes, **settings)
+
+
+def _is_counter(value: object) -> bool:
+    return type(value) is int and -2**63 <= value < 2**63
+
+
+def _dumps(value: object) -> bytes:
+    """A counter is stored as digits, so that the server can add to it."""
+    return str(value).encode() if _is_counter(value) else pickle.dumps(value, protocol=5)
+
+
+def _loads(stored: bytes) -> Any:
+    return int(stored) if re.fullmatch(rb"-?\d+", stored) else pickle.loads(stored)
+
+
+def _batches(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    batch: list[T] = []
+    size = 0
+    for item in items:
+        if batch and (len(batch) == _BATCH_OPERATIONS_MAX
+                      or size + size_of(item) > _BATCH_BYTES_MAX):
+            yield batch
+            batch, size = [], 0
+        batch.append(item)
+        size += size_of(item)
+    if batch:
+        yield batch
+
+
+def _asynchronous(name: str, *, thread_sensitive: bool = False) -> Callable[..., Awaitable[Any]]:
+    """Django's own versions share one thread, send a request per key, and lose increments."""
+    async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
+        method = sync_to_async(getattr(self, name), thread_sensitive=thread_sensitive)
+        return await method(*arguments, **named)
+
+    call.__name__ = call.__qualname__ = "a" + name
+    return call
+
+
+class DjangoCache(base.BaseCache):  # type: ignore[misc]
+    """LOCATION has the nodes. OPTIONS has the settings of a Cache, and the `prefix` of all keys."""
+
+    def __init__(self, location: str | Sequence[str], params: Mapping[str, Any]) -> None:
+        super().__init__(params)
+        options = {name: value for name, value in params.get("OPTIONS", {}).items()
+                   if name not in ("MAX_ENTRIES", "CULL_FREQUENCY")}  # The cluster evicts keys.
+        self.prefix = options.pop("prefix", "django/")
+        if not isinstance(self.prefix, str) or not 0 < len(self.prefix.encode()) <= 1000:
+            raise ImproperlyConfigured("the option prefix is a text of 1 to 1,000 bytes")
+        nodes = location.replace(";", " ").split() if isinstance(location, str) else location
+        try:
+            self.client = _shared_cache(*nodes, **options)
+        except (TypeError, ValueError) as error:
+            raise ImproperlyConfigured(f"kvserver's LOCATION or OPTIONS: {error}") from error
+        if not self.client.nodes:
+            raise ImproperlyConfigured("no node of kvserver is known: set LOCATION or KV_URLS")
+
+    def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
+        stored = self.client.get(self._key(key, version))
+        return default if stored is None else _loads(stored)
+
+    def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
+        keys = list(keys)
+        values = self.client.get_many([self._key(key, version) for key in keys])
+        return {key: _loads(stored) for key, stored in zip(keys, values) if stored is not None}
+
+    def has_key(self, key: Any, version: int | None = None) -> bool:
+        return self.client.ttl(self._key(key, version)) is not None
+
+    def add(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
+            version: int | None = None) -> bool:
+        """Raises if there is no room, since callers take False to mean that the key exists."""
+        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
+        if ttl == _EXPIRED:
+            return self.client.ttl(name) is None
+        return self.client.compare_and_swap(name, stored, 0, ttl) is not None
+
+    def get_or_set(self, key: Any, default: Any, timeout: Any = base.DEFAULT_TIMEOUT,
+                   version: int | None = None) -> Any:
+        missing = object()
+        if (value := self.get(key, missing, version)) is not missing:
+            return value
+        value = default() if callable(default) else default
+        try:
+            if not self.add(key, value, timeout, version):
+                return self.get(key, value, version)
+        except RequestFailed as error:
+            self._tolerate_no_room(error)
+        return value
+
+    def set(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
+            version: int | None = None) -> None:
+        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
+        if ttl == _EXPIRED:
+            self.client.delete(name)
+        else:
+            self._put(name, stored, ttl)
+
+    def set_many(self, data: Mapping[Any, Any], timeout: Any = base.DEFAULT_TIMEOUT,
+                 version: int | None = None) -> list[Any]:
+        """Returns the keys for which there was no room."""
+        if (ttl := self._ttl(timeout)) == _EXPIRED:
+            self.delete_many(data, version)
+            return []
+        keys = {self._key(key, version): key for key in data}
+        values = {name: _dumps(data[key]) for name, key in keys.items()}
+        failed = []
+        for names in _batches(values, lambda name: len(name) + len(values[name])):
+            try:
+                self.client.batch({"op": "put", "key": name, "value": values[name], "ttl": ttl}
+                                  for name in names)
+            except RequestFailed as error:
+                if error.status not in _NO_ROOM:
+                    raise
+                failed += [keys[name] for name in names if not self._put(name, values[name], ttl)]
+        return failed
+
+    def touch(self, key: Any, timeout: Any = base.DEFAULT_TIMEOUT,
+              version: int | None = None) -> bool:
+        name, ttl = self._key(key, version), self._ttl(timeout)
+        return self.client.remove(name) if ttl == _EXPIRED else self.client.touch(name, ttl)
+
+    def incr(self, key: Any, delta: Any = 1, version: int | None = None) -> Any:
+        """Is atomic, and keeps the key's time to live."""
+        name = self._key(key, version)
+        path = "kv/" + name.decode(errors="surrogateescape")
+        if _is_counter(delta):
+            response = self.client.send("POST", path, op="incr", by=delta, cas="*")
+            if response.status != 412:
+                return int(self.client._check(response).value)
+        # The server adds only whole numbers of 64 bits. Python adds the rest, or raises TypeError.
+        while (response := self.client.send("GET", path)).status == 200:
+            total = _loads(response.value) + delta
+            left = response.headers.get("X-KV-TTL")
+            ttl = _duration_text(max(float(left), 0.001)) if left else "0"
+            if self.client.compare_and_swap(name, _dumps(total), _change_index(response), ttl):
+                return total
+        raise ValueError(f"Key '{key}' not found")
+
+    def delete(self, key: Any, version: int | None = None) -> bool:
+        return self.client.remove(self._key(key, version))
+
+    def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
+        for names in _batches({self._key(key, version) for key in keys}, len):
+            self.client.batch({"op": "delete", "key": name} for name in names)
+
+    def clear(self) -> None:
+        """Deletes the keys of this KEY_PREFIX, or all under `prefix` if their form is unknown."""
+        has_usual_keys = (self.key_func is base.default_key_func
+                          and type(self).make_key is base.BaseCache.make_key)
+        own = f"{self.prefix}{self.key_prefix}:" if has_usual_keys else self.prefix
+        self.client.delete_prefix(own.encode()[:_KEY_BYTES_MAX])
+
+    def close(self, **arguments: Any) -> None:
+        """Django calls this after each request, so the connections stay open."""
+
+    aget = _asynchronous("get")
+    aget_many = _asynchronous("get_many")
+    ahas_key = _asynchronous("has_key")
+    aadd = _asynchronous("add")
+    aget_or_set = _asynchronous("get_or_set", thread_sensitive=True)  # `default` may use the ORM.
+    aset = _asynchronous("set")
+    aset_many = _asynchronous("set_many")
+    atouch = _asynchronous("touch")
+    aincr = _asynchronous("incr")
+    adecr = _asynchronous("decr")
+    aincr_version = _asynchronous("incr_version")
+    adecr_version = _asynchronous("decr_version")
+    adelete = _asynchronous("delete")
+    adelete_many = _asynchronous("delete_many")
+    aclear = _asynchronous("clear")
+    aclose = _asynchronous("close")
+
+    def _key(self, key: Any, version: int | None) -> bytes:
+        made = self.make_key(key, version=version)
+        self.validate_key(made)
+        name = f"{self.prefix}{made}".encode(errors="surrogatepass")
+        if len(name) <= _KEY_BYTES_MAX:
+            return name
+        return name[:_KEY_BYTES_MAX] + hashlib.sha256(name).hexdigest().encode()
+
+    def _ttl(self, timeout: Any) -> str:
+        """Django's None means for ever, which is the server's 0. Django's 0 means expired."""
+        seconds = self.default_timeout if timeout is base.DEFAULT_TIMEOUT else timeout
+        if seconds is None:
+            return "0"
+        return _duration_text(min(float(seconds), _TTL_MAX)) if seconds > 0 else _EXPIRED
+
+    def _put(self, name: bytes, stored: bytes, ttl: str) -> bool:
+        try:
+            self.client.set(name, stored, ttl)
+            return True
+        except RequestFailed as error:
+            self._tolerate_no_room(error)
+        self.client.delete(name)  # The old value would be stale.
+        return False
+
+    @staticmethod
+    def _tolerate_no_room(error: RequestFailed) -> None:
+        if error.status not in _NO_ROOM:
+            raise error
+        logging.getLogger("kvserver_client").warning("a value is not cached: %s", error.detail)

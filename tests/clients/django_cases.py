@@ -1,0 +1,273 @@
+"""What Django's documentation promises of a cache. frameworks.py runs this with DjangoCache."""
+import asyncio
+import decimal
+import itertools
+import math
+import os
+import pickle
+import socket
+import time
+import unittest
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+
+import django
+from django.conf import settings
+from django.core.cache import CacheKeyWarning, cache, caches
+from django.core.exceptions import ImproperlyConfigured
+from django.http import HttpResponse
+from django.test import Client
+from django.urls import path
+from django.views.decorators.cache import cache_page
+from kvserver_client import Cache, RequestFailed
+from kvserver_client.django import DjangoCache
+
+NODE, CA = os.environ["NODE"], os.environ["CA"]
+OPTIONS = {"ca": CA, "token": os.environ["DJANGO"], "patience": 240}
+TOO_LARGE = b"x" * (1 << 20)  # Pickled, it exceeds the server's --max-value.
+
+settings.configure(
+    CACHES={"default": {"BACKEND": "kvserver_client.django.DjangoCache", "LOCATION": NODE,
+                        "OPTIONS": OPTIONS}},
+    SESSION_ENGINE="django.contrib.sessions.backends.cache", ROOT_URLCONF=__name__,
+    MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware"],
+    SECRET_KEY="only for tests", ALLOWED_HOSTS=["testserver"])
+django.setup()
+
+admin = Cache(NODE, ca=CA, token=os.environ["ADMIN"], patience=240)
+renderings = itertools.count(1)
+
+
+def visit(request):
+    request.session["visits"] = request.session.get("visits", 0) + 1
+    return HttpResponse(str(request.session["visits"]))
+
+
+urlpatterns = [path("visit", visit),
+               path("log-out", lambda request: request.session.flush() or HttpResponse()),
+               path("page", cache_page(600)(lambda request: HttpResponse(str(next(renderings)))))]
+
+
+def backend(location=NODE, options=(), **params):
+    return DjangoCache(location, {"OPTIONS": {**OPTIONS, **dict(options)}, **params})
+
+
+def ttl_of(key):
+    return admin.ttl("django/:1:" + key)
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        admin.delete_prefix("django/")
+
+
+class Values(Case):
+    def test_any_picklable_value_comes_back_with_its_type(self):
+        for value in ("text", "42", b"42", b"\xff", "", 0, -7, 2**63, -2**63, 1.5, True, None,
+                      [1], {"a": (1, 2)}, decimal.Decimal("1.10")):
+            self.assertIsNone(cache.set("key", value))
+            found = cache.get("key", "absent")
+            self.assertEqual((found, type(found)), (value, type(value)))
+            self.assertEqual(cache.get_many(["key"]), {"key": value})
+        with self.assertRaises((pickle.PicklingError, AttributeError)):
+            cache.set("key", lambda: 0)
+
+    def test_an_absent_key_differs_from_none(self):
+        self.assertEqual([cache.get("a"), cache.get("a", 5), "a" in cache], [None, 5, False])
+        cache.set("a", None)
+        self.assertEqual([cache.get("a", 5), "a" in cache, cache.add("a", 1)], [None, True, False])
+        self.assertIsNone(cache.get_or_set("a", 1))
+
+    def test_add_and_delete_say_whether_they_did(self):
+        self.assertEqual([cache.add("a", 1), cache.add("a", 2), cache.get("a")], [True, False, 1])
+        self.assertEqual([cache.delete("a"), cache.delete("a")], [True, False])
+
+    def test_get_or_set_keeps_a_value_that_arrives_meanwhile(self):
+        self.assertEqual([cache.get_or_set("a", lambda: 1), cache.get_or_set("a", 2)], [1, 1])
+        self.assertEqual(cache.get_or_set("b", lambda: cache.set("b", "newer") or "old"), "newer")
+
+    def test_many_keys_of_any_number_and_size(self):
+        data = {**{f"key{n}": n for n in range(300)}, **{n: b"v" * 900_000 for n in range(6)}}
+        self.assertEqual(cache.set_many(data), [])
+        self.assertTrue(cache.get_many([*data, "absent"]) == data)
+        cache.delete_many([*data, "key1", "absent"])
+        self.assertEqual([cache.get_many(data), cache.get_many([]), cache.set_many({})],
+                         [{}, {}, []])
+        cache.delete_many([])
+
+    def test_odd_keys_work_with_a_warning(self):
+        for key in ("a b\n", "ä" * 5000, "ä" * 5000 + "b", "\ud800 ?#%/../"):
+            with self.assertWarns(CacheKeyWarning):
+                self.assertTrue(cache.add(key, 1))
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                self.assertEqual([cache.incr(key), cache.get_many([key])], [2, {key: 2}])
+
+
+class Timeouts(Case):
+    def test_the_default_is_that_of_django_and_none_is_for_ever(self):
+        cache.set("default", 1)
+        backend(TIMEOUT=None).set("setting", 1)
+        cache.set("set", 1, None)
+        cache.add("add", 1, None)
+        cache.set_many({"many": 1}, None)
+        self.assertTrue(0 < ttl_of("default") <= 300)
+        self.assertTrue(cache.touch("default", None))
+        for key in ("default", "setting", "set", "add", "many"):
+            self.assertEqual(ttl_of(key), math.inf, key)
+
+    def test_zero_and_less_mean_expired(self):
+        for timeout in (0, -1):
+            cache.set_many(dict.fromkeys("abcd", "old"))
+            cache.set("a", 1, timeout)
+            self.assertEqual(cache.set_many({"b": 1}, timeout), [])
+            self.assertEqual([cache.touch("c", timeout), cache.touch("c", timeout)], [True, False])
+            self.assertEqual([cache.add("d", 1, timeout), cache.add("e", 1, timeout)],
+                             [False, True])
+            self.assertEqual(cache.get_many("abcde"), {"d": "old"})
+
+    def test_tiny_and_huge_timeouts_are_accepted(self):
+        cache.set("huge", 1, 10**12)
+        self.assertTrue(10**9 < ttl_of("huge") < math.inf)
+        cache.set("tiny", 1, 1e-05)
+        deadline = time.monotonic() + 240
+        while "tiny" in cache:
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.02)
+
+    def test_touch_sets_a_new_timeout(self):
+        cache.set("a", 1, 600)
+        self.assertEqual([cache.touch("a", 7200), cache.touch("absent")], [True, False])
+        self.assertTrue(3600 < ttl_of("a") <= 7200)
+
+
+class Counters(Case):
+    def test_only_a_present_number_can_be_increased(self):
+        self.assertRaises(ValueError, cache.incr, "a")
+        self.assertRaises(ValueError, cache.decr, "a")
+        self.assertNotIn("a", cache)
+        cache.set("a", 1)
+        self.assertEqual([cache.incr("a"), cache.incr("a", 10), cache.decr("a", 20)], [2, 12, -8])
+        for value in (None, "1"):
+            cache.set("a", value)
+            self.assertRaises(TypeError, cache.incr, "a")
+
+    def test_every_kind_of_number_counts_atomically_and_keeps_its_timeout(self):
+        for first in (0, 0.5, 2**63 - 5):
+            cache.set("a", first, 7200)
+            with ThreadPoolExecutor(4) as pool:
+                sums = sorted(pool.map(lambda _: caches["default"].incr("a"), range(12)))
+            self.assertEqual(sums, [first + n for n in range(1, 13)])
+            self.assertTrue(3600 < ttl_of("a") <= 7200)
+
+
+class Names(Case):
+    def test_versions_are_separate_keys(self):
+        cache.set("a", "two", version=2)
+        self.assertEqual([cache.get("a"), backend(VERSION=2).get("a")], [None, "two"])
+        self.assertEqual(cache.incr_version("a", version=2), 3)
+        self.assertEqual([cache.get_many("a", version=n) for n in (2, 3)], [{}, {"a": "two"}])
+        self.assertEqual(cache.decr_version("a", 2, version=3), 1)
+        self.assertEqual(cache.get("a"), "two")
+        self.assertRaises(ValueError, cache.incr_version, "absent")
+
+    def test_clear_stays_within_its_prefix(self):
+        admin.set("lock/other", "kept")
+        shop, inner = backend(KEY_PREFIX="shop"), backend(options={"prefix": "django/inner/"})
+        custom = backend(options={"prefix": "django/custom/"}, KEY_FUNCTION=lambda key, *_: key)
+        everything = [cache, shop, inner, custom]
+        for cleared in everything:
+            for each in everything:
+                each.set("a", 1)
+            cleared.clear()
+            self.assertEqual(["a" in each for each in everything],
+                             [each is not cleared for each in everything])
+        self.assertEqual(admin.get("lock/other"), b"kept")
+
+
+class Settings(Case):
+    def test_the_location_is_a_text_or_a_list(self):
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            dead = f"https://127.0.0.1:{unused.getsockname()[1]}"
+            for location in ([dead, NODE], f"{dead},{NODE}", f"{dead}; {NODE}"):
+                self.assertIsNone(backend(location, {"MAX_ENTRIES": 5}).get("a"))
+            self.assertRaises(RequestFailed, backend(dead, {"patience": 0}).get, "a")
+
+    def test_wrong_settings_are_refused(self):
+        for options in ({"prefix": ""}, {"tokn": "a"}, {"ca": "absent.pem"}, {"timeout": 0}):
+            self.assertRaises(ImproperlyConfigured, backend, options=options)
+        for location in ("", [], "redis://host"):
+            self.assertRaises(ImproperlyConfigured, backend, location)
+
+    def test_all_backends_and_requests_share_a_connection(self):
+        cache.get("a")
+        connection = cache.client.connection
+        cache.close()
+        self.assertIsNotNone(connection.sock)
+        self.assertIs(backend().client.connection, connection)
+
+
+class NoRoom(Case):
+    def test_a_value_that_is_too_large_removes_the_old_one(self):
+        cache.set_many({"a": "old", "b": "old"})
+        with self.assertLogs("kvserver_client", "WARNING"):
+            cache.set("a", TOO_LARGE)
+            self.assertEqual(cache.set_many({"b": TOO_LARGE, "c": 1}), ["b"])
+            self.assertTrue(cache.get_or_set("d", TOO_LARGE) == TOO_LARGE)
+        self.assertRaises(RequestFailed, cache.add, "e", TOO_LARGE)
+        self.assertEqual(cache.get_many("abcde"), {"c": 1})
+
+    def test_a_full_cluster_keeps_no_stale_value(self):
+        cache.set("a", "old", None)
+        with self.assertLogs("kvserver_client", "WARNING"):
+            failed = cache.set_many({n: b"v" * 900_000 for n in range(12)}, None)
+            cache.set("a", b"v" * 1_000_000, None)
+        self.assertTrue(0 < len(failed) < 12)
+        self.assertEqual([n for n in range(12) if n not in cache], failed)
+        self.assertNotIn("a", cache)
+
+
+class Asynchronous(Case):
+    def test_each_call_has_its_twin(self):
+        async def calls():
+            return [await cache.aset("a", 1), await cache.aadd("a", 2), await cache.aget("a"),
+                    await cache.aget_or_set("b", lambda: 2), await cache.ahas_key("b"),
+                    await cache.aset_many({"c": 3}, timeout=None), await cache.aget_many("acd"),
+                    await cache.atouch("c", 60), await cache.adecr("c", delta=2),
+                    await cache.aincr_version("c"), await cache.adecr_version("c", version=2),
+                    await cache.adelete("a"), await cache.adelete_many("b"),
+                    await cache.aget_many("abc"), await cache.aclear(), await cache.aclose(),
+                    await cache.aget("c", "gone")]
+
+        self.assertEqual(asyncio.run(calls()),
+                         [None, False, 1, 2, True, [], {"a": 1, "c": 3}, True, 1, 2, 1, True, None,
+                          {"c": 1}, None, None, "gone"])
+
+    def test_concurrent_increments_all_count(self):
+        async def count():
+            return await asyncio.gather(*(cache.aincr("a") for _ in range(20)))
+
+        cache.set("a", 0, None)
+        self.assertEqual(sorted(asyncio.run(count())), list(range(1, 21)))
+        self.assertEqual(ttl_of("a"), math.inf)
+
+
+class Site(Case):
+    def test_each_visitor_has_a_session(self):
+        ann, bob = Client(), Client()
+        self.assertEqual([each.get("/visit").content for each in (ann, ann, bob, ann)],
+                         [b"1", b"2", b"1", b"3"])
+        ann.get("/log-out")
+        self.assertEqual(len(admin.list("django/")), 1)
+        self.assertEqual([each.get("/visit").content for each in (ann, bob)], [b"1", b"2"])
+
+    def test_a_cached_page_is_rendered_once(self):
+        first = Client().get("/page").content
+        self.assertEqual(Client().get("/page").content, first)
+        cache.clear()
+        self.assertNotEqual(Client().get("/page").content, first)
+
+
+if __name__ == "__main__":
+    unittest.main()
