@@ -26,16 +26,21 @@ from recipes import Lock, LockLost  # noqa: E402
 ENOUGH = pathlib.Path("enough")
 PROGRESS = ["seen/write", "seen/lost lock", "seen/fill", "seen/overtaken fill"]
 
+numbers_of_this_process: list[int] = []  # The fencing tokens, in the order of acquisition.
+
 
 def count_under_the_lock(cache: Cache, lock: Lock) -> None:
     with lock:
+        number = lock.number
+        numbers_of_this_process.append(number)
         count = int((cache.get("history/count") or b"0").split()[0])
-        if random.random() < 0.1:  # This holder stalls until its lock has expired.
-            while not lock.is_lost():
-                time.sleep(0.1)
-            time.sleep(random.random() / 10)
+        if random.random() < 0.2:  # This holder stalls until another thread has taken the lock.
+            while numbers_of_this_process[-1] == number and not ENOUGH.exists():
+                time.sleep(0.005)
+        else:
+            time.sleep(0.05)
         try:
-            lock.set("history/count", f"{count + 1} {lock.number}")
+            lock.set("history/count", f"{count + 1} {number}")
             cache.incr("seen/write")
         except LockLost:
             cache.incr("seen/lost lock")
@@ -116,6 +121,7 @@ def main(kvserver: str) -> None:
             worker.process.send_signal(signal.SIGSTOP)
             await_progress(cache, workers, ["seen/write"])
             worker.process.send_signal(signal.SIGCONT)
+        await_progress(cache, workers, PROGRESS)
         cluster.leader().stop(kill=True)
         await_progress(cache, workers, PROGRESS)
         (folder / ENOUGH).touch()
