@@ -556,6 +556,7 @@ class Cache:
         except CacheError as error:
             if deleted:
                 error.applied = "unknown"  # A part of the call has taken effect.
+                error.args = (f"only {deleted} keys are known to be deleted: {error.detail}",)
             raise
         return deleted
 

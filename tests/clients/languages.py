@@ -282,6 +282,19 @@ def a_write_without_a_name_is_not_repeated(node: Node) -> None:
         same((error.applied, len(front.requests)), ("unknown", 1))
 
 
+def a_prefix_that_is_deleted_in_part_says_so(node: Node) -> None:
+    def serve(exchange: Exchange) -> None:
+        exchange.refuse(403, "forbidden", "no") if "after=" in exchange.path else exchange.relay()
+
+    cache = Cache(node.http, patience=PATIENCE, timeout=PATIENCE)
+    for half in "ab":
+        cache.batch({"op": "put", "key": f"part/{half}{n}", "value": ""} for n in range(100))
+    with Front(node, serve) as front:
+        cache.nodes = (front.url,)
+        error = raised(RequestFailed, cache.delete_prefix, "part/")
+    same((error.applied, "128 keys" in str(error)), ("unknown", True))
+
+
 def unusual_replies_are_read_rightly(node: Node) -> None:
     start = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\nETag: \"7\"\r\n"
     chunks = b"Transfer-Encoding: chunked\r\n\r\n2\r\nva\r\n3\r\nlue\r\n0\r\n\r\n"
@@ -380,6 +393,7 @@ CASES = [
     threads_share_a_lock_or_hand_it_over,
     durations_may_be_timedeltas,
     a_write_without_a_name_is_not_repeated,
+    a_prefix_that_is_deleted_in_part_says_so,
     unusual_replies_are_read_rightly,
     an_override_of_connect_keeps_its_effect,
     asyncio_has_the_same_calls,
