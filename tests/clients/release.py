@@ -23,8 +23,11 @@ PYTHON = "/usr/bin/python3"  # Debian's pip and setuptools belong to it.
 TOKEN = "9d1c5e0b7a3f4862c1d0"
 
 PYTHON_USER = """
+from importlib.util import find_spec
+
 from kvserver_client import Cache, Lock
 
+assert find_spec("kvserver_client.django")
 with Cache(patience=240) as cache, Lock(cache, "pip", 240) as lock:
     lock.set("pip", "works")
     value: bytes | None = cache.get("pip")

@@ -1,4 +1,4 @@
-// The clients of kvserver/clients and the examples of docs/server/clients.md, while one leader
+// The clients of kvserver/clients and the examples of their pages in the manual, while one leader
 // after the other is killed. Catches a client that counts a write twice or loses one, and a recipe
 // that is right only as long as nothing fails.
 #include <algorithm>
@@ -19,7 +19,8 @@ namespace fs = std::filesystem;
 class Clients {
  public:
   explicit Clients(const Cluster& cluster) : cluster_(cluster) {
-    const std::string text = read_all(fs::path(repository()) / "docs/server/clients.md");
+    const fs::path manual = fs::path(repository()) / "docs/server";
+    const std::string text = read_all(manual / "clients.md") + read_all(manual / "recipes.md");
     fs::copy(fs::path(repository()) / "kvserver" / "clients", folder_.path());
     const auto write_examples = [&](const char* language, const char* name) {
       const std::vector<std::string> blocks = code_in(text, language);
@@ -155,7 +156,7 @@ TEST_CASE("ccache works with a cache a fifth the size of its output", "[system][
   wait_for("the limit is in force", [&] { return status().at("bytes_max") == 60'000; });
   const TemporaryFolder folder;
   std::string recipe =
-      code_in(read_all(fs::path(repository()) / "docs/server/clients.md"), "ini").at(0);
+      code_in(read_all(fs::path(repository()) / "docs/server/build-caches.md"), "ini").at(0);
   replace_all(recipe, "localhost:6000", cluster.http(1));
   write_all(folder.path() / "ccache.conf", recipe);
   Command command;
