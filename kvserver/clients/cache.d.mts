@@ -15,8 +15,10 @@ export interface Settings {
   key?: string;
   token?: string;
   tokenFile?: string;
-  /** For how many seconds a request is retried; 10 by default. */
+  /** For how many seconds a call is retried. By default 10, and for ever once a watch has begun. */
   patience?: number;
+  /** How many seconds a node may take for one attempt; 2 by default. */
+  timeout?: number;
 }
 
 export interface Options { signal?: AbortSignal }
@@ -78,6 +80,10 @@ export class Cache {
   patience: number;
 
   get(key: Key, options?: Options): Promise<Bytes | null>;
+  /** Resolves to the values in the order of the keys. */
+  getMany(keys: Iterable<Key>, options?: Options): Promise<(Bytes | null)[]>;
+  /** The seconds that are left: `Infinity` for a permanent key, null for an absent one. */
+  ttl(key: Key, options?: Options): Promise<number | null>;
   /** Resolves to the value with the index that `compareAndSwap` needs. */
   entry<K extends Key>(key: K, options?: Options): Promise<Entry<K> | null>;
   set(key: Key, value?: Value, ttl?: Ttl | WriteOptions): Promise<void>;
@@ -85,6 +91,10 @@ export class Cache {
   compareAndSwap(key: Key, value: Value, index: number,
                  ttl?: Ttl | WriteOptions): Promise<number | null>;
   delete(key: Key, options?: Options): Promise<void>;
+  /** Deletes the key, and resolves to whether it existed. */
+  remove(key: Key, options?: Options): Promise<boolean>;
+  /** Deletes all keys with a prefix, which must not be empty, and resolves to their number. */
+  deletePrefix(prefix: Key, options?: Options): Promise<number>;
   incr(key: Key, options: IncrOptions & { bigint: true }): Promise<bigint>;
   incr(key: Key, options?: IncrOptions): Promise<number>;
   /** Sets a new time to live, and resolves to whether the key exists. */
@@ -98,6 +108,9 @@ export class Cache {
   watch(prefix?: Key,
         options?: Options & { start?: number; keysOnly?: boolean }): AsyncGenerator<Event, void>;
   /** Lets one client compute a missing value while the others wait. */
+  fillOnce(key: Key, compute: () => Value | Promise<Value>,
+           ttl?: Ttl | WriteOptions): Promise<Bytes>;
+  /** The same as `fillOnce`. */
   fill_once(key: Key, compute: () => Value | Promise<Value>,
             ttl?: Ttl | WriteOptions): Promise<Bytes>;
   send(method: string, key: Key, parameters?: Record<string, Value | undefined>, body?: Value,

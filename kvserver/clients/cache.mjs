@@ -4,11 +4,18 @@ import { X509Certificate, randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
-const RETRYABLE = [0, 500, 503, 504];  // 0 stands for a network error.
+const RETRYABLE = [0, 500, 502, 503, 504];  // 0 stands for a network error.
+const PATIENCE = 10;  // The default, in seconds.
+const CALLS_MAX = 64;  // So many calls are in flight at most, each with a connection and a name.
+const READ_KEYS_MAX = 127;  // A query has up to 128 parameters, and one is the timeout.
+const READ_QUERY_MAX = 7000;  // A proxy may limit the request line to 8 KiB.
+const BATCH_MAX = 128;
+const BODY_PART = 64 * 1024;
 
 // The message is the server's error document, or else names the node and the cause.
 export class CacheError extends Error {
@@ -62,19 +69,34 @@ async function percentEncode(value) {
 
 async function targetOf(path, parameters) {
   const query = [];
-  // The server must give up before the client does, or its reason never arrives.
-  const all = { ...parameters, timeout: parameters.timeout ?? "2s" };
-  for (const [name, value] of Object.entries(all)) {
+  for (const [name, value] of Object.entries(parameters)) {
     if (value === undefined) continue;
     query.push(`${encodeURIComponent(name)}=${await percentEncode(value ?? "null")}`);
   }
   return `/v1/${path}?${query.join("&")}`;
 }
 
+// Reads a duration such as 5, "500ms" or "1m30s". The server refuses one that is malformed.
+function millisecondsOf(duration) {
+  const units = { ms: 1, mil: 1, m: 60_000, min: 60_000, h: 3_600_000 };
+  let sum = 0;
+  for (const [, number, unit] of `${duration}`.matchAll(/(\d*\.?\d+)\s*(ms|mi[ln]|[mh]|)/gi)) {
+    sum += number * (units[unit.toLowerCase()] ?? 1000);
+  }
+  return Math.min(sum, 600_000);
+}
+
+function durationOf(milliseconds) {
+  return milliseconds % 1000 ? `${milliseconds}ms` : `${milliseconds / 1000}s`;
+}
+
 function checked(options, ...names) {
   if (typeof options !== "object" || options instanceof AbortSignal ||
       Object.keys(options).some((name) => !names.includes(name))) {
     throw new TypeError(`the options are { ${names.join(", ")} }`);
+  }
+  if (options.signal !== undefined && !(options.signal instanceof AbortSignal)) {
+    throw new TypeError("signal must be an AbortSignal");
   }
   return options;
 }
@@ -108,6 +130,20 @@ function succeeded(response) {
   return response;
 }
 
+function isResult(status) {
+  return (status >= 200 && status < 300) || [404, 410, 412].includes(status);
+}
+
+// A URL with a wrong path gets 404 too.
+function isAbsentKey(error) {
+  return error.status === 404 && error.detail === "no such key";
+}
+
+// Such a failure says nothing against the node, since every node would answer alike.
+function isRefusal({ status, code }) {
+  return (status >= 400 && status < 500) || code === "memory_full";
+}
+
 function readSetting(what, path) {
   try {
     return path ? readFileSync(path) : undefined;
@@ -131,9 +167,164 @@ async function* linesOf(stream) {
   }
 }
 
+const abortListeners = new WeakMap();
+
+// Returns a function that removes the listener. All calls share one listener of the signal itself,
+// because Node.js warns of more than ten, and takes quadratic time to add them.
+function onAbort(signal, listener) {
+  if (!signal) return () => {};
+  if (!abortListeners.has(signal)) {
+    const all = new Set();
+    abortListeners.set(signal, all);
+    signal.addEventListener("abort", () => all.forEach((each) => each()), { once: true });
+  }
+  const listeners = abortListeners.get(signal).add(listener);
+  return () => listeners.delete(listener);
+}
+
+// Waits for the promise, or returns early when the signal aborts.
+function untilAborted(signal, promise) {
+  return new Promise((resolve, reject) => {
+    promise.then(resolve, reject).finally(onAbort(signal, resolve));
+    if (signal?.aborted) resolve();
+  });
+}
+
+// Limits the calls in flight. The others wait in order, in a linked list.
+class Admission {
+  #free = CALLS_MAX;
+  #first = null;
+  #last = null;
+
+  // Resolves to true when the caller has the places, or to false when the signal aborts.
+  enter(places, signal) {
+    if (signal?.aborted) return false;
+    return new Promise((resolve) => {
+      const waiter = { places, resolve, next: null };
+      waiter.forget = onAbort(signal, () => {
+        waiter.places = 0;
+        resolve(false);
+      });
+      if (this.#first) this.#last.next = waiter;
+      this.#first ??= waiter;
+      this.#last = waiter;
+      this.release(0);
+    });
+  }
+
+  release(places) {
+    this.#free += places;
+    for (; this.#first?.places <= this.#free; this.#first = this.#first.next) {
+      this.#free -= this.#first.places;
+      this.#first.forget();
+      this.#first.resolve(true);
+    }
+  }
+}
+
+// Calls `expire` after a time without progress.
+class Silence {
+  #expire;
+  #timer = null;
+  #hasProgress = false;
+
+  constructor(expire) {
+    this.#expire = expire;
+  }
+
+  allow(milliseconds) {
+    this.end();
+    this.#timer = setTimeout(() => {
+      // A program that has blocked its event loop must first see what has arrived meanwhile.
+      this.#hasProgress = false;
+      setImmediate(() => this.#hasProgress || this.#expire());
+    }, milliseconds);
+  }
+
+  progress() {
+    this.#hasProgress = true;
+    this.#timer?.refresh();
+  }
+
+  end() {
+    clearTimeout(this.#timer);
+    [this.#timer, this.#hasProgress] = [null, true];
+  }
+}
+
+// Writes a large body in parts, so that a slow upload does not count as silence.
+function sendBody(request, body, silence) {
+  if (!(body?.length > BODY_PART)) return request.end(body);
+  request.write(body.subarray(0, BODY_PART), (error) => {
+    if (error || request.destroyed) return;
+    silence.progress();
+    sendBody(request, body.subarray(BODY_PART), silence);
+  });
+}
+
+// Sends a request and resolves to its response, or to the status 0 with what is known of the error.
+function exchange(request, isTls, { body, signal, isWatch }, limits) {
+  return new Promise((resolve) => {
+    let [isSent, isAnswered] = [false, false];
+    const silence = new Silence(() => fail(new Error("timed out")));
+    const fail = (cause) => {
+      const isUntrusted = Boolean(request.socket?.authorizationError);
+      const wasClosed = request.reusedSocket && !isAnswered &&
+                        ["ECONNRESET", "EPIPE"].includes(cause.code);
+      silence.end();
+      resolve({ status: 0, cause, isSent, isUntrusted, wasClosed });
+      request.destroy();
+    };
+    const connected = () => {
+      isSent = true;
+      if (!request.destroyed) silence.allow(limits.answering);
+    };
+    request.on("error", fail).on("close", onAbort(signal, () => fail(new Error("aborted"))));
+    request.on("socket", (socket) => {
+      if (request.reusedSocket) return connected();
+      socket.once("connect", () => silence.progress());
+      socket.once(isTls ? "secureConnect" : "connect", connected);
+    });
+    request.on("response", (stream) => {
+      isAnswered = true;
+      const { statusCode: status, headers } = stream.on("error", fail);
+      const response = { status, headers, index: headers["x-raft-index"] ?? null };
+      if (isWatch && status === 200) {
+        silence.end();
+        // A node reports its position every 15 s.
+        request.setTimeout(20_000, () => fail(new Error("timed out")));
+        return resolve({ ...response, stream });
+      }
+      silence.progress();
+      const chunks = [];
+      stream.on("data", (chunk) => {
+        silence.progress();
+        chunks.push(chunk);
+      });
+      stream.on("end", () => {
+        silence.end();
+        resolve({ ...response, value: Buffer.concat(chunks) });
+        if (!request.writableEnded) request.destroy();  // The node has refused the body.
+      });
+    });
+    silence.allow(limits.connecting);
+    sendBody(request, body, silence);
+  });
+}
+
 export class Cache {
+  // Reads share requests only while `send` is this function, since an override must see each call.
+  static #ownSend = this.prototype.send;
+
+  #admission = new Admission();
   #agents;
+  #isSlow = false;  // Whether the last attempt took too long for a short one.
+  #locking = new Map();  // For each key of `fill_once`, the running attempt to take its lock.
+  #outage = null;  // The error of the last finished call, if it found no serving node.
+  #patience;  // It is undefined until the caller sets it.
+  #reads = [];  // The reads of this turn of the event loop.
   #scheme;
+  #timeout;  // In milliseconds.
   #token;
   #tokenFile;
 
@@ -141,21 +332,26 @@ export class Cache {
   constructor(...nodes) {
     const hasOptions = Object.prototype.toString.call(nodes.at(-1)) === "[object Object]";
     const options = checked(hasOptions ? nodes.pop() : {},
-                            "ca", "cert", "key", "token", "tokenFile", "patience");
+                            "ca", "cert", "key", "token", "tokenFile", "patience", "timeout");
     const { env } = process;
     const { ca = env.KV_CA, cert = env.KV_CERT, key = env.KV_KEY, token, tokenFile } = options;
     const listed = nodes.length ? nodes.join(" ") : env.KV_URLS ?? "";
     this.nodes = listed.split(/[\s,]+/).filter(Boolean);  // The first one is in use.
     this.idleNames = [];  // Client names that have no write in flight.
-    this.patience = options.patience ?? 10;  // For how many seconds a request is retried.
+    this.patience = options.patience;
     if (!(this.patience >= 0)) throw new TypeError("patience is a number of seconds");
+    this.#timeout = Math.ceil(1000 * (options.timeout ?? 2));
+    if (!(this.#timeout > 0 && this.#timeout <= 600_000)) {
+      throw new TypeError("timeout is a number of seconds above 0, and at most 600");
+    }
     const isTokenGiven = token !== undefined || tokenFile !== undefined;
     this.#token = isTokenGiven ? token : env.KV_TOKEN;
     this.#tokenFile = isTokenGiven ? tokenFile : env.KV_TOKEN_FILE;
     this.#scheme = ca || cert ? "https" : "http";
     if (key && !cert) throw new TypeError("a client key (KV_KEY) needs its certificate (KV_CERT)");
     const tls = { ca: readSetting("the CA", ca), cert: readSetting("the client certificate", cert),
-                  key: readSetting("the client key", key || cert) };
+                  key: readSetting("the client key", key || cert),
+                  allowPartialTrustChain: Boolean(ca) };  // The CA may be an intermediate one.
     let what = `the CA ${ca}`;
     try {
       if (ca) new X509Certificate(tls.ca);  // TLS would ignore a file without a certificate.
@@ -164,28 +360,55 @@ export class Cache {
     } catch (cause) {
       throw new TypeError(`cannot load ${what}: ${cause.message}`, { cause });
     }
-    this.#agents = { "http:": new http.Agent({ keepAlive: true }),
-                     "https:": new https.Agent({ keepAlive: true, ...tls }) };
+    const pool = { keepAlive: true, maxFreeSockets: CALLS_MAX };
+    this.#agents = { "http:": new http.Agent(pool),
+                     "https:": new https.Agent({ ...pool, ...tls }) };
     for (const node of this.nodes) this.#url(node);
     this.#headers();
   }
 
+  // For how many seconds a call is retried.
+  get patience() {
+    return this.#patience ?? PATIENCE;
+  }
+
+  set patience(seconds) {
+    this.#patience = seconds ?? undefined;
+  }
+
   // Closes the idle connections, which keep no process alive. A later call connects again.
   close() {
-    for (const agent of Object.values(this.#agents)) {
-      for (const socket of Object.values(agent.freeSockets).flat()) socket.destroy();
-    }
+    this.#closeIdle();
   }
 
   async get(key, options = {}) {
-    const { status, value } = await this.send("GET", key, {}, undefined, signalIn(options));
-    return status === 200 ? value : null;
+    return this.#get(key, signalIn(options));
+  }
+
+  async getMany(keys, options = {}) {
+    checked(options, "signal");
+    if (typeof keys !== "object" || ArrayBuffer.isView(keys) || !keys?.[Symbol.iterator]) {
+      throw new TypeError("the keys must be an array or another iterable");
+    }
+    if (this.send !== Cache.#ownSend) {
+      return Promise.all(Array.from(keys, (key) => this.#get(key, options)));
+    }
+    const reads = [];
+    const values = (await Promise.all(Array.from(keys, percentEncode))).map(
+      (key) => new Promise((resolve, reject) => reads.push({ key, resolve, reject })));
+    this.#readAll(reads, options.signal);
+    return Promise.all(values);
   }
 
   async entry(key, options = {}) {
     const response = await this.send("GET", key, {}, undefined, checked(options, "signal"));
     if (response.status !== 200) return null;
     return { key, value: response.value, index: changeIndexOf(response) };
+  }
+
+  async ttl(key, options = {}) {
+    const response = await this.send("GET", key, {}, undefined, checked(options, "signal"));
+    return response.status === 200 ? Number(response.headers["x-kv-ttl"] ?? Infinity) : null;
   }
 
   async set(key, value = "", options = undefined) {
@@ -207,6 +430,38 @@ export class Cache {
     await this.send("DELETE", key, {}, undefined, signalIn(options));
   }
 
+  async remove(key, options = {}) {
+    try {
+      await this.send("DELETE", key, { strict: true }, undefined, signalIn(options));
+      return true;
+    } catch (error) {
+      if (isAbsentKey(error)) return false;
+      throw error;
+    }
+  }
+
+  // Deletes in batches, because the server's route for a prefix cannot be retried.
+  async deletePrefix(prefix, options = {}) {
+    const { signal } = checked(options, "signal");
+    if (!(await toBytes(prefix)).length) throw new TypeError("an empty prefix matches every key");
+    let count = 0;
+    try {
+      for await (const { items } of this.#pages(prefix, true, signal)) {
+        const operations = items.map((item) => ({ op: "delete", key: keyOf(item) }));
+        while (operations.length) {
+          const results = await this.#batch(operations.splice(0, BATCH_MAX), signal);
+          count += results.filter(({ outcome }) => outcome === "deleted").length;
+        }
+      }
+    } catch (error) {
+      if (!count || error.applied !== "no") throw error;
+      // Earlier batches have deleted some of the keys.
+      const message = error.message.replace(/(applied\W+)no\b/, "$1unknown");
+      throw Object.assign(error, { message, applied: "unknown" });
+    }
+    return count;
+  }
+
   async incr(key, options = {}) {
     const { by, ttl, bigint, signal } = checked(options, "by", "ttl", "bigint", "signal");
     const response = await this.send("POST", key, { op: "incr", by, ttl }, undefined, { signal });
@@ -223,47 +478,35 @@ export class Cache {
   async list(prefix = "", options = {}) {
     const { keysOnly: keys, signal } = checked(options, "keysOnly", "signal");
     const entries = [];
-    let after;
-    do {
-      const target = await targetOf("kv", { prefix, after, keys });
-      const page = JSON.parse(succeeded(await this.#request("GET", target, { signal })).value);
+    for await (const page of this.#pages(prefix, keys, signal)) {
       for (const item of page.items) {
         const value = valueOf(item) ?? Buffer.alloc(0);
         entries.push({ key: keyOf(item), value, index: item.change_index ?? 0 });
       }
-      if (!after) Object.defineProperty(entries, "index", { value: page.index });
-      after = page.next;
-    } while (after);
+      if (!("index" in entries)) Object.defineProperty(entries, "index", { value: page.index });
+    }
     return entries;
   }
 
   async batch(operations, options = {}) {
-    const { signal } = checked(options, "signal");
-    const encoded = [];
-    for (const { key, value, by, ...rest } of operations) {
-      rest.key_base64 = (await toBytes(key)).toString("base64");
-      if (value !== undefined) rest.value_base64 = (await toBytes(value)).toString("base64");
-      if (by !== undefined) rest.by = String(by);
-      encoded.push(rest);
-    }
-    const body = Buffer.from(JSON.stringify(encoded));
-    const response = await this.#request("POST", await targetOf("batch", {}), { body, signal });
-    return JSON.parse(succeeded(response).value).results.map((result) => (
-      { outcome: result.outcome, value: valueOf(result), index: result.change_index ?? 0 }));
+    return this.#batch(operations, checked(options, "signal").signal);
   }
 
   async *watch(prefix = "", options = {}) {
     const { start, keysOnly: keys, signal } = checked(options, "start", "keysOnly", "signal");
     let from = start;
+    let hasBegun = false;
     let hasGap = false;
     while (true) {
       const target = await targetOf("watch", { format: "ndjson", prefix, from, keys });
-      const response = await this.#request("GET", target, { signal, isWatch: true });
+      const isEndless = hasBegun && this.#patience === undefined && this.patience === PATIENCE;
+      const response = await this.#request("GET", target, { signal, isWatch: true, isEndless });
       if (response.status === 410 && from !== undefined) {
         [from, hasGap] = [undefined, true];
         continue;
       }
       const { node, stream, headers } = succeeded(response);
+      hasBegun = true;
       try {
         from = Number(headers["x-kv-watch-from"]);
         // A gap is reported only now, so that data which is read again misses no change.
@@ -296,44 +539,38 @@ export class Cache {
   async fill_once(key, compute, options = undefined) {
     const { ttl = 300, signal } = ttlOrOptions(options);
     const bytes = await toBytes(key);
-    const join = (...parts) => {
-      const joined = Buffer.concat(parts.map((part) => Buffer.from(part)));
-      return Buffer.from(String(joined)).equals(joined) ? String(joined) : joined;
-    };
-    const withinPrefix = join(bytes, ".fill-lock");  // A token for the key may write this one.
-    let lock = join("fill/", bytes);
-    while (true) {
-      const { status, value, index } = await this.send("GET", key, {}, undefined, { signal });
-      if (status === 200) return value;
-      try {
-        // Without the signal, since an aborted write could leave the lock taken.
-        if ((await this.incr(lock, { ttl: 30 })) === 1) break;
-      } catch (error) {
-        if (error.status !== 403 || lock === withinPrefix) throw error;
-        lock = withinPrefix;
-        continue;
-      }
-      // Another client computes the value. Wait until the key changes.
-      await this.send("GET", key, { index, wait: "2s" }, undefined, { signal });
+    let lock = null;
+    while (!lock) {
+      const value = await this.#get(key, { signal });
+      if (value !== null) return value;
+      lock = await this.#contend(bytes, signal);
     }
     try {
-      // The previous holder of the lock may have just set it.
-      let value = await this.get(key, { signal });
-      if (value === null) {
-        value = await toBytes(await compute());
-        await this.set(key, value, signal ? { ttl, signal } : ttl);
-      }
-      return value;
+      // The previous holder of the lock may have just set the value.
+      const present = await this.get(key, { signal });
+      if (present !== null) return present;
+      const value = await toBytes(await compute());
+      const response = await this.send("PUT", key, { cas: 0, ttl }, value, { signal });
+      // A value that another client has written meanwhile is newer than the computed one.
+      return response.status === 412 ? await this.get(key, { signal }) ?? value : value;
     } finally {
-      await this.delete(lock);
+      await this.#unlock(lock).catch(() => {});  // The lock expires in any case.
     }
+  }
+
+  async fillOnce(key, compute, options = undefined) {
+    return this.fill_once(key, compute, options);
   }
 
   // Resolves to { status, value, index, headers }, or throws.
   async send(method, key, parameters = {}, body = undefined, { signal } = {}) {
-    const target = await targetOf(`kv/${await percentEncode(key)}`, parameters);
+    const timeout = parameters.timeout ?? undefined;
+    const target = await targetOf(`kv/${await percentEncode(key)}`, { ...parameters, timeout });
     body = body === undefined || body === null ? undefined : await toBytes(body);
-    const response = await this.#request(method, target, { body, signal });
+    const options = { ...checked({ signal }, "signal"), body };
+    if (timeout !== undefined) options.timeout = millisecondsOf(timeout);
+    if (parameters.index !== undefined) options.wait = millisecondsOf(parameters.wait ?? 30);
+    const response = await this.#request(method, target, options);
     return response.status === 404 && method !== "GET" ? succeeded(response) : response;
   }
 
@@ -345,102 +582,262 @@ export class Cache {
     return { id: randomUUID(), sequence: 0, expires: performance.now() + 60_000 };
   }
 
+  async #get(key, options) {
+    if (options.signal || this.send !== Cache.#ownSend) {
+      const { status, value } = await this.send("GET", key, {}, undefined, options);
+      return status === 200 ? value : null;
+    }
+    const encoded = await percentEncode(key);
+    if (!this.#reads.length) setImmediate(() => this.#readAll(this.#reads.splice(0)));
+    return new Promise((resolve, reject) => this.#reads.push({ key: encoded, resolve, reject }));
+  }
+
+  // Settles reads with as few requests as the limits allow. Their keys are percent-encoded.
+  #readAll(reads, signal) {
+    let part = [];
+    let bytes = 0;
+    for (const read of reads) {
+      const size = "&key=".length + read.key.length;
+      if (part.length === READ_KEYS_MAX || (part.length && bytes + size > READ_QUERY_MAX)) {
+        this.#readPart(part, signal);
+        [part, bytes] = [[], 0];
+      }
+      part.push(read);
+      bytes += size;
+    }
+    if (part.length) this.#readPart(part, signal);
+  }
+
+  async #readPart(reads, signal) {
+    try {
+      const keys = reads.map(({ key }) => key);
+      if (keys.length === 1) {
+        const { status, value } = await this.#request("GET", `/v1/kv/${keys[0]}?`, { signal });
+        return reads[0].resolve(status === 200 ? value : null);
+      }
+      // Many keys take several places, since a node builds only a few large responses at a time.
+      const options = { signal, places: Math.ceil(keys.length / 8) };
+      const response = await this.#request("GET", `/v1/kv?key=${keys.join("&key=")}`, options);
+      const { items } = JSON.parse(succeeded(response).value);
+      reads.forEach(({ resolve }, at) => resolve(items[at] === null ? null : valueOf(items[at])));
+    } catch (error) {
+      if (reads.length === 1 || RETRYABLE.includes(error.status)) {
+        return reads.forEach(({ reject }) => reject(error));
+      }
+      // The cause may be one key or the total size, and must not fail the other reads.
+      const half = reads.length >> 1;
+      this.#readPart(reads.slice(0, half), signal);
+      this.#readPart(reads.slice(half), signal);
+    }
+  }
+
+  async *#pages(prefix, keys, signal) {
+    let after;
+    do {
+      const target = await targetOf("kv", { prefix, after, keys });
+      const page = JSON.parse(succeeded(await this.#request("GET", target, { signal })).value);
+      yield page;
+      after = page.next;
+    } while (after);
+  }
+
+  async #batch(operations, signal) {
+    const encoded = [];
+    for (const { key, value, by, ...rest } of operations) {
+      rest.key_base64 = (await toBytes(key)).toString("base64");
+      if (value !== undefined) rest.value_base64 = (await toBytes(value)).toString("base64");
+      if (by !== undefined) rest.by = String(by);
+      encoded.push(rest);
+    }
+    const body = Buffer.from(JSON.stringify(encoded));
+    const response = await this.#request("POST", "/v1/batch?", { body, signal });
+    return JSON.parse(succeeded(response).value).results.map((result) => (
+      { outcome: result.outcome, value: valueOf(result), index: result.change_index ?? 0 }));
+  }
+
+  // Resolves to the key's lock, or to null after a wait. Concurrent callers follow the first one,
+  // so that they need one connection together.
+  async #contend(key, signal) {
+    const id = key.toString("latin1");
+    if (this.#locking.has(id)) {
+      await untilAborted(signal, this.#locking.get(id)).catch((error) => {
+        if (error.name !== "AbortError") throw error;
+      });
+      return null;
+    }
+    const attempt = this.#lockOrWait(key, signal).finally(() => this.#locking.delete(id));
+    this.#locking.set(id, attempt);
+    return attempt;
+  }
+
+  async #lockOrWait(key, signal) {
+    const join = (...parts) => {
+      const joined = Buffer.concat(parts.map((part) => Buffer.from(part)));
+      return Buffer.from(String(joined)).equals(joined) ? String(joined) : joined;
+    };
+    let name = join("fill/", key);
+    // This write has no signal, since an aborted one could leave the lock taken.
+    const take = () => this.send("PUT", name, { cas: 0, ttl: 30 }, "1");
+    const response = await take().catch((error) => {
+      if (error.status !== 403) throw error;
+      name = join(key, ".fill-lock");  // A token for the key may write this one.
+      return take();
+    });
+    if (response.status !== 412) return { name, index: changeIndexOf(succeeded(response)) };
+    if (this.#locking.size > CALLS_MAX) {
+      await untilAborted(signal, sleep(200));  // Each long poll would take a connection.
+    } else {
+      await this.send("GET", name, { index: response.index, wait: "2s" }, undefined, { signal });
+    }
+    return null;
+  }
+
+  // Leaves the lock alone if it has expired and another client has taken it.
+  async #unlock({ name, index }) {
+    let cas = index;
+    while ((await this.send("DELETE", name, { cas })).status === 412) {
+      // Clients of earlier releases increment the lock while they wait for it.
+      const response = await this.send("GET", name, {});
+      if (Number(response.headers["x-kv-create-index"]) !== index) return;
+      cas = changeIndexOf(response);
+    }
+  }
+
+  // Waits for admission, and resolves to a success, 404, 410 or 412. The options are `body`,
+  // `signal`, `places`, `isWatch`, `isEndless`, and in milliseconds the `timeout` that the target
+  // has already and the `wait` of a long poll.
   async #request(method, target, options) {
     if (!this.nodes.length) throw new TypeError("no node is known: pass URLs, or set KV_URLS");
-    const { signal } = options;
-    if (signal !== undefined && !(signal instanceof AbortSignal)) {
-      throw new TypeError("signal must be an AbortSignal");
+    const { signal, places = 1, wait, isWatch, isEndless } = options;
+    const call = { ...options, method, target, isWrite: method !== "GET" && method !== "HEAD" };
+    const patience = isEndless ? Infinity : 1000 * this.patience;
+    if (isWatch || wait !== undefined) return this.#retry(call, patience);
+    const [made, outageBefore] = [performance.now(), this.#outage];
+    if (!await this.#admission.enter(places, signal)) throw aborted(this.nodes[0], signal, "no");
+    try {
+      // The wait for admission counts against the patience only if the calls ahead have failed.
+      const outage = this.#outage !== outageBefore && this.#outage;
+      const waited = outage ? performance.now() - made : 0;
+      if (waited > patience) {
+        const cause = new Error(`not sent, since earlier calls have failed: ${outage.detail}`);
+        throw new CacheError({ node: this.nodes[0], status: 0, cause }, "no");
+      }
+      return await this.#retry(call, patience - waited);
+    } finally {
+      this.#admission.release(places);
     }
-    const headers = this.#headers();
-    const isWrite = method !== "GET";
-    let name = null;
-    if (isWrite) {
-      name = this.takeName();
-      name.sequence += 1;
-      name.expires = performance.now() + 60_000;
-      headers["Idempotency-Key"] = `${name.id}:${name.sequence}`;
-    }
-    const deadline = performance.now() + 1000 * this.patience;
+  }
+
+  // Tries the nodes in turn. The manual's retry rules describe this function and the next.
+  async #retry(call, patience) {
+    const { signal, isWrite, wait = 0 } = call;
+    const begun = performance.now();
+    const deadline = begun + patience + wait;
     const untrusted = new Set();
-    let applied = "no";
-    let reported = null;
+    let headers = this.#headers();
+    let name = isWrite ? this.#nextName(this.takeName()) : null;
+    let [applied, reported] = ["no", null];
+    let [isFirst, mayReconnect] = [true, true];
     while (!signal?.aborted) {
+      if (name) headers["Idempotency-Key"] = `${name.id}:${name.sequence}`;
       const node = this.nodes[0];
-      const response = await this.#attempt(node, method, target, headers, options);
+      const limits = this.#limits(call, isFirst ? patience : 0, deadline);
+      const response = await this.#attempt(node, call, headers, limits);
       const { status } = response;
-      if ((status >= 200 && status < 300) || [404, 410, 412].includes(status)) {
-        // A 404 may come from a wrong path, where the cluster has not seen the name.
-        if (name && (status !== 404 || name.sequence > 1)) this.idleNames.push(name);
+      if (isResult(status)) {
+        this.#outage = null;
+        if (name) this.#keepName(name, response);
         return response;
       }
-      const outcome = isWrite && (status || response.isSent) ? new CacheError(response).applied
-                                                             : "no";
+      const error = new CacheError(response);
+      if (error.code === "session_expired" && applied === "no" && name?.sequence > 1) {
+        name = this.#nextName({ id: randomUUID(), sequence: 0 });
+        continue;
+      }
+      const outcome = isWrite && (status || response.isSent) ? error.applied : "no";
       if (outcome !== "no" && applied !== "yes") applied = outcome;
       if (signal?.aborted) break;
+      if (response.wasClosed && mayReconnect) {
+        mayReconnect = false;
+        this.#closeIdle();  // The other idle connections are older still.
+        continue;
+      }
+      isFirst = false;
       if (status || !reported?.status) reported = response;  // It says more than a network error.
       if (response.isUntrusted) untrusted.add(node);
-      if (status !== 403) {
-        this.#leave(node);
-      } else if (name) {
-        name.sequence -= 1;  // The cluster has not seen this number.
-        this.idleNames.push(name);
+      if (!isRefusal(error)) this.#leave(node);
+      const pause = call.isWatch && performance.now() - begun > 10_000 ? 500 : 50;
+      const isOver = !limits.isShort && performance.now() + pause > deadline;
+      const isRetryable = RETRYABLE.includes(status);
+      if (!isRetryable || isOver || this.nodes.every((each) => untrusted.has(each))) {
+        const failure = new CacheError(reported, applied);
+        this.#outage = isRetryable ? failure : null;
+        if (name && applied === "no") this.#keepName(name, response);
+        throw failure;
       }
-      name = null;  // No later write uses this name.
-      if (!RETRYABLE.includes(status) || performance.now() > deadline ||
-          this.nodes.every((each) => untrusted.has(each))) {
-        throw new CacheError(reported, applied);
-      }
-      await sleep(50);
+      await untilAborted(signal, sleep(pause));
+      if (call.isWatch) headers = this.#headers();  // The token may change during a long outage.
     }
     throw aborted(this.nodes[0], signal, applied);
   }
 
+  // Returns the server's deadline, and how long the node may be silent while the client connects
+  // and while it waits. An attempt is short only if `patience` leaves room for another one.
+  #limits({ timeout: given, wait }, patience, deadline) {
+    const timeout = given ?? this.#timeout;
+    const short = Math.min(1000, 1.5 * this.#timeout);
+    const margin = Math.min(1000, Math.max(timeout / 2, deadline - performance.now()));
+    const isShort = this.nodes.length > 1 && patience > short && !this.#isSlow;
+    const connecting = isShort ? short / 2 : Math.min(timeout, this.#timeout) + margin;
+    const limits = { isShort, connecting, slow: short / 2 };
+    if (isShort && given === undefined && wait === undefined) {
+      return { ...limits, timeout: Math.min(800, timeout), answering: short };
+    }
+    return { ...limits, timeout, answering: timeout + margin + (wait ?? 0) };
+  }
+
   // Reports a network error as status 0. A watch that has begun is returned as `stream`.
-  #attempt(node, method, target, headers, { body, signal, isWatch }) {
+  async #attempt(node, call, headers, limits) {
+    const { method, target, body } = call;
     const url = this.#url(node);
-    const isTls = url.protocol === "https:";
-    const path = url.pathname.replace(/\/+$/, "") + target;
-    const agent = this.#agents[url.protocol];
+    let path = url.pathname.replace(/\/+$/, "") + target;
+    // The server must give up before the client does, or its reason never arrives.
+    if (call.timeout === undefined) {
+      path += `${target.endsWith("?") ? "" : "&"}timeout=${durationOf(limits.timeout)}`;
+    }
     if (body) headers = { ...headers, "Content-Length": body.length };
     // Given the URL itself, the https of Node.js 18 ignores `path`.
     const { hostname, port } = urlToHttpOptions(url);
+    const isTls = url.protocol === "https:";
+    const agent = this.#agents[url.protocol];
     const transport = isTls ? https : http;
     const request = transport.request({ hostname, port, method, path, headers, agent });
-    return new Promise((resolve) => {
-      let isSent = false;
-      const fail = (cause) => {
-        const isUntrusted = Boolean(request.socket?.authorizationError);
-        resolve({ node, status: 0, cause, isSent, isUntrusted });
-        request.destroy();
-      };
-      const abort = () => fail(new Error("aborted"));
-      signal?.addEventListener("abort", abort);
-      request.on("close", () => signal?.removeEventListener("abort", abort));
-      request.on("error", fail).on("timeout", () => fail(new Error("timed out")));
-      request.on("socket", (socket) => {
-        isSent = request.reusedSocket;
-        socket.setTimeout(3000);  // The request's own timeout begins only once it is connected.
-        if (isSent) return;
-        const timedOut = () => fail(new Error("timed out"));
-        socket.once("timeout", timedOut).once(isTls ? "secureConnect" : "connect", () => {
-          isSent = true;
-          socket.off("timeout", timedOut);
-        });
-      });
-      request.setTimeout(3000);
-      request.on("response", (stream) => {
-        const { statusCode: status, headers } = stream.on("error", fail);
-        const response = { node, status, headers, index: headers["x-raft-index"] ?? null };
-        if (isWatch && status === 200) {
-          request.setTimeout(20_000);  // A node reports its position every 15 s.
-          return resolve({ ...response, stream });
-        }
-        const chunks = [];
-        stream.on("data", (chunk) => chunks.push(chunk));
-        stream.on("end", () => resolve({ ...response, value: Buffer.concat(chunks) }));
-      });
-      request.end(body);
-    });
+    const begun = performance.now();
+    const response = await exchange(request, isTls, call, limits);
+    if (call.wait === undefined) this.#isSlow = performance.now() - begun > limits.slow;
+    return { node, ...response };
+  }
+
+  #nextName(name) {
+    name.sequence += 1;
+    name.expires = performance.now() + 60_000;
+    return name;
+  }
+
+  // The cluster learns a name from its first write, so a name whose first write may not have
+  // arrived there is dropped.
+  #keepName(name, response) {
+    const { status } = response;
+    const isKnown = name.sequence > 1 || (isResult(status) &&
+                    (status !== 404 || isAbsentKey(new CacheError(response))));
+    if (status === 403) name.sequence -= 1;  // The cluster has not seen this number.
+    if (isKnown || status === 403) this.idleNames.push(name);
+  }
+
+  #closeIdle() {
+    for (const agent of Object.values(this.#agents)) {
+      for (const socket of Object.values(agent.freeSockets).flat()) socket.destroy();
+    }
   }
 
   #leave(node) {

@@ -11,17 +11,48 @@ function data(value) {
   return value === null ? "-" : `:${Buffer.from(value).toString("hex").replace(/../g, "%$&")}`;
 }
 
+function seconds(word) {
+  return word === undefined ? undefined : Number(word);
+}
+
+function times(count, call) {
+  return Promise.allSettled(Array.from({ length: +count }, call));
+}
+
+class FailedComputation extends Error {}
+
 let cache;
 const calls = {
   async open(patience, ...words) {
-    const [urls, ca, cert, key, token] = words.map((word) => word?.toString());
-    cache = new Cache(...urls?.split(",") ?? [], { patience: +patience, ca, cert, key, token });
+    const [urls, ca, cert, key, token, timeout] = words.map((word) => word?.toString());
+    const limits = { patience: seconds(patience), timeout: seconds(timeout) };
+    cache = new Cache(...urls?.split(",") ?? [], { ca, cert, key, token, ...limits });
   },
   get: async (key) => data(await cache.get(key)),
   set: (key, value, ttl) => cache.set(key, value, ttl),
   delete: (key) => cache.delete(key),
   incr: (key, by, ttl) => cache.incr(key, { by: BigInt(by), ttl, bigint: true }),
-  fill: async (key, value) => data(await cache.fill_once(key, () => value)),
+  fill: async (key, value) => data(await cache.fillOnce(
+    key, () => value ?? Promise.reject(new FailedComputation("the computation fails")))),
+  many: async (...keys) => (await cache.getMany(keys)).map(data),
+  remove: async (key) => Number(await cache.remove(key)),
+  clear: (prefix) => cache.deletePrefix(prefix),
+  async ttl(key) {
+    const left = await cache.ttl(key);
+    return left === null ? "-" : left === Infinity ? "forever" : Math.round(1000 * left);
+  },
+  async poll(key, index, wait) {
+    const { status, value } = await cache.send("GET", key, { index, wait: `${wait}s` });
+    return data(status === 200 ? value : null);
+  },
+  hold(key, index, count) {
+    times(count, () => cache.send("GET", key, { index, wait: "60s" }));
+    times(count, async () => {
+      for await (const event of cache.watch(key, { start: +index + 1 })) return event;
+    });
+  },
+  burst: async (key, count) => (await times(count, () => cache.incr(key))).map(
+    ({ value, reason }) => value ?? reason.applied),
   async entry(key) {
     const entry = await cache.entry(key);
     return entry ? [data(entry.value), entry.index] : "-";
@@ -52,7 +83,8 @@ for await (const line of createInterface({ input: process.stdin })) {
   try {
     console.log(["ok"].concat((await calls[call](...words)) ?? []).join(" "));
   } catch (error) {
-    if (!(error instanceof CacheError || error instanceof TypeError)) throw error;
+    const expected = [CacheError, TypeError, FailedComputation];
+    if (!expected.some((kind) => error instanceof kind)) throw error;
     const { status = 0, code, applied = "no", message } = error;
     console.log(`error ${status} ${code || "-"} ${applied} ${data(message)}`);
   }

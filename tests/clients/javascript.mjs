@@ -1,12 +1,40 @@
 // javascript.mjs HOST:PORT: what the JavaScript client owes to its language.
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
+import http from "node:http";
 import { createServer } from "node:net";
 import { test } from "node:test";
 import { Cache } from "../../kvserver/clients/cache.mjs";
 
 const node = process.argv[2];
 const cache = new Cache(node, { patience: 240 });
+
+function times(count, call) {
+  return Array.from({ length: count }, (_, at) => call(at));
+}
+
+// Starts a proxy that records its requests. `hold` may delay or answer one before it is passed on.
+async function proxy(context, hold = () => {}) {
+  const front = { requests: [], connections: 0 };
+  const server = http.createServer(async (request, response) => {
+    front.requests.push(request);
+    await hold(request, response);
+    if (response.writableEnded) return;
+    const { method, headers, url } = request;
+    request.pipe(http.request(`http://${node}${url}`, { method, headers }, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    }));
+  });
+  server.on("connection", () => ++front.connections).keepAliveTimeout = 0;
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  context.after(() => {
+    server.close();
+    server.closeAllConnections();
+  });
+  // The long timeout keeps a busy machine from causing retries, which the tests would count.
+  front.cache = new Cache(`127.0.0.1:${server.address().port}`, { patience: 240, timeout: 240 });
+  return front;
+}
 
 test("whatever has bytes or a text of its own is stored", async () => {
   const bytes = new Uint8Array([48, 49, 50, 51]);
@@ -51,7 +79,7 @@ test("concurrent writes are each counted once", async () => {
 
 test("a name is kept while it is in use", async () => {
   const own = new Cache(node, { patience: 240 });
-  while (!own.idleNames.length) await own.set("js/named");  // A retry ends a name.
+  await own.set("js/named");
   const [name] = own.idleNames;
   const soon = name.expires = performance.now() + 59_000;
   await own.set("js/named");
@@ -92,4 +120,127 @@ test("an aborted fill_once releases its lock", async () => {
   await assert.rejects(cache.fill_once("js/unfilled", compute, { signal: controller.signal }),
                        { name: "AbortError" });
   assert.equal(await cache.get("fill/js/unfilled"), null);
+});
+
+test("the reads of one turn share a request", async (context) => {
+  const values = times(100, (at) => at % 3 ? Buffer.from([at, at % 2 ? 255 : 65]) : null);
+  values[1] = Buffer.alloc(0);
+  await Promise.all(values.map((value, at) => value && cache.set(`js/shared/ &${at}`, value)));
+  const front = await proxy(context);
+  const read = await Promise.all(times(120, (at) => front.cache.get(`js/shared/ &${at % 100}`)));
+  assert.deepEqual(read, [...values, ...values.slice(0, 20)]);
+  assert.equal(front.requests.length, 1);
+});
+
+test("one key's error or size fails no other read", async () => {
+  const large = Buffer.alloc(900_000, "v");  // Five of them exceed the limit of one response.
+  await Promise.all([cache.set("js/large", large), cache.set("js/small", "s")]);
+  const keys = ["js/small", "", "k".repeat(5000), {}, ...times(5, () => "js/large"), "js/small"];
+  const [first, empty, long, object, ...others] = await Promise.allSettled(
+    keys.map((key) => cache.get(key)));
+  assert.deepEqual([empty.reason.status, long.reason.status, object.reason.name],
+                   [400, 414, "TypeError"]);
+  assert.deepEqual([first, ...others].map(({ value }) => value.length),
+                   [1, ...times(5, () => large.length), 1]);
+});
+
+test("an override of send sees each call", async () => {
+  const seen = [];
+  class Prefixed extends Cache {
+    send(method, key, ...rest) {
+      seen.push(`${method} ${key}`);
+      return super.send(method, `js/prefixed/${key}`, ...rest);
+    }
+  }
+  const own = new Prefixed(node, { patience: 240 });
+  await cache.set("js/prefixed/a", "1");
+  const expected = [Buffer.from("1"), null];
+  assert.deepEqual(await Promise.all([own.get("a"), own.get("b")]), expected);
+  assert.deepEqual(await own.getMany(["a", "b"]), expected);
+  assert.deepEqual([await own.ttl("a"), await own.remove("a")], [Infinity, true]);
+  assert.deepEqual(seen, ["GET a", "GET b", "GET a", "GET b", "GET a", "DELETE a"]);
+});
+
+test("new calls refuse what they would misread", async () => {
+  for (const keys of ["ab", Buffer.from("ab"), null, 5, [{}]]) {
+    await assert.rejects(cache.getMany(keys), TypeError);
+  }
+  assert.deepEqual(await cache.getMany(new Set(["js/absent"])), [null]);
+  await assert.rejects(cache.getMany(["a", "b"], { signal: AbortSignal.abort() }),
+                       { name: "AbortError" });
+  for (const prefix of ["", undefined]) await assert.rejects(cache.deletePrefix(prefix), TypeError);
+  for (const timeout of [0, -1, "soon", Infinity]) {
+    assert.throws(() => new Cache(node, { timeout }), TypeError);
+  }
+});
+
+test("a prefix that is partly deleted is not reported as untouched", async (context) => {
+  await Promise.all(times(130, (at) => cache.set(`js/partly/${at}`)));
+  let batches = 0;
+  const front = await proxy(context, ({ method }, response) => {
+    if (method === "POST" && ++batches === 2) response.writeHead(403).end();
+  });
+  await assert.rejects(front.cache.deletePrefix("js/partly/"), { status: 403, applied: "unknown" });
+  assert.equal(await cache.deletePrefix("js/partly/"), 2);
+});
+
+test("an abort tells the writes that were sent from those that waited", async (context) => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  let listeners;
+  const front = await proxy(context, () => new Promise(() => {
+    listeners = getEventListeners(signal, "abort").length;
+    if (front.requests.length === 64) controller.abort();
+  }));
+  const calls = await Promise.allSettled(times(200, () => front.cache.incr("js/n", { signal })));
+  assert.deepEqual(calls.map(({ reason }) => `${reason.name} ${reason.applied}`),
+                   times(200, (at) => at < 64 ? "AbortError unknown" : "AbortError no"));
+  assert.deepEqual([front.connections, listeners], [64, 1]);
+});
+
+test("deleting absent keys takes no new names", async (context) => {
+  const front = await proxy(context);
+  for (let count = 0; count < 3; ++count) assert.equal(await front.cache.remove("js/none"), false);
+  const names = front.requests.map(({ headers }) => headers["idempotency-key"].split(":")[0]);
+  assert.equal(new Set(names).size, 1);
+});
+
+test("concurrent fills of one key wait on one connection", async (context) => {
+  let polled;
+  const isPolled = new Promise((resolve) => polled = resolve);
+  const front = await proxy(context, ({ url }) => url.includes("wait=") && polled());
+  let computed = 0;
+  const compute = () => isPolled.then(() => ++computed);
+  const values = await Promise.all(times(100, () => front.cache.fillOnce("js/herd", compute)));
+  assert.deepEqual(values.map(String), times(100, () => "1"));
+  assert.ok(front.connections <= 4, `${front.connections} connections`);
+});
+
+test("one caller's abort does not end another's fill", async () => {
+  await cache.set("fill/js/followed", "1");
+  const controller = new AbortController();
+  class Aborting extends Cache {
+    send(method, key, parameters, ...rest) {
+      if (parameters.wait) controller.abort();
+      return super.send(method, key, parameters, ...rest);
+    }
+  }
+  const own = new Aborting(node, { patience: 240 });
+  const first = own.fillOnce("js/followed", assert.fail, { signal: controller.signal });
+  const second = own.fillOnce("js/followed", () => "second");
+  await assert.rejects(first, { name: "AbortError" });
+  await cache.delete("fill/js/followed");
+  assert.equal(String(await second), "second");
+});
+
+test("a blocked event loop does not make a node seem silent", async () => {
+  const own = new Cache(node, { patience: 0, timeout: 2 });
+  const server = createServer((socket) => socket.on("data", () => {
+    socket.end("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3100);
+    server.close();
+  }));
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  own.nodes = [`127.0.0.1:${server.address().port}`];
+  assert.equal(String(await own.get("key")), "ok");
 });
