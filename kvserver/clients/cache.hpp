@@ -6,14 +6,19 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <boost/beast.hpp>
 #include <boost/property_tree/json_parser.hpp>
+#include <cctype>
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <cstdlib>
 #include <fstream>
 #include <functional>
 #include <iterator>
+#include <list>
+#include <locale>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -37,7 +42,11 @@ namespace http = boost::beast::http;
 namespace base64 = boost::beast::detail::base64;
 using boost::system::error_code;
 using Clock = std::chrono::steady_clock;
+using Duration = std::chrono::milliseconds;
 using Json = boost::property_tree::ptree;  // Boost.JSON would need a library.
+
+// So many calls of one Cache are in flight at most, each with a connection and a name.
+inline constexpr std::size_t calls_max = 64;
 
 inline std::string to_base64(const std::string& bytes) {
   std::string text(base64::encoded_size(bytes.size()), '\0');
@@ -73,6 +82,43 @@ inline std::string or_variable(const std::string& given, const char* variable) {
   return value != nullptr ? value : given;
 }
 
+// Returns the decoded value of a query's parameter.
+inline std::optional<std::string> parameter_in(const std::string& query, const std::string& name) {
+  const std::size_t found = ("&" + query).find("&" + name + "=");
+  if (found == query.npos) return std::nullopt;
+  std::string value;
+  for (auto at = found + name.size() + 1; at < query.size() && query[at] != '&'; ++at) {
+    if (query[at] == '%') {
+      value += static_cast<char>(std::strtol(query.substr(at + 1, 2).c_str(), nullptr, 16));
+      at += 2;
+    } else {
+      value += query[at];
+    }
+  }
+  return value;
+}
+
+// Reads a duration such as "5", "500ms" or "1m30s". The server refuses one that is malformed.
+inline Duration parse_duration(std::string text) {
+  for (char& each : text) each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
+  const char* const numerals = "0123456789.";
+  double sum = 0;
+  for (auto at = text.find_first_of(numerals); at != text.npos;
+       at = text.find_first_of(numerals, at)) {
+    std::istringstream digits(text.substr(at, text.find_first_not_of(numerals, at) - at));
+    digits.imbue(std::locale::classic());
+    double number = 0;
+    digits >> number;
+    at = std::min(text.find_first_not_of(" +", at + digits.str().size()), text.size());
+    const auto unit_is = [&](std::string_view unit) { return text.find(unit, at) == at; };
+    sum += number * (unit_is("ms") || unit_is("mil") ? 1
+                     : unit_is("m")                  ? 60'000
+                     : unit_is("h")                  ? 3'600'000
+                                                     : 1000);
+  }
+  return Duration(static_cast<Duration::rep>(std::min(sum, 600'000.0)));
+}
+
 // A network error. After a failed TLS handshake, `is_refusal`, the node has read no request.
 struct Broken : std::runtime_error {
   explicit Broken(const std::string& why, bool refusal = false)
@@ -86,6 +132,7 @@ class Socket {
   using lowest_layer_type = asio::ip::tcp::socket;
   Clock::duration silence{};
   std::function<bool()> stop;
+  bool has_timed_out = false;
 
   lowest_layer_type& lowest_layer() { return socket_; }
 
@@ -126,8 +173,10 @@ class Socket {
     io_.restart();
     const auto deadline = Clock::now() + silence;
     while (!moved && Clock::now() < deadline && !(stop && stop())) {
-      io_.run_one_for(std::chrono::milliseconds(100));
+      io_.run_one_until(std::min(deadline, Clock::now() + Duration(100)));
     }
+    if (!moved) io_.poll();  // This thread may have been paused while the node answered.
+    has_timed_out = !moved;
     if (moved) return *moved;
     socket_.close(error);
     io_.run();
@@ -144,6 +193,7 @@ class Connection {
  public:
   using Response = http::response<http::string_body>;
   Socket socket;
+  bool has_received = false;  // Whether a byte has arrived since the last request.
 
   virtual ~Connection() = default;
   virtual void connect(const std::string& host, const std::string& port) {
@@ -151,6 +201,7 @@ class Connection {
   }
 
   void send(std::string_view bytes) {
+    has_received = false;
     while (!bytes.empty()) bytes.remove_prefix(write(asio::buffer(bytes.data(), bytes.size())));
   }
 
@@ -163,6 +214,7 @@ class Connection {
       const std::size_t bytes = read(asio::buffer(part_));
       if (bytes == 0 && parser.is_header_done() && parser.need_eof()) break;
       if (bytes == 0) throw Broken("the connection closed before the response was complete");
+      has_received = true;
       unparsed.append(part_.data(), bytes);
       error_code error;
       while (!error && !unparsed.empty() && !parser.is_done()) {
@@ -239,7 +291,12 @@ class TlsConnection final : public Connection {
       throw std::invalid_argument(what + " " + file + " is unusable: " + why);
     };
     if (files.ca.empty()) context->set_default_verify_paths(error);
-    if (!files.ca.empty()) context->load_verify_file(files.ca, error);
+    if (!files.ca.empty()) {
+      context->load_verify_file(files.ca, error);
+      // The CA may be an intermediate one.
+      X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
+                                  X509_V_FLAG_PARTIAL_CHAIN);
+    }
     check("the CA", files.ca);
     if (!files.cert.empty()) {
       context->use_certificate_chain_file(files.cert, error);
@@ -281,24 +338,29 @@ class TlsConnection final : public Connection {
 inline const bool has_tls = (load_tls = TlsConnection::load) != nullptr;
 #endif
 
-// What one call at a time uses: a connection, and a name for Idempotency-Keys.
-struct Session {
+// A connection that one call at a time uses.
+struct Link {
   std::unique_ptr<Connection> connection;
   std::string url;  // Where the connection leads.
-  std::string name;
+  Clock::time_point answered;
+};
+
+// A client's name for Idempotency-Keys, which one write at a time uses.
+struct Name {
+  std::string id;
   std::uint64_t sequence = 0;
-  Clock::time_point answered, written;
+  Clock::time_point written;
 
   std::string next_idempotency_key() {
     // The cluster forgets a name after an hour without a write.
-    if (name.empty() || Clock::now() - written > std::chrono::minutes(30)) {
+    if (id.empty() || Clock::now() - written > std::chrono::minutes(30)) {
       std::random_device random;
-      name = std::to_string(random());
-      for (int part = 0; part < 3; ++part) name += "-" + std::to_string(random());
+      id = std::to_string(random());
+      for (int part = 0; part < 3; ++part) id += "-" + std::to_string(random());
       sequence = 0;
     }
     written = Clock::now();
-    return name + ":" + std::to_string(++sequence);
+    return id + ":" + std::to_string(++sequence);
   }
 };
 
@@ -309,20 +371,104 @@ struct Credentials {
   bool prefers_tls() const { return !files.ca.empty() || !files.cert.empty(); }
 };
 
+class Admission;
+
 // What the calls of one Cache share. A copy starts empty, since it is a client of its own.
 struct Shared {
   Shared() = default;
   Shared(const Shared&) noexcept {}
   Shared& operator=(const Shared&) noexcept {
-    idle.clear();
+    clear();
     credentials.reset();
     return *this;
   }
 
+  void clear() noexcept {
+    idle_links.clear();
+    idle_names.clear();
+    in_flight = 0;
+    waiting.clear();
+    outage.reset();
+    is_slow = false;
+  }
+
+  template <class Item>
+  Item take(std::vector<Item>& idle) {
+    const std::lock_guard lock(mutex);
+    if (idle.empty()) return {};
+    Item item = std::move(idle.back());
+    idle.pop_back();
+    return item;
+  }
+
+  template <class Item>
+  void keep(std::vector<Item>& idle, Item item) {
+    const std::lock_guard lock(mutex);
+    if (idle.size() < calls_max) idle.push_back(std::move(item));
+  }
+
   std::mutex mutex;  // Also guards Cache::nodes.
-  std::vector<Session> idle;
-  pid_t owner = 0;  // The process that `idle` belongs to.
   std::optional<Credentials> credentials;
+  pid_t owner = 0;  // The process that the fields below belong to.
+  std::vector<Link> idle_links;
+  std::vector<Name> idle_names;
+  std::size_t in_flight = 0;
+  std::list<Admission*> waiting;
+  std::optional<std::string> outage;  // Why the last finished call found no serving node.
+  std::atomic<bool> is_slow = false;  // Whether the last attempt took too long for a short one.
+};
+
+// One call's place among those in flight, or else in the queue for such a place.
+class Admission {
+ public:
+  explicit Admission(Shared& shared) : shared_(shared) {
+    const std::lock_guard lock(shared_.mutex);
+    is_admitted_ = shared_.in_flight < calls_max;
+    if (is_admitted_) ++shared_.in_flight;
+    if (!is_admitted_) shared_.waiting.push_back(this);
+    has_waited_ = !is_admitted_;
+  }
+  Admission(const Admission&) = delete;
+  Admission& operator=(const Admission&) = delete;
+
+  ~Admission() {
+    const std::lock_guard lock(shared_.mutex);
+    if (!is_admitted_) {
+      shared_.waiting.remove(this);
+    } else if (shared_.waiting.empty()) {
+      --shared_.in_flight;
+    } else {
+      shared_.waiting.front()->is_admitted_ = true;
+      shared_.waiting.front()->admitted_.notify_one();
+      shared_.waiting.pop_front();
+    }
+  }
+
+  // Returns false if `stop` ends the wait.
+  bool wait(const std::function<bool()>& stop) {
+    while (has_waited_ && !wait_for(Duration(stop ? 100 : 60'000))) {
+      if (stop && stop()) return false;
+    }
+    return true;
+  }
+
+  // The failure of the calls ahead, if this one has waited for them.
+  std::optional<std::string> outage() const {
+    if (!has_waited_) return std::nullopt;
+    const std::lock_guard lock(shared_.mutex);
+    return shared_.outage;
+  }
+
+ private:
+  bool wait_for(Duration duration) {
+    std::unique_lock lock(shared_.mutex);
+    return admitted_.wait_for(lock, duration, [this] { return is_admitted_; });
+  }
+
+  Shared& shared_;
+  std::condition_variable admitted_;
+  bool is_admitted_ = false;
+  bool has_waited_ = false;
 };
 
 }  // namespace cache_detail
@@ -351,7 +497,7 @@ class Cache {
     std::string token{};        // KV_TOKEN
     std::string token_file{};   // KV_TOKEN_FILE, which holds the token alone.
     Duration patience{10'000};  // For how long a call is retried.
-    Duration timeout{2'000};    // The server's deadline. A node may be silent for a second more.
+    Duration timeout{2'000};    // The server's deadline for one attempt.
   };
 
   enum class Applied { no, unknown, yes };
@@ -398,6 +544,9 @@ class Cache {
     std::optional<Index> from{};  // By default, after all acknowledged writes.
     bool keys_only = false;
     std::function<bool()> stop{};  // Asked ten times a second; true ends the watch.
+    // How long an outage may last once the watch has begun. Without it, that is Options::patience
+    // if it differs from its default, and else for ever.
+    std::optional<Duration> patience{};
   };
 
   // A request to any route of the HTTP API.
@@ -423,7 +572,7 @@ class Cache {
   static Cache open(Options given) {
     Cache cache;
     cache.options = std::move(given);
-    cache.take_session();
+    cache.prepare();
     for (const Node& node : cache.nodes) cache.route_to(node);
     return cache;
   }
@@ -434,12 +583,82 @@ class Cache {
     return std::move(response.body());
   }
 
+  // Returns the values in the order of the keys. Many or large ones take several requests.
+  std::vector<std::optional<std::string>> get_many(const std::vector<std::string>& keys) {
+    constexpr std::size_t query_bytes_max = 7000;  // A proxy may limit the request line to 8 KiB.
+    constexpr std::size_t parameters_max = 127;    // The timeout is the 128th and last.
+    std::size_t keys_max = parameters_max;
+    std::vector<std::optional<std::string>> values;
+    while (values.size() < keys.size()) {
+      std::string query;
+      std::size_t count = 0;
+      for (; count < keys_max && values.size() + count < keys.size(); ++count) {
+        const std::string next = "&key=" + percent_encode(keys[values.size() + count]);
+        if (query.size() + next.size() > query_bytes_max) break;
+        query += next;
+      }
+      if (count < 2) {
+        values.push_back(get(keys[values.size()]));
+      } else if (!append_values(query.substr(1), values)) {
+        keys_max = count / 2;
+        continue;
+      }
+      // The next values may be smaller.
+      keys_max = std::min(keys_max + 1 + keys_max / 4, parameters_max);
+    }
+    return values;
+  }
+
+  // Returns the time that the key has left, or Duration::max() if it is permanent.
+  std::optional<Duration> ttl(const std::string& key) {
+    const Response response = send(Verb::get, key);
+    if (response.result_int() == 404) return std::nullopt;
+    const std::string seconds(succeeded(response, Verb::get)["X-KV-TTL"]);
+    if (seconds.empty()) return Duration::max();
+    return std::chrono::seconds(std::stoll(seconds));
+  }
+
   // The query has the request's parameters, such as "ttl=60".
   void set(const std::string& key, const std::string& value, const std::string& query = "") {
     send(Verb::put, key, query, value);
   }
 
   void erase(const std::string& key) { send(Verb::delete_, key); }
+
+  // Deletes the key, and returns whether it existed.
+  bool remove(const std::string& key) {
+    const Response response = send(Verb::delete_, key, "strict=true");
+    if (response.result_int() == 404) return false;
+    succeeded(response, Verb::delete_);
+    return true;
+  }
+
+  // Deletes all keys with the prefix, and returns their number. It uses batches, because the
+  // server's route for a prefix cannot be retried.
+  std::size_t erase_prefix(const std::string& prefix) {
+    if (prefix.empty()) throw std::invalid_argument("an empty prefix matches every key");
+    std::size_t count = 0;
+    std::vector<Operation> operations;
+    const auto flush = [&] {
+      for (const Result& result : batch(std::exchange(operations, {}))) {
+        if (result.outcome == "deleted") ++count;
+      }
+    };
+    const auto add = [&](const Entry& each) {
+      operations.push_back({Operation::erase, each.key});
+      if (operations.size() == 128) flush();
+    };
+    try {
+      for_each(prefix, add, "keys=true");
+      flush();
+    } catch (Error& error) {
+      if (count == 0) throw;
+      error.applied = Applied::unknown;
+      reword(error, std::to_string(count) + " keys are deleted, and then: " + error.what());
+      throw;
+    }
+    return count;
+  }
 
   long incr(const std::string& key, const std::string& query = "") {
     return std::stol(request(on_key(Verb::post, key, "op=incr&" + query)).body());
@@ -517,12 +736,15 @@ class Cache {
     Call call{Verb::get, "/v1/watch"};
     call.receive = [&](std::string_view part) { return watcher.take(part); };
     call.stop = what.stop;
+    const bool is_patience_set = options.patience != Options{}.patience;
+    const Duration outage_max =
+        what.patience.value_or(is_patience_set ? options.patience : Duration::max());
     while (true) {
       call.query = "format=ndjson&prefix=" + percent_encode(what.prefix);
       if (what.keys_only) call.query += "&keys=true";
       if (watcher.next) call.query += "&from=" + std::to_string(*watcher.next);
       try {
-        request(call);
+        succeeded(exchange(call, watcher.has_begun ? outage_max : options.patience), Verb::get);
       } catch (const Error& error) {
         if (watcher.is_handling) throw;
         if (what.stop && what.stop()) return;
@@ -538,47 +760,40 @@ class Cache {
   // Returns the key's value. If it has none, one client computes it while the others wait.
   std::string fill_once(const std::string& key, const std::function<std::string()>& compute,
                         const std::string& query = "") {
-    std::string lock = "fill/" + key;
-    while (true) {
-      const Response response = send(Verb::get, key);
-      if (response.result_int() == 200) return response.body();
-      try {
-        if (incr(lock, "ttl=30") == 1) break;
-      } catch (const Error& error) {
-        // A token for one prefix can take only a lock within it.
-        if (error.status != 403 || lock == key + ".fill-lock") throw;
-        lock = key + ".fill-lock";
-        continue;
-      }
-      // Another client computes the value. Wait until the key changes.
-      const std::string index(response["X-Raft-Index"]);
-      send(Verb::get, key, "wait=" + text_of(options.timeout) + "&index=" + index);
+    std::optional<Entry> lock;
+    while (!lock) {
+      if (auto value = get(key)) return std::move(*value);
+      lock = lock_or_wait(key);
     }
     std::optional<std::string> value;
     try {
       value = get(key);  // The previous holder of the lock may have just set it.
       if (!value) {
         value = compute();
-        set(key, *value, query);
+        const std::string condition = cache_detail::parameter_in(query, "cas") ? "" : "cas=0&";
+        // A value that another client has written meanwhile is newer than the computed one.
+        if (send(Verb::put, key, condition + query, *value).result_int() == 412) {
+          value = get(key).value_or(*value);
+        }
       }
     } catch (...) {
-      erase(lock);
+      unlock(*lock);
       throw;
     }
-    erase(lock);
+    unlock(*lock);
     return *value;
   }
 
   // A request for one key. Returns a success, 404, 410 or 412.
   Response send(Verb method, const std::string& key, const std::string& query = "",
                 const std::string& body = "") {
-    return exchange(on_key(method, key, query, body));
+    return exchange(on_key(method, key, query, body), options.patience);
   }
 
   // Returns a success. A write other than of a key or a batch cannot be made to execute only once,
   // so it is not retried after an attempt that may have been applied.
   Response request(const Call& call) {
-    Response response = exchange(call);
+    Response response = exchange(call, options.patience);
     succeeded(response, call.method);
     return response;
   }
@@ -601,7 +816,8 @@ class Cache {
  private:
   using Clock = cache_detail::Clock;
   using Json = cache_detail::Json;
-  using Session = cache_detail::Session;
+  using Link = cache_detail::Link;
+  using Name = cache_detail::Name;
 
   struct Route {
     std::string url, host, port, path, token;
@@ -611,6 +827,31 @@ class Cache {
   // How far an attempt has come.
   enum class Stage { connecting, sent, streaming };
 
+  // What the retry rules need to know of a call.
+  struct Kind {
+    bool is_write = false;
+    bool is_keyed = false;              // It is a write with an Idempotency-Key.
+    std::optional<Duration> timeout{};  // The call's own.
+    std::optional<Duration> wait{};     // That of a long poll.
+  };
+
+  // The server's deadline for one attempt, and how long the node may be silent.
+  struct Limits {
+    bool is_short = false;
+    Duration timeout{}, connecting{}, answering{};
+  };
+
+  // The end of one attempt: a response for the caller, or else a failure.
+  struct Outcome {
+    std::optional<Response> response{};
+    Error failure{""};
+    Stage stage = Stage::connecting;
+    Clock::time_point streamed{};  // When the stage became `streaming`.
+    bool is_reused = false;
+    bool was_closed = false;  // The node had closed the reused connection.
+    bool is_untrusted = false;
+  };
+
   // Turns the lines of a watch into events. Only the last event of a log entry has an id, so the
   // others wait for it: a resumed watch sends them again.
   struct Watcher {
@@ -618,9 +859,10 @@ class Cache {
     std::optional<Index> next;
     std::string line{};
     std::vector<Event> waiting{};
-    bool has_lost_events = false, is_handling = false, is_done = false;
+    bool has_begun = false, has_lost_events = false, is_handling = false, is_done = false;
 
     bool take(std::string_view part) {
+      has_begun = true;
       for (auto end = part.find('\n'); end != part.npos && !is_done; end = part.find('\n')) {
         take_line(cache_detail::parse_json(line.append(part.substr(0, end))));
         line.clear();
@@ -660,94 +902,245 @@ class Cache {
     }
   };
 
-  // Retries a call on one node after the other. Returns a success, 404, 410 or 412.
-  Response exchange(const Call& call) {
-    const bool is_write = writes(call.method);
-    const bool is_keyed =
-        is_write && (call.path == "/v1/batch" || has_prefix(call.path, "/v1/kv/"));
-    Session session = take_session();
-    std::string idempotency_key = is_keyed ? session.next_idempotency_key() : "";
-    const auto deadline = Clock::now() + options.patience;
-    std::optional<Error> reported;
-    Applied applied = Applied::no;
-    for (std::size_t refusals = 0;;) {
-      const auto [node, count] = node_in_use();
-      const Route route = route_to(node);
-      Stage stage = Stage::connecting;
-      Error failure("");
-      bool may_retry = true;
-      try {
-        Response response = attempt(session, route, call, idempotency_key, stage);
-        const unsigned status = response.result_int();
-        if (status < 300 || is_absent(call, response) || status == 410 || status == 412) {
-          if (stage == Stage::streaming && call.path == "/v1/watch") leave(node);
-          keep(std::move(session));
-          return response;
-        }
-        failure = error_in(response, route.url + ": ");
-        // The cluster has forgotten the name, but no earlier attempt can have been applied.
-        if (failure.code == "session_expired" && applied == Applied::no && session.sequence > 1) {
-          session.name.clear();
-          idempotency_key = session.next_idempotency_key();
-          continue;
-        }
-        may_retry = status == 500 || status == 503 || status == 504;
-      } catch (const cache_detail::Broken& broken) {
-        session.connection.reset();
-        failure = Error(route.url + ": " + broken.what());
-        failure.detail = broken.what();
-        if (stage == Stage::sent && !broken.is_refusal) failure.applied = Applied::unknown;
-        if (stage == Stage::streaming) failure.status = 200;
-        refusals = broken.is_refusal ? refusals + 1 : 0;
-        may_retry = stage != Stage::streaming && refusals < count;
+  // Appends the values of the query's keys. Returns false if they are too many for one request.
+  bool append_values(const std::string& query, std::vector<std::optional<std::string>>& values) {
+    try {
+      const Json page = cache_detail::parse_json(request({Verb::get, "/v1/kv", query}).body());
+      for (const auto& [unnamed, item] : page.get_child("items")) {
+        values.push_back(cache_detail::bytes_in(item, "value"));
       }
-      if (may_retry || failure.status == 200) leave(node);
-      if (is_write) applied = std::max(applied, failure.applied);
-      // A server's answer explains more than a later network error.
-      if (!reported || reported->status == 0 || failure.status != 0) reported = failure;
-      if (!is_keyed && applied != Applied::no) may_retry = false;
-      if (!may_retry || Clock::now() >= deadline || (call.stop && call.stop())) {
-        // After a write that may still arrive, the next one takes a new name.
-        if (applied == Applied::no) keep(std::move(session));
-        throw concluded(*reported, is_write, applied);
-      }
-      std::this_thread::sleep_for(Duration(50));
+      return true;
+    } catch (const Error& error) {
+      if (error.status != 413 && error.status != 414) throw;
+      return false;
     }
   }
 
-  Response attempt(Session& session, const Route& route, const Call& call,
-                   const std::string& idempotency_key, Stage& stage) const {
-    const Duration timeout = call.timeout.value_or(options.timeout);
-    auto& connection = session.connection;
+  // Takes the lock of `fill_once`, or else waits until that lock changes.
+  std::optional<Entry> lock_or_wait(const std::string& key) {
+    std::string lock = "fill/" + key;
+    Response response;
+    try {
+      response = send(Verb::put, lock, "cas=0&ttl=30", "1");
+    } catch (const Error& error) {
+      if (error.status != 403) throw;
+      lock = key + ".fill-lock";  // A token for one prefix can take only a lock within it.
+      response = send(Verb::put, lock, "cas=0&ttl=30", "1");
+    }
+    if (response.result_int() != 412) {
+      return Entry{lock, "1", index_of(succeeded(response, Verb::put))};
+    }
+    send(Verb::get, lock, "wait=2s&index=" + std::string(response["X-Raft-Index"]));
+    return std::nullopt;
+  }
+
+  // Leaves the lock alone if it has expired and another client has taken it.
+  void unlock(const Entry& lock) {
+    try {
+      Index index = lock.index;
+      while (send(Verb::delete_, lock.key, "cas=" + std::to_string(index)).result_int() == 412) {
+        // Clients of earlier releases increment the lock while they wait for it.
+        const Response response = send(Verb::get, lock.key);
+        if (response["X-KV-Create-Index"] != std::to_string(lock.index)) return;
+        index = index_of(response);
+      }
+    } catch (const Error&) {
+      // The lock expires in any case.
+    }
+  }
+
+  // Waits for admission, and returns a success, 404, 410 or 412.
+  Response exchange(const Call& call, Duration patience) {
+    prepare();
+    const Kind kind = kind_of(call);
+    patience = std::min(patience, Duration::max() / 2);  // Sums with it must not overflow.
+    // Streams and long polls would hold their places for long, and a stream's receiver may call.
+    if (call.receive || kind.wait) return retry(call, kind, patience);
+    const auto made = Clock::now();
+    const auto unsent = [&](const std::string& why) {
+      Error error("not sent, since " + why);
+      error.detail = error.what();
+      return concluded(error, kind.is_write, Applied::no);
+    };
+    cache_detail::Admission admission(shared_);
+    if (!admission.wait(call.stop)) throw unsent("the call was stopped");
+    // The wait for admission counts against the patience only if the calls ahead have failed.
+    if (const auto outage = admission.outage()) {
+      patience -= since(made);
+      if (patience <= Duration(0)) throw unsent("earlier calls have failed: " + *outage);
+    }
+    return retry(call, kind, patience);
+  }
+
+  // Tries the nodes in turn. The manual's retry rules describe this function and `limits_of`.
+  Response retry(const Call& call, const Kind& kind, Duration patience) {
+    const auto begun = Clock::now();
+    const auto left = [&] { return patience + kind.wait.value_or(Duration(0)) - since(begun); };
+    Link link = shared_.take(shared_.idle_links);
+    Name name = kind.is_keyed ? shared_.take(shared_.idle_names) : Name{};
+    std::string idempotency_key = kind.is_keyed ? name.next_idempotency_key() : "";
+    Error reported("");
+    Applied applied = Applied::no;
+    bool is_first = true, may_reconnect = true;
+    for (std::size_t untrusted = 0;;) {
+      const auto [node, count] = node_in_use();
+      const Limits limits = limits_of(kind, is_first && count > 1 ? patience : Duration(0), left());
+      Outcome outcome = attempt(link, route_to(node), call, idempotency_key, kind, limits);
+      const bool has_streamed = outcome.stage == Stage::streaming;
+      if (outcome.response) {
+        if (has_streamed && call.path == "/v1/watch") leave(node);
+        finish(std::move(link), std::move(name), std::nullopt);
+        return std::move(*outcome.response);
+      }
+      const Error& failure = outcome.failure;
+      // The cluster has forgotten the name, but no earlier attempt can have been applied.
+      if (failure.code == "session_expired" && applied == Applied::no && name.sequence > 1) {
+        name.id.clear();
+        idempotency_key = name.next_idempotency_key();
+        continue;
+      }
+      if (kind.is_write) applied = std::max(applied, failure.applied);
+      const bool may_repeat = kind.is_keyed || applied == Applied::no;
+      if (outcome.was_closed && may_repeat && std::exchange(may_reconnect, false)) continue;
+      is_first = false;
+      // A server's answer explains more than a later network error.
+      if (reported.status == 0 || failure.status != 0) reported = failure;
+      untrusted = outcome.is_untrusted ? untrusted + 1 : 0;
+      const bool is_stopped = call.stop && call.stop();
+      if (!is_stopped && !is_refusal(failure)) leave(node);
+      const bool is_outage = !is_stopped && is_retryable(failure);
+      const bool is_long_outage = call.receive && since(begun) > std::chrono::seconds(10);
+      const Duration pause(is_long_outage ? 500 : 50);
+      if (is_outage && may_repeat && untrusted < count && (limits.is_short || pause <= left()) &&
+          sleep(pause, call.stop)) {
+        continue;
+      }
+      // The next write takes a new name if this one may still arrive, or if the cluster has not
+      // learnt the name from a first write.
+      if (applied != Applied::no || name.sequence == 1) name = {};
+      finish(std::move(link), std::move(name),
+             is_outage ? std::optional(reported.detail) : std::nullopt);
+      throw concluded(reported, kind.is_write, applied);
+    }
+  }
+
+  // An attempt is short only if `patience` leaves room for another one.
+  Limits limits_of(const Kind& kind, Duration patience, Duration left) const {
+    const Duration timeout = kind.timeout.value_or(options.timeout);
+    const Duration margin = std::min(Duration(1000), std::max(timeout / 2, left));
+    Limits limits{patience > short_silence() && !shared_.is_slow, timeout,
+                  std::min(timeout, options.timeout) + margin,
+                  timeout + margin + kind.wait.value_or(Duration(0))};
+    if (!limits.is_short) return limits;
+    limits.connecting = short_silence() / 2;
+    if ((kind.is_keyed || !kind.is_write) && !kind.timeout && !kind.wait) {
+      limits.timeout = std::min(Duration(800), timeout);
+      limits.answering = short_silence();
+    }
+    return limits;
+  }
+
+  Duration short_silence() const { return std::min(Duration(1000), options.timeout * 3 / 2); }
+
+  Outcome attempt(Link& link, const Route& route, const Call& call,
+                  const std::string& idempotency_key, const Kind& kind, const Limits& limits) {
+    const auto begun = Clock::now();
+    Outcome outcome;
+    try {
+      const std::string bytes = serialized(route, call, idempotency_key, limits.timeout);
+      Response response = transfer(link, route, call, bytes, limits, outcome);
+      const unsigned status = response.result_int();
+      if (status < 300 || is_absent(call, response) || status == 410 || status == 412) {
+        outcome.response = std::move(response);
+      } else {
+        outcome.failure = error_in(response, route.url + ": ");
+      }
+    } catch (const cache_detail::Broken& broken) {
+      const auto connection = std::move(link.connection);
+      outcome.was_closed =
+          outcome.is_reused && !connection->has_received && !connection->socket.has_timed_out;
+      outcome.is_untrusted = broken.is_refusal;
+      Error& failure = outcome.failure = Error(route.url + ": " + broken.what());
+      failure.detail = broken.what();
+      if (outcome.stage == Stage::sent && !broken.is_refusal) failure.applied = Applied::unknown;
+      if (outcome.stage == Stage::streaming) failure.status = 200;
+    }
+    const auto answered = outcome.stage == Stage::streaming ? outcome.streamed : Clock::now();
+    if (!kind.wait) shared_.is_slow = answered - begun > short_silence() / 2;
+    return outcome;
+  }
+
+  // Sends a request and receives its response, on a new connection if the link has no usable one.
+  Response transfer(Link& link, const Route& route, const Call& call, const std::string& bytes,
+                    const Limits& limits, Outcome& outcome) const {
+    auto& connection = link.connection;
     // A node closes a connection that has been idle for 75 s.
-    const bool is_fresh = !connection || session.url != route.url ||
-                          Clock::now() - session.answered > std::chrono::minutes(1) ||
-                          connection->socket.is_closed();
-    if (is_fresh) {
+    outcome.is_reused = connection && link.url == route.url &&
+                        Clock::now() - link.answered <= std::chrono::minutes(1) &&
+                        !connection->socket.is_closed();
+    if (!outcome.is_reused) {
       connection = route.tls ? route.tls() : std::make_unique<cache_detail::Connection>();
     }
     cache_detail::Socket& socket = connection->socket;
     socket.stop = call.stop;
-    socket.silence = options.timeout + std::chrono::seconds(1);
-    if (is_fresh) connection->connect(route.host, route.port);
-    session.url = route.url;
-    socket.silence = timeout + std::chrono::seconds(1);
+    socket.silence = limits.connecting;
+    if (!outcome.is_reused) connection->connect(route.host, route.port);
+    link.url = route.url;
+    socket.silence = limits.answering;
 
-    stage = Stage::sent;
-    connection->send(serialized(route, call, idempotency_key, timeout));
+    outcome.stage = Stage::sent;
+    connection->send(bytes);
     Response response = connection->receive([&](Response& partial) {
       if (call.method == Verb::head) return false;
       if (!call.receive || partial.result_int() != 200) return true;
-      stage = Stage::streaming;
-      socket.silence = timeout + std::chrono::seconds(18);  // A quiet watch reports every 15 s.
+      if (std::exchange(outcome.stage, Stage::streaming) == Stage::sent) {
+        outcome.streamed = Clock::now();
+      }
+      // A quiet watch reports every 15 s.
+      socket.silence = call.timeout.value_or(options.timeout) + std::chrono::seconds(18);
       return call.receive(std::exchange(partial.body(), {}));
     });
     socket.stop = nullptr;
-    session.answered = Clock::now();
-    if (stage == Stage::streaming || call.method == Verb::head || !response.keep_alive()) {
+    link.answered = Clock::now();
+    if (outcome.stage == Stage::streaming || call.method == Verb::head || !response.keep_alive()) {
       connection.reset();
     }
     return response;
+  }
+
+  static Kind kind_of(const Call& call) {
+    using cache_detail::parameter_in;
+    using cache_detail::parse_duration;
+    const bool is_write = writes(call.method);
+    const bool is_on_key = has_prefix(call.path, "/v1/kv/");
+    Kind kind{is_write, is_write && (is_on_key || call.path == "/v1/batch"), call.timeout};
+    if (const auto own = parameter_in(call.query, "timeout")) kind.timeout = parse_duration(*own);
+    if (!is_write && is_on_key && parameter_in(call.query, "index")) {
+      kind.wait = parse_duration(parameter_in(call.query, "wait").value_or("30s"));
+    }
+    return kind;
+  }
+
+  static bool is_retryable(const Error& error) {
+    return error.status == 0 || error.status == 500 || (error.status >= 502 && error.status <= 504);
+  }
+
+  // Such a failure says nothing against the node, since every node would answer alike.
+  static bool is_refusal(const Error& error) {
+    return error.status / 100 == 4 || error.code == "memory_full";
+  }
+
+  // Returns false if `stop` ends the pause.
+  static bool sleep(Duration pause, const std::function<bool()>& stop) {
+    for (const Duration step(50); pause > Duration(0); pause -= step) {
+      if (stop && stop()) return false;
+      std::this_thread::sleep_for(step);
+    }
+    return true;
+  }
+
+  static Duration since(Clock::time_point start) {
+    return std::chrono::duration_cast<Duration>(Clock::now() - start);
   }
 
   static std::string serialized(const Route& route, const Call& call,
@@ -771,21 +1164,21 @@ class Cache {
   }
 
   // The first call also reads the environment and the token's file.
-  Session take_session() {
+  void prepare() {
     const std::lock_guard lock(shared_.mutex);
     if (nodes.empty()) nodes = parse_urls(cache_detail::or_variable(options.urls, "KV_URLS"));
     if (!shared_.credentials) shared_.credentials = read_credentials(options);
-    // A forked process must share neither names nor connections with its parent.
-    if (std::exchange(shared_.owner, ::getpid()) != ::getpid()) shared_.idle.clear();
-    if (shared_.idle.empty()) return {};
-    Session session = std::move(shared_.idle.back());
-    shared_.idle.pop_back();
-    return session;
+    // A forked process must share neither names nor connections with its parent, and has none of
+    // the parent's calls.
+    if (std::exchange(shared_.owner, ::getpid()) != ::getpid()) shared_.clear();
   }
 
-  void keep(Session session) {
+  // Leaves a finished call's connection and name to later calls.
+  void finish(Link link, Name name, std::optional<std::string> outage) {
+    if (link.connection) shared_.keep(shared_.idle_links, std::move(link));
+    if (!name.id.empty()) shared_.keep(shared_.idle_names, std::move(name));
     const std::lock_guard lock(shared_.mutex);
-    shared_.idle.push_back(std::move(session));
+    shared_.outage = std::move(outage);
   }
 
   std::pair<Node, std::size_t> node_in_use() {
@@ -860,23 +1253,33 @@ class Cache {
     if (read.files.cert.empty() && !read.files.key.empty()) {
       throw std::invalid_argument("the key " + read.files.key + " is given without a certificate");
     }
-    read.token = given.token_file.empty() ? or_variable(given.token, "KV_TOKEN") : given.token;
-    const std::string file =
-        read.token.empty() ? or_variable(given.token_file, "KV_TOKEN_FILE") : "";
+    read.token = read_token(given);
+    return read;
+  }
+
+  static std::string read_token(const Options& given) {
+    using cache_detail::or_variable;
+    std::string text =
+        given.token_file.empty() ? or_variable(given.token, "KV_TOKEN") : given.token;
+    const std::string file = text.empty() ? or_variable(given.token_file, "KV_TOKEN_FILE") : "";
+    if (text.empty() && file.empty()) return "";
     if (!file.empty()) {
-      std::ostringstream text;
-      text << std::ifstream(file).rdbuf();
-      read.token = cache_detail::trimmed(text.str());
-      if (read.token.empty()) {
-        throw std::invalid_argument("the token file " + file + " is empty or cannot be read");
-      }
+      std::ostringstream content;
+      content << std::ifstream(file).rdbuf();
+      text = content.str();
+    }
+    const std::string byte_order_mark = "\xef\xbb\xbf";
+    if (has_prefix(text, byte_order_mark.c_str())) text.erase(0, byte_order_mark.size());
+    std::string token = cache_detail::trimmed(text);
+    if (token.empty() && !file.empty()) {
+      throw std::invalid_argument("the token file " + file + " is empty or cannot be read");
     }
     const auto is_blank = [](unsigned char byte) { return byte <= ' ' || byte == 0x7f; };
-    if (std::any_of(read.token.begin(), read.token.end(), is_blank)) {
+    if (token.empty() || std::any_of(token.begin(), token.end(), is_blank)) {
       throw std::invalid_argument(file.empty() ? "the token has blanks or control characters"
                                                : file + " must hold the token alone");
     }
-    return read;
+    return token;
   }
 
   static bool writes(Verb method) { return method != Verb::get && method != Verb::head; }
@@ -922,9 +1325,12 @@ class Cache {
     const char* const verdict = applied == Applied::no    ? " (not applied)"
                                 : applied == Applied::yes ? " (applied)"
                                                           : " (it may have been applied)";
-    static_cast<std::runtime_error&>(error) =
-        std::runtime_error(error.what() + std::string(verdict));
+    reword(error, error.what() + std::string(verdict));
     return error;
+  }
+
+  static void reword(Error& error, const std::string& message) {
+    static_cast<std::runtime_error&>(error) = std::runtime_error(message);
   }
 
   static std::string json_of(const Operation& operation) {

@@ -141,7 +141,8 @@ Exit list_keys(Cache& cache, const Arguments& arguments) {
 Exit watch_keys(Cache& cache, const Arguments& arguments) {
   std::uint64_t left = arguments.number("count").value_or(UINT64_MAX);
   if (left == 0) throw Failure(Exit::usage, "--count is 1 or more");
-  const Cache::Watch what{prefix_in(arguments), arguments.number("from"), arguments.has("keys")};
+  Cache::Watch what{prefix_in(arguments), arguments.number("from"), arguments.has("keys")};
+  what.patience = arguments.duration("patience");
   cache.watch(what, [&](const Cache::Event& event) {
     boost::json::object object{{"event", event.type}, {"index", event.index}};
     Row row{std::to_string(event.index), event.type};

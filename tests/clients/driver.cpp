@@ -4,6 +4,7 @@
 #include <atomic>
 #include <future>
 #include <iostream>
+#include <latch>
 
 #include "cache.hpp"
 
@@ -109,12 +110,87 @@ std::string stop_watch(Cache& cache, const std::string& prefix, Cache::Index fro
   return bytes(value);
 }
 
-std::string answer_to(Cache& cache, const Words& words) {
+Cache open(const Words& words) {
+  const auto text = [&](std::size_t at) { return decoded(words.at(at)); };
+  Cache::Options options{text(2), text(3), text(4), text(5), text(6)};
+  const auto set = [](Cache::Duration& duration, const std::string& seconds) {
+    if (seconds != "-") duration = Cache::Duration(std::lround(std::stod(seconds) * 1000));
+  };
+  set(options.patience, words.at(1));
+  set(options.timeout, words.at(7));
+  return Cache::open(options);
+}
+
+std::string fill(Cache& cache, const Words& words) {
+  return bytes(cache.fill_once(decoded(words.at(1)), [&] {
+    if (words.at(2) == "-") throw std::invalid_argument("the computation fails");
+    return decoded(words.at(2));
+  }));
+}
+
+std::string get_many(Cache& cache, const Words& words) {
+  Words keys;
+  std::transform(words.begin() + 1, words.end(), std::back_inserter(keys), decoded);
+  std::string answer;
+  for (const auto& value : cache.get_many(keys)) answer += bytes(value);
+  return answer;
+}
+
+std::string time_left(const std::optional<Cache::Duration>& left) {
+  if (!left) return " -";
+  return *left == Cache::Duration::max() ? " forever" : number(left->count());
+}
+
+std::string applied_of(const Cache::Error& error) {
+  const char* const names[] = {" no", " unknown", " yes"};
+  return names[static_cast<int>(error.applied)];
+}
+
+std::string burst(Cache& cache, const std::string& key, std::size_t count) {
+  std::latch start(static_cast<std::ptrdiff_t>(count));
+  std::vector<std::future<std::string>> threads(count);
+  for (auto& thread : threads) {
+    thread = std::async(std::launch::async, [&] {
+      start.arrive_and_wait();
+      try {
+        return number(cache.incr(key));
+      } catch (const Cache::Error& error) {
+        return applied_of(error);
+      }
+    });
+  }
+  std::string answer;
+  for (auto& thread : threads) answer += thread.get();
+  return answer;
+}
+
+// The calls in the background end before their client does.
+struct Driver {
+  Cache cache;
+  std::vector<std::future<void>> background;
+};
+
+void hold(Driver& driver, const std::string& key, Cache::Index index, int count) {
+  Cache& cache = driver.cache;
+  const auto poll = [&cache, key, index] {
+    cache.send(Cache::Verb::get, key, "wait=60s&index=" + std::to_string(index));
+  };
+  const auto follow = [&cache, key, index] {
+    cache.watch({.prefix = key, .from = index + 1}, [](const Cache::Event&) { return false; });
+  };
+  for (int started = 0; started < count; ++started) {
+    driver.background.push_back(std::async(std::launch::async, poll));
+    driver.background.push_back(std::async(std::launch::async, follow));
+  }
+}
+
+std::string answer_to(Driver& driver, const Words& words) {
+  Cache& cache = driver.cache;
   const std::string& call = words.at(0);
   const auto text = [&](std::size_t at) { return decoded(words.at(at)); };
   if (call == "open") {
-    const Cache::Duration patience(std::lround(std::stod(words.at(1)) * 1000));
-    cache = Cache::open({text(2), text(3), text(4), text(5), text(6), "", patience});
+    driver.background.clear();
+    cache = open(words);
   } else if (call == "get") {
     return bytes(cache.get(text(1)));
   } else if (call == "set") {
@@ -124,7 +200,22 @@ std::string answer_to(Cache& cache, const Words& words) {
   } else if (call == "incr") {
     return number(cache.incr(text(1), "by=" + words.at(2) + "&" + ttl(words.at(3))));
   } else if (call == "fill") {
-    return bytes(cache.fill_once(text(1), [&] { return text(2); }));
+    return fill(cache, words);
+  } else if (call == "many") {
+    return get_many(cache, words);
+  } else if (call == "remove") {
+    return cache.remove(text(1)) ? " 1" : " 0";
+  } else if (call == "clear") {
+    return number(cache.erase_prefix(text(1)));
+  } else if (call == "ttl") {
+    return time_left(cache.ttl(text(1)));
+  } else if (call == "poll") {
+    const auto entry = cache.entry(text(1), "index=" + words.at(2) + "&wait=" + words.at(3) + "s");
+    return entry ? bytes(entry->value) : " -";
+  } else if (call == "hold") {
+    hold(driver, text(1), std::stoull(words.at(2)), std::stoi(words.at(3)));
+  } else if (call == "burst") {
+    return burst(cache, text(1), std::stoul(words.at(2)));
   } else if (call == "entry") {
     const auto entry = cache.entry(text(1));
     return entry ? bytes(entry->value) + number(entry->index) : " -";
@@ -158,17 +249,16 @@ std::string answer_to(Cache& cache, const Words& words) {
 }  // namespace
 
 int main() try {
-  Cache cache;
+  Driver driver;
   for (std::string line; std::getline(std::cin, line);) {
     std::istringstream stream(line);
     const Words words(std::istream_iterator<std::string>(stream), {});
     std::string answer;
     try {
-      answer = "ok" + answer_to(cache, words);
+      answer = "ok" + answer_to(driver, words);
     } catch (const Cache::Error& error) {
-      const char* const applied[] = {" no", " unknown", " yes"};
       answer = "error" + number(error.status) + " " + (error.code.empty() ? "-" : error.code) +
-               applied[static_cast<int>(error.applied)] + bytes(error.what());
+               applied_of(error) + bytes(error.what());
     } catch (const std::invalid_argument& error) {
       answer = "error 0 - no" + bytes(error.what());
     }

@@ -17,7 +17,7 @@ def main(server: str, program: str) -> None:
             answer = driver.ask(call)
             expect(answer == expected, f"{call} answers {answer!r} instead of {expected!r}")
 
-        answers(f"open {PATIENCE} :http://{cluster.nodes[0].http} - - - -", "ok")
+        answers(f"open {PATIENCE} :http://{cluster.nodes[0].http} - - - - -", "ok")
         kind, *sums = driver.ask("threads :n 50").split()
         expect(kind == "ok" and sorted(map(int, sums)) == list(range(1, 401)), f"sums: {sums}")
         # With its parent's name, the child would use up the parent's next Idempotency-Key.
