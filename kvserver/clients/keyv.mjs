@@ -1,0 +1,157 @@
+// A store for Keyv, and so for cache-manager: `new Keyv(new Store(urls, options))`. keyv.d.mts has
+// the types.
+import { createHash } from "node:crypto";
+import { EventEmitter } from "node:events";
+import { Cache } from "./cache.mjs";
+
+const KEY_BYTES_MAX = 4096;
+const TTL_MAX = 100 * 365 * 86_400_000;  // The server refuses more than a hundred years.
+const BATCH_MAX = 128;
+// With `useKeyPrefix: false`, the store adds the namespace itself, and this mark after it.
+const BARE = "\0";
+
+// The server's `ttl` for Keyv's milliseconds, of which 0 means none.
+function ttlOf(milliseconds) {
+  if (typeof milliseconds !== "number" || !milliseconds) return undefined;
+  return `${Math.ceil(Math.min(milliseconds, TTL_MAX))}ms`;
+}
+
+// A long key is cut, and ends with its hash. The value then begins with a line for the whole key.
+function isCut(storedKey) {
+  return Buffer.byteLength(storedKey) === KEY_BYTES_MAX;
+}
+
+function textOf(storedKey, bytes) {
+  if (bytes === null) return undefined;
+  return bytes.toString("utf8", isCut(storedKey) ? bytes.indexOf("\n") + 1 : 0);
+}
+
+function isTooLargeOrFull(error) {
+  return error.status === 413 || error.status === 507;
+}
+
+// The store has no `has` and no `deleteMany`. Keyv builds them from `get` and `delete`, and then
+// also checks the exact time of expiry.
+export default class Store extends EventEmitter {
+  #prefix;
+  #namespace;
+  #namespaces = new Set();  // Several instances of Keyv may share a store.
+
+  // Takes the nodes as text or as a list, and the settings of Cache together with `prefix`.
+  constructor(urls = [], options = {}) {
+    super();
+    if (Object.prototype.toString.call(urls) === "[object Object]") [urls, options] = [[], urls];
+    const { prefix = "keyv/", ...settings } = options;
+    if (typeof prefix !== "string" || !prefix || Buffer.byteLength(prefix) > 1024) {
+      throw new TypeError("the prefix is a text of 1 to 1,024 bytes; clear() deletes within it");
+    }
+    this.#prefix = prefix;
+    this.cache = new Cache(...[urls ?? []].flat(), settings);
+    if (!this.cache.nodes.length) throw new TypeError("no node is known: pass URLs or set KV_URLS");
+    // Keyv offers its iterator only for the dialects that it knows.
+    this.opts = { dialect: "etcd", url: this.cache.nodes.join(",") };
+  }
+
+  // Keyv sets the namespace.
+  get namespace() {
+    return this.#namespace;
+  }
+
+  set namespace(namespace) {
+    this.#namespace = namespace;
+    if (namespace) this.#namespaces.add(namespace);
+  }
+
+  async get(key) {
+    const storedKey = this.#storedKey(key);
+    try {
+      return textOf(storedKey, await this.cache.get(storedKey));
+    } catch (error) {
+      this.emit("error", error);  // Keyv 5 would report a miss, and nothing else.
+      throw error;
+    }
+  }
+
+  async getMany(keys) {
+    const storedKeys = keys.map((key) => this.#storedKey(key));
+    return (await this.cache.getMany(storedKeys)).map((bytes, at) => textOf(storedKeys[at], bytes));
+  }
+
+  async set(key, value, ttl) {
+    await this.#write(this.#operation({ key, value, ttl }));
+    return true;
+  }
+
+  // Resolves to whether each entry was stored, and emits the errors of the others.
+  async setMany(entries) {
+    const operations = entries.map((entry) => this.#operation(entry));
+    // A key may appear only once in a batch, so its last entry wins.
+    const waiting = [...new Map(operations.map((each) => [String(each.key), each])).values()];
+    const failed = new Set();
+    while (waiting.length) {
+      const part = waiting.splice(0, BATCH_MAX);
+      try {
+        await this.cache.batch(part);
+      } catch (error) {
+        if (!isTooLargeOrFull(error)) throw error;
+        await Promise.all(part.map((operation) => this.#write(operation).catch((own) => {
+          failed.add(String(operation.key));
+          if (this.listenerCount("error")) this.emit("error", own);
+        })));
+      }
+    }
+    return operations.map(({ key }) => !failed.has(String(key)));
+  }
+
+  async delete(key) {
+    return this.cache.remove(this.#storedKey(key));
+  }
+
+  async clear() {
+    await this.cache.deletePrefix(this.#prefixOf(this.namespace));
+  }
+
+  async *iterator(namespace = this.namespace) {
+    const added = namespace ? `${namespace}:${BARE}` : null;
+    for (const { key, value } of await this.cache.list(this.#prefixOf(namespace))) {
+      const name = isCut(key) ? JSON.parse(value.subarray(0, value.indexOf("\n")))
+                              : String(key).slice(this.#prefix.length);
+      yield [added && name.startsWith(added) ? name.slice(added.length) : name, textOf(key, value)];
+    }
+  }
+
+  async disconnect() {
+    this.cache.close();
+  }
+
+  #prefixOf(namespace) {
+    return namespace ? `${this.#prefix}${namespace}:` : this.#prefix;
+  }
+
+  #storedKey(given) {
+    const [key, namespace] = [`${given}`, this.namespace];
+    const isBare = namespace && ![...this.#namespaces].some((each) => key.startsWith(`${each}:`));
+    const whole = isBare ? this.#prefixOf(namespace) + BARE + key : this.#prefix + key;
+    if (Buffer.byteLength(whole) < KEY_BYTES_MAX) return whole;
+    const hash = Buffer.from(createHash("sha256").update(whole).digest("hex"));
+    return Buffer.concat([Buffer.from(whole).subarray(0, KEY_BYTES_MAX - hash.length), hash]);
+  }
+
+  #operation({ key, value, ttl }) {
+    const storedKey = this.#storedKey(key);
+    if (ttl < 0) return { op: "delete", key: storedKey };
+    if (typeof value !== "string") throw new TypeError("Keyv must serialize a value to a string");
+    const head = isCut(storedKey) ? `${JSON.stringify(`${key}`)}\n` : "";
+    return { op: "put", key: storedKey, value: head + value, ttl: ttlOf(ttl) };
+  }
+
+  async #write({ op, key, value, ttl }) {
+    if (op === "delete") return this.cache.delete(key);
+    try {
+      await this.cache.set(key, value, ttl);
+    } catch (error) {
+      if (isTooLargeOrFull(error)) await this.cache.delete(key);  // The old value is now stale.
+      throw error;
+    }
+  }
+}
