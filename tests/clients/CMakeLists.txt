@@ -15,6 +15,10 @@ raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.frameworks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/frameworks.py $<TARGET_FILE:kvserver>)
+raft_register(clients.burst
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/burst.py $<TARGET_FILE:kvserver>)
+raft_register(clients.npm
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/npm.py $<TARGET_FILE:kvserver>)
 raft_register(clients.dashboard
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>)
 
