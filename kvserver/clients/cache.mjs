@@ -62,9 +62,18 @@ async function toBytes(value) {
   return Buffer.from(`${value}`);
 }
 
-async function percentEncode(value) {
-  return (await toBytes(value)).toString("latin1").replace(
+function isAscii(value) {
+  return typeof value === "string" && !/[^\0-\x7f]/.test(value);
+}
+
+// Takes a text that has one character for each byte.
+function escaped(bytes) {
+  return bytes.replace(
     /[^\w.~-]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+}
+
+async function percentEncode(value) {
+  return escaped(isAscii(value) ? value : (await toBytes(value)).toString("latin1"));
 }
 
 async function targetOf(path, parameters) {
@@ -381,8 +390,8 @@ export class Cache {
     this.#closeIdle();
   }
 
-  async get(key, options = {}) {
-    return this.#get(key, signalIn(options));
+  async get(key, options = undefined) {
+    return await this.#get(key, options === undefined ? {} : signalIn(options));
   }
 
   async getMany(keys, options = {}) {
@@ -391,7 +400,7 @@ export class Cache {
       throw new TypeError("the keys must be an array or another iterable");
     }
     if (this.send !== Cache.#ownSend) {
-      return Promise.all(Array.from(keys, (key) => this.#get(key, options)));
+      return Promise.all(Array.from(keys, (key) => this.#getAlone(key, options)));
     }
     const reads = [];
     const values = (await Promise.all(Array.from(keys, percentEncode))).map(
@@ -582,14 +591,21 @@ export class Cache {
     return { id: randomUUID(), sequence: 0, expires: performance.now() + 60_000 };
   }
 
-  async #get(key, options) {
-    if (options.signal || this.send !== Cache.#ownSend) {
-      const { status, value } = await this.send("GET", key, {}, undefined, options);
-      return status === 200 ? value : null;
-    }
-    const encoded = await percentEncode(key);
+  #get(key, options) {
+    if (options.signal || this.send !== Cache.#ownSend) return this.#getAlone(key, options);
+    // The usual key needs no promise for its encoding, which would cost as much as its read.
+    if (isAscii(key)) return this.#share(escaped(key));
+    return percentEncode(key).then((encoded) => this.#share(encoded));
+  }
+
+  async #getAlone(key, options) {
+    const { status, value } = await this.send("GET", key, {}, undefined, options);
+    return status === 200 ? value : null;
+  }
+
+  #share(key) {
     if (!this.#reads.length) setImmediate(() => this.#readAll(this.#reads.splice(0)));
-    return new Promise((resolve, reject) => this.#reads.push({ key: encoded, resolve, reject }));
+    return new Promise((resolve, reject) => this.#reads.push({ key, resolve, reject }));
   }
 
   // Settles reads with as few requests as the limits allow. Their keys are percent-encoded.
