@@ -1,0 +1,33 @@
+// client_load.mjs CLIENTS|redis NODE set|get|many COUNT IN_FLIGHT: one load of clients.py.
+// It prints the microseconds of processor time for one call, or NaN if the client lacks the call.
+import { createRequire } from "node:module";
+
+const [system, node, call, count, width] = process.argv.slice(2);
+const keys = Array.from({ length: 64 }, (_, at) => `key${at}`);
+const value = Buffer.alloc(128, "v");
+const isRedis = system === "redis";
+const cache = isRedis ? new (createRequire(import.meta.url)("ioredis"))(`redis://${node}`)
+                      : new (await import(`${system}/cache.mjs`)).Cache(node);
+const [get, getMany] = isRedis ? [cache.getBuffer, cache.mgetBuffer] : [cache.get, cache.getMany];
+
+async function run(first) {
+  for (let at = first; at < count; at += Number(width)) {
+    if (call === "set") {
+      await cache.set(keys[at % 64], value);
+    } else if (!value.equals(call === "many" ? (await getMany.call(cache, keys)).at(-1)
+                                             : await get.call(cache, keys[at % 64]))) {
+      throw new Error("a read has returned a wrong value");
+    }
+  }
+}
+
+async function measure() {
+  const before = process.cpuUsage();
+  await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first)));
+  const used = process.cpuUsage(before);
+  return (used.user + used.system) / count;
+}
+
+// The first pass lets the compiler warm up.
+console.log(String(call === "many" && !getMany ? NaN : await measure().then(measure)));
+process.exit();
