@@ -93,4 +93,19 @@ def test_the_metrics_describe_the_process(node: Node) -> None:
     expect(then["threads"] > 1, then)
 
 
+def test_the_journal_gets_priorities(node: Node) -> None:
+    """systemd names the device and inode of the journal's stream, which is the log file here."""
+    def lines_with(inode_offset: int, *flags: str) -> str:
+        node.log.write_text("")
+        stream = f"{node.log.stat().st_dev}:{node.log.stat().st_ino + inode_offset}"
+        node.start("--bootstrap", "--token-file=absent", *flags, must_run=False,
+                   JOURNAL_STREAM=stream, KVSERVER_COLOUR="blue").process.wait(PATIENCE)
+        return node.logged()
+
+    expect(re.fullmatch(r"<6>info server: .*\n<4>warning server: .*\n<3>error server: .*absent.*\n",
+                        lines_with(0)), node.logged())
+    expect_in(lines_with(0, "--log-format=json"), '\n<3>{"time":')
+    expect(not re.search("^<", lines_with(1), re.M), "another stream gets the prefixes")
+
+
 run(globals())

@@ -1,6 +1,7 @@
 #include <libraft/log_writer.hpp>
 
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,6 +14,7 @@
 #include <boost/date_time/posix_time/posix_time.hpp>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <iomanip>
 #include <sstream>
 #include <thread>
@@ -28,6 +30,7 @@ constexpr std::size_t line_bytes_max = 2048;
 constexpr std::size_t queue_bytes_max = std::size_t{1} << 20;
 constexpr auto last_lines_grace = std::chrono::milliseconds(500);
 constexpr std::array<std::string_view, 4> level_names{"debug", "info", "warning", "error"};
+constexpr std::array<std::string_view, 4> journal_priorities{"<7>", "<6>", "<4>", "<3>"};
 constexpr std::array<std::string_view, 4> own_components{"raft", "net", "storage", "store"};
 
 bool is_among(std::string_view name, std::span<const std::string_view> names) {
@@ -39,14 +42,26 @@ std::string present_time() {
   return to_iso_extended_string(microsec_clock::universal_time()) + "Z";
 }
 
-std::string format_line(LogFormat format, LogLevel level, std::string_view component,
-                        std::string_view text) {
+// systemd names the journal's stream by its device and inode. A child process inherits that
+// variable even if its output goes elsewhere.
+bool leads_to_journal(int descriptor) {
+  const char* const stream = std::getenv("JOURNAL_STREAM");
+  struct stat file {};
+  return stream != nullptr && ::fstat(descriptor, &file) == 0 &&
+         stream == std::to_string(file.st_dev) + ":" + std::to_string(file.st_ino);
+}
+
+// The journal takes a line's priority from its prefix, and adds the time itself.
+std::string format_line(LogFormat format, bool is_journal, LogLevel level,
+                        std::string_view component, std::string_view text) {
   const std::string time = present_time();
   const std::string_view name = level_names[static_cast<std::size_t>(level)];
   const std::string safe = util::printable(text, line_bytes_max);
   std::ostringstream line;
+  if (is_journal) line << journal_priorities[static_cast<std::size_t>(level)];
   if (format == LogFormat::text) {
-    line << time << ' ' << name << ' ' << component << ": " << safe << '\n';
+    if (!is_journal) line << time << ' ';
+    line << name << ' ' << component << ": " << safe << '\n';
   } else {
     // Control bytes are gone, so that quotes and backslashes are all that JSON has to escape.
     line << "{\"time\":" << std::quoted(time) << ",\"level\":" << std::quoted(name)
@@ -103,6 +118,7 @@ struct LogWriter::Output {
 
   const LogFormat format;
   const int descriptor;
+  const bool is_journal = leads_to_journal(descriptor);
   std::atomic<std::size_t> waiting_bytes{0};
   std::atomic<std::uint64_t> dropped{0};
   asio::io_context context{1};
@@ -122,7 +138,7 @@ void LogWriter::Output::put(std::string line) {
     if ((waiting_bytes -= line.size()) != 0 || dropped == 0) return;
     const std::string text = std::to_string(dropped.exchange(0)) +
                              " lines are missing here: the log was not read fast enough";
-    write(format_line(format, LogLevel::warning, "server", text));
+    write(format_line(format, is_journal, LogLevel::warning, "server", text));
   });
 }
 
@@ -156,7 +172,7 @@ void LogWriter::flush() const {
 
 void LogWriter::write(LogLevel level, std::string_view component, std::string_view text) const {
   if (level < levels_.of(component)) return;
-  output_->put(format_line(output_->format, level, component, text));
+  output_->put(format_line(output_->format, output_->is_journal, level, component, text));
 }
 
 LogSink LogWriter::sink() const {
