@@ -7,6 +7,7 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <stdexcept>
 #include <string_view>
@@ -47,6 +48,30 @@ std::string pem_text(Write write_to) {
   std::string text(::BIO_ctrl_pending(memory.get()), '\0');
   require_openssl(::BIO_read(memory.get(), text.data(), static_cast<int>(text.size())) > 0);
   return text;
+}
+
+std::vector<std::shared_ptr<X509>> certificates_in(const std::string& text) {
+  std::vector<std::shared_ptr<X509>> all;
+  const auto rest = bio_of(text);
+  while (X509* const next = ::PEM_read_bio_X509(rest.get(), nullptr, refuse_password, nullptr)) {
+    all.push_back(owned(next, ::X509_free));
+  }
+  ::ERR_clear_error();
+  return all;
+}
+
+std::string text_of_name(GENERAL_NAME* name) {
+  if (name->type != GEN_DNS && name->type != GEN_IPADD) {
+    return pem_text([&](BIO* to) { return ::GENERAL_NAME_print(to, name); });
+  }
+  const auto* const value = static_cast<ASN1_STRING*>(::GENERAL_NAME_get0_value(name, nullptr));
+  const auto* const bytes = reinterpret_cast<const char*>(::ASN1_STRING_get0_data(value));
+  const auto length = static_cast<std::size_t>(::ASN1_STRING_length(value));
+  if (name->type == GEN_DNS) return {bytes, length};
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (length != sizeof(in_addr) && length != sizeof(in6_addr)) return "(an invalid address)";
+  return ::inet_ntop(length == sizeof(in_addr) ? AF_INET : AF_INET6, bytes, text.data(),
+                     text.size());
 }
 
 bool is_ip_address(const std::string& host) {
@@ -107,12 +132,35 @@ bool is_certifiable(const std::string& host) {
 }
 
 bool is_certified(const std::string& certificate, const std::string& host) {
-  const std::shared_ptr<X509> parsed(
-      ::PEM_read_bio_X509(bio_of(certificate).get(), nullptr, refuse_password, nullptr),
-      ::X509_free);
-  if (!parsed) return false;
+  const auto all = certificates_in(certificate);
+  if (all.empty()) return false;
+  const std::shared_ptr<X509>& parsed = all.front();
   if (is_ip_address(host)) return ::X509_check_ip_asc(parsed.get(), host.c_str(), 0) == 1;
   return ::X509_check_host(parsed.get(), host.data(), host.size(), 0, nullptr) == 1;
+}
+
+std::optional<CertificateTerms> terms_of(const std::string& certificate) {
+  const auto all = certificates_in(certificate);
+  if (all.empty()) return std::nullopt;
+  const X509* const own = all.front().get();
+  CertificateTerms terms;
+  const std::shared_ptr<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(::X509_get_ext_d2i(own, NID_subject_alt_name, nullptr, nullptr)),
+      ::GENERAL_NAMES_free);
+  for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
+    terms.names.push_back(text_of_name(sk_GENERAL_NAME_value(names.get(), at)));
+  }
+  // Some clients take the common name of a certificate that has no other names.
+  std::array<char, 256> common{};
+  ::X509_NAME_get_text_by_NID(::X509_get_subject_name(own), NID_commonName, common.data(),
+                              common.size());
+  if (terms.names.empty() && is_certifiable(common.data())) terms.names.emplace_back(common.data());
+  int days = 0;
+  int seconds = 0;
+  require_openssl(::ASN1_TIME_diff(&days, &seconds, ::X509_get0_notBefore(own),
+                                   ::X509_get0_notAfter(own)) == 1);
+  terms.days = std::max(days - 1, 1);  // A new certificate is valid since yesterday.
+  return terms;
 }
 
 KeyPair Authority::create() {
@@ -129,12 +177,20 @@ Authority::Authority(const KeyPair& own) {
              ::EVP_PKEY_free);
   if (!key_) throw std::runtime_error("the CA's key is no PEM text, or has a password");
   // While a cluster moves to another authority, the file has both.
-  const auto all = bio_of(own.certificate);
-  while (X509* const next = ::PEM_read_bio_X509(all.get(), nullptr, refuse_password, nullptr)) {
-    certificate_ = owned(next, ::X509_free);
-    if (::X509_check_private_key(next, key_.get()) == 1) return;
+  auto all = certificates_in(own.certificate);
+  auto next = std::ranges::find_if(
+      all, [&](const auto& each) { return ::X509_check_private_key(each.get(), key_.get()) == 1; });
+  if (next == all.end())
+    throw std::runtime_error("the CA's key does not belong to its certificate");
+  certificate_ = *next;
+  while (next != all.end() && ::X509_self_signed(next->get(), 0) != 1) {
+    const std::shared_ptr<X509> link = *next;
+    intermediates_ += pem_text([&](BIO* to) { return ::PEM_write_bio_X509(to, link.get()); });
+    all.erase(next);
+    next = std::ranges::find_if(all, [&](const auto& each) {
+      return ::X509_check_issued(each.get(), link.get()) == X509_V_OK;
+    });
   }
-  throw std::runtime_error("the CA's key does not belong to its certificate");
 }
 
 KeyPair Authority::issue(const std::string& name, const std::vector<std::string>& hosts,
@@ -144,14 +200,16 @@ KeyPair Authority::issue(const std::string& name, const std::vector<std::string>
     names.append(names.empty() ? "" : ",").append(is_ip_address(host) ? "IP:" : "DNS:");
     names.append(host);
   }
-  return certify(name, days,
-                 {{NID_basic_constraints, "critical,CA:FALSE"},
-                  {NID_key_usage, "critical,digitalSignature"},
-                  {NID_ext_key_usage, "serverAuth,clientAuth"},
-                  {NID_subject_key_identifier, "hash"},
-                  {NID_authority_key_identifier, "keyid,issuer"},
-                  {NID_subject_alt_name, names}},
-                 certificate_.get(), key_.get());
+  KeyPair made = certify(name, days,
+                         {{NID_basic_constraints, "critical,CA:FALSE"},
+                          {NID_key_usage, "critical,digitalSignature"},
+                          {NID_ext_key_usage, "serverAuth,clientAuth"},
+                          {NID_subject_key_identifier, "hash"},
+                          {NID_authority_key_identifier, "keyid,issuer"},
+                          {NID_subject_alt_name, names}},
+                         certificate_.get(), key_.get());
+  made.certificate += intermediates_;
+  return made;
 }
 
 std::string random_hex(int bytes) {

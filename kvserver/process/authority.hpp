@@ -4,6 +4,7 @@
 #include <openssl/types.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,15 @@ bool is_certifiable(const std::string& host);
 /// Whether the first certificate in a PEM text is valid for this address or name.
 bool is_certified(const std::string& certificate, const std::string& host);
 
+/// What a renewal keeps of a certificate.
+struct CertificateTerms {
+  std::vector<std::string> names;  ///< Those of other kinds than hosts are not certifiable.
+  int days = 0;                    ///< With these, Authority::issue() gives the same lifetime.
+};
+
+/// Of the first certificate in a PEM text. Absent: it has none.
+std::optional<CertificateTerms> terms_of(const std::string& certificate);
+
 /// All functions throw std::runtime_error if OpenSSL fails.
 class Authority {
  public:
@@ -31,12 +41,14 @@ class Authority {
   /// Also throws if the text is no certificate with its key.
   explicit Authority(const KeyPair& own);
 
-  /// For a node, as a server and as a client. All `hosts` are certifiable.
+  /// For a node, as a server and as a client. All `hosts` are certifiable. An intermediate CA
+  /// follows the new certificate in its text, so that clients which trust only the root accept it.
   KeyPair issue(const std::string& name, const std::vector<std::string>& hosts, int days) const;
 
  private:
   std::shared_ptr<X509> certificate_;
   std::shared_ptr<EVP_PKEY> key_;
+  std::string intermediates_;  // As PEM text, from this CA up to its root, without that.
 };
 
 /// Twice as many hexadecimal digits as `bytes`, fit for a secret. Throws as above.

@@ -1,16 +1,19 @@
 // `kvserver certificates`: the files that a cluster needs for TLS and tokens.
 #include "kvserver/process/commands.hpp"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/program_options.hpp>
 #include <cerrno>
 #include <cstdint>
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 #include <map>
+#include <optional>
 #include <stdexcept>
 #include <system_error>
 
@@ -37,14 +40,26 @@ signs with ca.pem and ca.key. If there are none, it makes them, and a token.
 
   kvserver certificates 10.0.0.1 10.0.0.2 10.0.0.3    a new cluster
   kvserver certificates 4=10.0.0.4,kv4.example        a further node
+  kvserver certificates --renew                       renew all nodes
+  kvserver certificates --renew 2                     renew node 2
+
+A renewal keeps a certificate's names and lifetime, and the owner and mode of
+its files. With --renew, HOSTS adds names, and ID=HOSTS sets exactly those.
 
 )";
+
+struct NodeOrder {
+  std::vector<std::string> hosts;
+  int days = 0;
+  std::vector<std::string> former_names;  // Of the certificate that is renewed.
+};
 
 struct Order {
   std::string folder;
   int days = 0;
+  bool has_days = false;  // The command line gives them.
   bool renews = false;
-  std::map<std::uint64_t, std::vector<std::string>> hosts;  // By node.
+  std::map<std::uint64_t, NodeOrder> nodes;
 
   fs::path file(std::uint64_t node, const char* extension) const {
     return fs::path(folder) / ("node-" + std::to_string(node) + extension);
@@ -61,34 +76,74 @@ std::string load_text(const fs::path& file) {
   return text;
 }
 
+// `keeps_names`: the node also gets the names of its present certificate.
+void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool keeps_names,
+                Order& order) {
+  if (order.nodes.contains(id)) throw po::error("node " + std::to_string(id) + " is listed twice");
+  const fs::path file = order.file(id, ".pem").lexically_normal();
+  const bool is_present = fs::exists(file);
+  if (!order.renews && (is_present || fs::exists(order.file(id, ".key")))) {
+    throw po::error("node " + std::to_string(id) + " has its files in " + order.folder +
+                    " already; add --renew to replace them, or name another node with ID=HOST");
+  }
+  // With ID=HOSTS, a renewal also replaces a file that is not even text.
+  const bool is_read = is_present && (keeps_names || input::read_lines(file));
+  const std::string present = is_read ? load_text(file) : "";
+  const auto terms = terms_of(present);
+  if (hosts.empty() && !terms) {
+    throw po::error(file.string() + " is missing or no certificate; name the node's hosts with " +
+                    std::to_string(id) + "=HOSTS");
+  }
+  // Ids count from 1, so `--renew 10.0.0.2` would give node 1 the certificate of node 2.
+  if (keeps_names && is_present && !hosts.empty() && !is_certified(present, hosts.front())) {
+    throw po::error(file.string() + " is not for " + hosts.front() +
+                    "; say which node is meant with ID=HOSTS, or renew all without arguments");
+  }
+  NodeOrder& node = order.nodes[id];
+  node.days = terms && !order.has_days ? terms->days : order.days;
+  if (terms) node.former_names = terms->names;
+  const auto add = [&](const std::vector<std::string>& names) {
+    for (const std::string& name : names) {
+      if (is_certifiable(name) && std::ranges::count(node.hosts, name) == 0) {
+        node.hosts.push_back(name);
+      }
+    }
+  };
+  if (keeps_names) add(node.former_names);
+  add(hosts);
+  add({"127.0.0.1", "localhost"});
+}
+
 void add_node(const std::string& argument, Order& order) {
+  if (const auto id = raft::parse_number(argument); order.renews && id.value_or(0) != 0) {
+    return order_node(*id, {}, /*keeps_names=*/true, order);
+  }
   const std::size_t equals = argument.find('=');
   const bool has_id = equals != std::string::npos;
-  const std::uint64_t next = order.hosts.empty() ? 1 : order.hosts.rbegin()->first + 1;
+  const std::uint64_t next = order.nodes.empty() ? 1 : order.nodes.rbegin()->first + 1;
   const std::uint64_t id =
       has_id ? raft::parse_number(argument.substr(0, equals)).value_or(0) : next;
   if (id == 0) throw po::error("'" + printable(argument) + "' has no id from 1 before its =");
-  std::vector<std::string>& hosts = order.hosts[id];
-  if (!hosts.empty()) throw po::error("node " + std::to_string(id) + " is listed twice");
+  std::vector<std::string> hosts;
   for (const auto host : input::list(std::string_view(argument).substr(has_id ? equals + 1 : 0))) {
     if (is_certifiable(hosts.emplace_back(host))) continue;
     throw po::error("'" + printable(host) +
                     "' is no IP address or name of a host; write no ports, and blanks between "
                     "nodes");
   }
-  // Ids count from 1, so `--renew 10.0.0.2` would give node 1 the certificate of node 2.
-  if (order.renews && !has_id && fs::exists(order.file(id, ".pem")) &&
-      !is_certified(load_text(order.file(id, ".pem")), hosts.front())) {
-    throw po::error(order.file(id, ".pem").lexically_normal().string() + " is not for " +
-                    hosts.front() + "; say which node is meant with ID=" + argument);
+  order_node(id, hosts, /*keeps_names=*/!has_id, order);
+}
+
+void add_present_nodes(Order& order) {
+  constexpr std::string_view prefix = "node-";
+  std::error_code ignored;
+  for (const auto& entry : fs::directory_iterator(order.folder, ignored)) {
+    const std::string stem = entry.path().stem();
+    const auto id = raft::parse_number(stem.substr(std::min(stem.size(), prefix.size())));
+    if (!id || entry.path().filename() != order.file(*id, ".pem").filename()) continue;
+    order_node(*id, {}, /*keeps_names=*/true, order);
   }
-  for (const char* const own : {"127.0.0.1", "localhost"}) {
-    if (std::ranges::count(hosts, own) == 0) hosts.emplace_back(own);
-  }
-  if (!order.renews && (fs::exists(order.file(id, ".pem")) || fs::exists(order.file(id, ".key")))) {
-    throw po::error("node " + std::to_string(id) + " has its files in " + order.folder +
-                    " already; add --renew to replace them, or name another node with ID=HOST");
-  }
+  if (order.nodes.empty()) throw po::error("there is no node-ID.pem to renew in " + order.folder);
 }
 
 // A file that is written under another name, so that a node never reads half of it.
@@ -97,13 +152,20 @@ class Draft {
   Draft(const fs::path& file, const std::string& text)
       : file_(file), path_(file.string() + ".new") {
     fs::remove(path_);
-    std::ofstream stream(path_, std::ios::binary);
-    if (!(stream << text << std::flush)) {
-      throw std::system_error(errno, std::generic_category(), "cannot write " + path_.string());
+    const int draft = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    std::string failure = "cannot write " + path_.string();
+    if (draft < 0) throw std::system_error(errno, std::generic_category(), failure);
+    bool has_worked =
+        ::write(draft, text.data(), text.size()) == std::ssize(text) && ::fsync(draft) == 0;
+    if (has_worked) {
+      failure = "cannot keep the owner and mode of " + file_.string();
+      has_worked = give_access(draft);
     }
-    if (file.extension() == ".pem") {
-      fs::permissions(path_, fs::perms::group_read | fs::perms::others_read, fs::perm_options::add);
-    }
+    const int error = errno;
+    ::close(draft);
+    if (has_worked) return;
+    ::unlink(path_.c_str());
+    throw std::system_error(error, std::generic_category(), failure);
   }
   ~Draft() {
     std::error_code ignored;
@@ -119,9 +181,36 @@ class Draft {
   }
 
  private:
+  // The node's user must be able to read the new file as it read the old one, also when root
+  // renews it. So the draft gets the old file's owner, group, mode and access control list.
+  bool give_access(int draft) const {
+    struct stat old {};
+    if (::stat(file_.c_str(), &old) != 0) {
+      return file_.extension() != ".pem" || ::fchmod(draft, 0644) == 0;
+    }
+    if (::fchown(draft, old.st_uid, old.st_gid) != 0) return false;
+    if (::fchmod(draft, old.st_mode & 0777) != 0) return false;
+    constexpr const char* acl = "system.posix_acl_access";
+    std::string list(std::size_t{64} << 10, '\0');  // No extended attribute is larger.
+    const ssize_t bytes = ::getxattr(file_.c_str(), acl, list.data(), list.size());
+    return bytes <= 0 ||
+           ::fsetxattr(draft, acl, list.data(), static_cast<std::size_t>(bytes), 0) == 0;
+  }
+
   const fs::path file_;
   const fs::path path_;
 };
+
+std::string purpose_of(const NodeOrder& node, const std::string& certificate) {
+  std::string purpose = "for --tls-cert; valid " + std::to_string(node.days) + " days for";
+  for (const std::string& host : node.hosts) purpose.append(" ").append(host);
+  std::string dropped;
+  for (const std::string& name : node.former_names) {
+    if (std::ranges::count(node.hosts, name) != 0 || is_certified(certificate, name)) continue;
+    dropped.append(" ").append(printable(name));
+  }
+  return dropped.empty() ? purpose : purpose + "; no longer for" + dropped;
+}
 
 void make_files(const Order& order) {
   ::umask(S_IRWXG | S_IRWXO);
@@ -139,16 +228,14 @@ void make_files(const Order& order) {
     Draft(ca_certificate, made.certificate).publish("the CA, for --tls-ca and for clients");
   }
   const Authority authority({load_text(ca_certificate), load_text(ca_key)});
-  for (const auto& [id, hosts] : order.hosts) {
-    const KeyPair made = authority.issue("node " + std::to_string(id), hosts, order.days);
+  for (const auto& [id, node] : order.nodes) {
+    const KeyPair made = authority.issue("node " + std::to_string(id), node.hosts, node.days);
     const Draft certificate(order.file(id, ".pem"), made.certificate);
     const Draft key(order.file(id, ".key"), made.key);
     const auto accepted =
         raft::check(raft::TlsFiles{certificate.path(), key.path(), ca_certificate});
     if (!accepted) throw std::runtime_error("the CA is unfit: " + accepted.error().detail);
-    std::string purpose = "for --tls-cert; valid " + std::to_string(order.days) + " days for";
-    for (const std::string& host : hosts) purpose.append(" ").append(host);
-    certificate.publish(purpose);
+    certificate.publish(purpose_of(node, made.certificate));
     key.publish("for --tls-key");
   }
   // A cluster that has its CA has its tokens too, perhaps elsewhere.
@@ -168,7 +255,7 @@ int run_certificates(const std::vector<std::string>& arguments) {
       "directory of the files");
   add("days", po::value(&order.days)->value_name("N")->default_value(365),
       "how long a node's certificate is valid");
-  add("renew", po::bool_switch(&order.renews), "replace the files of these nodes");
+  add("renew", po::bool_switch(&order.renews), "replace the files of these nodes, or of all");
   add("help,h", "print this help, and exit");
   try {
     const po::parsed_options parsed = po::command_line_parser(arguments).options(described).run();
@@ -179,13 +266,15 @@ int run_certificates(const std::vector<std::string>& arguments) {
       return exit_code::success;
     }
     po::notify(given);
+    order.has_days = !given["days"].defaulted();
     if (order.days < 1 || order.days > 3650) throw po::error("--days is a number from 1 to 3650");
     if (order.folder.starts_with('~')) throw po::error("a ~ is not expanded in --dir");
     for (const std::string& node :
          po::collect_unrecognized(parsed.options, po::include_positional)) {
       add_node(node, order);
     }
-    if (order.hosts.empty()) throw po::error("name the nodes' hosts, such as 10.0.0.1 10.0.0.2");
+    if (order.nodes.empty() && order.renews) add_present_nodes(order);
+    if (order.nodes.empty()) throw po::error("name the nodes' hosts, such as 10.0.0.1 10.0.0.2");
     make_files(order);
     return exit_code::success;
   } catch (const po::error& error) {
