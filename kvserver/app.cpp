@@ -58,11 +58,20 @@ const std::string conflict_advice =
     "; to go on with that, start this node with --bootstrap instead of --join; to join, give it an "
     "empty directory with --data";
 
+// To read a pipe again would block the node.
+bool can_watch(const std::vector<std::string>& files) {
+  return !files.empty() && std::ranges::all_of(files, [](const std::string& file) {
+    std::error_code ignored;
+    return std::filesystem::is_regular_file(file, ignored);
+  });
+}
+
 class App {
  public:
   App(const Configuration& configuration, const Launch& launch)
       : options_(configuration.options),
         launch_(launch),
+        start_files_(start_files(configuration)),
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
@@ -81,6 +90,7 @@ class App {
   int run() {
     watch_hangups();
     watch_secrets();
+    watch_start_files();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code);
       return end(failure);
@@ -100,6 +110,12 @@ class App {
   Failure open() {
     if (Failure failure = launch_.replaces ? Failure{} : refuse_to_guess(options_)) return failure;
     auto listener = HttpListener::open(options_.http);
+    if (!listener && launch_.replaces) {
+      const std::string node = raft::to_string(options_.node);
+      return {exit_code::failure, listener.error().detail + "; if node " + node +
+                                      " is running, stop it first: systemctl stop kvserver@" +
+                                      node};
+    }
     if (!listener) {
       return {
           exit_code::failure,
@@ -361,14 +377,28 @@ class App {
   // Called before the files are first read, so that no change is missed.
   void watch_secrets() {
     const std::vector<std::string> files = secret_files(options_);
-    // To read a pipe again would block the node.
-    const auto is_pipe = [](const std::string& file) {
-      std::error_code ignored;
-      return !std::filesystem::is_regular_file(file, ignored);
-    };
-    if (files.empty() || std::ranges::any_of(files, is_pipe)) return;
+    if (!can_watch(files)) return;
     file_watch_.emplace(files,
                         [this] { asio::post(context_, [this] { reload("changed on disk"); }); });
+  }
+
+  // A change to these files has no effect until the next start, which may be months away.
+  void watch_start_files() {
+    if (!can_watch(start_files_)) return;
+    start_watch_.emplace(start_files_, [this, in_use = secret_files(options_)] {
+      const std::vector<std::string> arguments(launch_.words.begin() + 1, launch_.words.end());
+      asio::post(context_, [this, error = next_start_error(arguments, in_use)] {
+        if (!error.empty()) start_watch_->repeat();
+        if (std::exchange(start_error_, error) == error) return;
+        show_file_errors();
+        error.empty() ? log_.info("the files for the next start are usable again")
+                      : log_.error("the next start would fail: " + error);
+      });
+    });
+  }
+
+  void show_file_errors() {
+    counters_.has_unusable_files = !reload_error_.empty() || !start_error_.empty();
   }
 
   // Files are small, so this may be done where everything runs.
@@ -378,9 +408,11 @@ class App {
       // The error may pass by itself, as when a certificate is not valid yet.
       if (file_watch_) file_watch_->repeat();
       if (std::exchange(reload_error_, read.error().detail) == read.error().detail) return;
+      show_file_errors();
       return log_.error(cause + ": the former files stay in use: " + reload_error_);
     }
     reload_error_.clear();
+    show_file_errors();
     if (server_) serve_with_secrets();
     log_.info(cause + ": files of TLS and tokens reloaded");
   }
@@ -423,6 +455,7 @@ class App {
 
   Options options_;  // A replacement changes how the node begins.
   const Launch launch_;
+  const std::vector<std::string> start_files_;
   bool is_accepted_ = false;  // By its cluster, if the node has asked to join.
   StoreKind store_kind_ = StoreKind::memory;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
@@ -436,6 +469,8 @@ class App {
   asio::signal_set hangups_;
   std::optional<FileWatch> file_watch_;
   std::string reload_error_;  // Of the last reload; empty if that has worked.
+  std::optional<FileWatch> start_watch_;
+  std::string start_error_;  // Why the next start would fail; empty if it would not.
 
   // In the order in which they are made; each needs those above.
   std::unique_ptr<TemporaryFolder> temporary_;

@@ -39,17 +39,17 @@ Response document(const json::object& body) {
   return json_response(200, json::serialize(body) + "\n");
 }
 
-void add_progress(json::object& object, raft::Index match, raft::Index last,
-                  raft::Duration since_contact) {
-  object["match"] = match.value;
-  object["lag"] = raft::distance(match, last);
-  object["last_contact_ms"] = milliseconds(since_contact);
+void add_progress(json::object& object, const raft::PeerStatus& peer, raft::Index last) {
+  object["answered"] = has_answered(peer);
+  object["match"] = peer.match.value;
+  object["lag"] = raft::distance(peer.match, last);
+  object["last_contact_ms"] = milliseconds(peer.since_contact);
 }
 
 json::object peer_object(const raft::PeerStatus& peer, raft::Index last) {
   json::object object;
   object["id"] = peer.id.value;
-  add_progress(object, peer.match, last, peer.since_contact);
+  add_progress(object, peer, last);
   object["round_trip_us"] = microseconds(peer.round_trip);
   if (peer.receiving_snapshot) {
     object["snapshot_bytes_sent"] = peer.snapshot_bytes_sent;
@@ -97,9 +97,9 @@ json::object member_object(const Facts& facts, const raft::Member& member) {
     if (known.accepted != known.newest) object["hold_version"] = known.accepted->machine;
   }
   if (const raft::PeerStatus* peer = find_peer(status, member.id)) {
-    add_progress(object, peer->match, status.last_index, peer->since_contact);
+    add_progress(object, *peer, status.last_index);
   } else if (member.id == status.id && status.role == raft::RoleNow::leader) {
-    add_progress(object, status.last_index, status.last_index, {});
+    add_progress(object, {.match = status.last_index}, status.last_index);
   }
   return object;
 }
@@ -254,7 +254,7 @@ std::string why_no_leader(const raft::Status& status) {
          " are needed";
 }
 
-Response status_document(const Facts& facts) {
+Response status_document(const Facts& facts, const HttpCounters& http) {
   const raft::Status& status = facts.status;
   json::object body;
   body["id"] = status.id.value;
@@ -294,6 +294,10 @@ Response status_document(const Facts& facts) {
   if (status.comparison) body["comparison"] = comparison_object(*status.comparison);
   if (status.damage) body["healing"] = healing_step(*status.damage);
   body["disk"] = disk_object(facts);
+  body["files_unusable"] = http.has_unusable_files;
+  if (const CertificateExpiry& first = http.certificate; first.time != 0) {
+    body["certificate"] = {{"name", first.name}, {"expires_at", first.time}};
+  }
   body["version"] = version_line();
   body["cluster_version"] = status.version.machine;
   body["max_version"] = machine_version;

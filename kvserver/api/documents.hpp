@@ -13,7 +13,7 @@
 namespace kv {
 
 /// `/v1/status`.
-Response status_document(const Facts& facts);
+Response status_document(const Facts& facts, const HttpCounters& http = {});
 /// `/v1/cluster`.
 Response cluster_document(const Facts& facts);
 /// `/v1/cluster/leader`; an error while there is none.
@@ -39,6 +39,10 @@ inline constexpr std::array<std::string_view, 6> health_states{
     "ok", "slow", "storage_full", "restoring", "healing", "silent"};
 /// The worst that this node knows of a member. Empty: it answers, but has not told its health.
 std::string_view health_of(const Facts& facts, const raft::MemberVersion& member);
+
+/// Whether the peer has acknowledged entries to this leader. Until then the leader knows neither
+/// where the peer's log ends nor when the peer was last heard from.
+inline bool has_answered(const raft::PeerStatus& peer) { return peer.match != raft::Index{}; }
 
 /// "voter", "learner", "leaving".
 std::string_view to_string(raft::Role role);

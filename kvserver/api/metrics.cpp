@@ -164,7 +164,10 @@ void integrity(Page& page, const raft::Status& status) {
                status.counters.comparisons);
   const auto& last = status.comparison;
   page.family("raft_comparison_age_seconds", "gauge", "Since the last one ended.");
-  if (last) page.sample(std::chrono::duration<double>(last->age).count());
+  // A split from before the start has no index, and its age is unknown.
+  if (last && last->index != raft::Index{}) {
+    page.sample(std::chrono::duration<double>(last->age).count());
+  }
   page.family("raft_comparison_verdict", "gauge", "1 for the verdict of the last one.");
   using enum raft::StateComparison::Verdict;
   for (const auto verdict : {equal, outvoted, split, incomplete}) {
@@ -206,16 +209,23 @@ void member_health(Page& page, const Facts& facts) {
 }
 
 void raft_peers(Page& page, const raft::Status& status) {
+  page.family("raft_peer_answered", "gauge", "On the leader: 1 once a peer has taken entries.");
+  for (const auto& peer : status.peers) {
+    page.sample(std::uint64_t{has_answered(peer)}, peer_label(peer.id));
+  }
   page.family("raft_peer_lag_entries", "gauge", "On the leader: entries not yet on a peer's disk.");
   for (const auto& peer : status.peers) {
+    if (!has_answered(peer)) continue;
     page.sample(raft::distance(peer.match, status.last_index), peer_label(peer.id));
   }
   page.family("raft_peer_round_trip_seconds", "gauge", "On the leader: smoothed round trip.");
   for (const auto& peer : status.peers) {
+    if (peer.round_trip == raft::Duration{0}) continue;
     page.sample(std::chrono::duration<double>(peer.round_trip).count(), peer_label(peer.id));
   }
   page.family("raft_peer_contact_seconds", "gauge", "On the leader: since a peer was heard from.");
   for (const auto& peer : status.peers) {
+    if (!has_answered(peer)) continue;
     page.sample(std::chrono::duration<double>(peer.since_contact).count(), peer_label(peer.id));
   }
 }
@@ -258,6 +268,8 @@ void http_state(Page& page, const HttpCounters& http) {
   page.gauge("kv_certificate_end_seconds",
              "When the first certificate in this node's chain expires; 0: it has none.",
              http.certificate.time);
+  page.gauge("kv_files_unusable", "1 while a changed file would stop this node's next start.",
+             http.has_unusable_files);
   page.counter("kv_http_bytes_received_total", "Bytes received from clients.", http.bytes_received);
   page.counter("kv_http_bytes_sent_total", "Bytes sent to clients.", http.bytes_sent);
 }

@@ -70,7 +70,9 @@ constexpr char components[] = R"json({
     "keys": {"type": "integer"}, "bytes": {"type": "integer"}, "bytes_max": {"type": "integer"},
     "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
     "max_version": {"type": "integer"}, "storage": {"type": "string"},
-    "healing": {"type": "string"},
+    "healing": {"type": "string"}, "files_unusable": {"type": "boolean"},
+    "certificate": {"type": "object", "properties": {
+      "name": {"type": "string"}, "expires_at": {"type": "integer"}}},
     "comparison": {"$ref": "#/components/schemas/Comparison"}}},
   "Problem": {"type": "object", "additionalProperties": true,
     "required": ["status", "code", "detail", "retryable", "applied"], "properties": {

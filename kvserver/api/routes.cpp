@@ -35,6 +35,10 @@ Answer show_readiness(Service& service, Call&) {
   co_return document(facts);
 }
 
+Answer show_status(Service& service, Call&) {
+  co_return status_document(service.cache().facts(), service.counters());
+}
+
 Answer show_metrics(Service& service, Call&) {
   Response response = text_response(200, metrics_text(service.cache().facts(), service.counters()));
   response.content_type = "text/plain; version=0.0.4; charset=utf-8";
@@ -121,8 +125,8 @@ std::span<const Route> routes() {
       {"GET", "/v1/watch", watch, read, "prefix from keys format timeout ",
        "every change under the prefix, as it happens", Unbounded{watch_changes}},
       {"GET, HEAD", "/v1/status", status, read, "",
-       "this node: role, term, leader, indexes, peers, data and disk",
-       Bounded{show<status_document>}, "Status"},
+       "this node: role, term, leader, indexes, peers, data and disk", Bounded{show_status},
+       "Status"},
       {"GET, HEAD", "/v1/cluster", cluster, read, "",
        "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`) and health; on the "
        "leader also lag and last contact",

@@ -40,6 +40,7 @@ struct HttpCounters {
   Total bytes_received = 0;
   Total bytes_sent = 0;
   CertificateExpiry certificate;
+  bool has_unusable_files = false;  ///< A file has changed so that the next start would fail.
   std::time_t began = std::time(nullptr);  ///< The counting began with the process.
 
   void count(RouteClass route, unsigned status) {

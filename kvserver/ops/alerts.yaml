@@ -59,12 +59,20 @@ groups:
         for: 15m
         annotations: {summary: "{{ $labels.instance }} has another --max-data than the leader, so the limit changes with the leader"}
       - alert: KvserverCertificateExpires
-        expr: (kv_certificate_end_seconds > 0) - time() < 14 * 86400
-        annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within two weeks; its log says which"}
+        expr: (kv_certificate_end_seconds > 0) - time() < 30 * 86400
+        annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within 30 days; kvctl status says which, and what to do"}
+      - alert: KvserverCannotRestart
+        expr: kv_files_unusable == 1
+        for: 5m
+        annotations: {summary: "{{ $labels.instance }} cannot use a changed file, and its next start would fail; its log says which"}
       - alert: KvserverPeerLags
         expr: raft_peer_lag_entries > 10000
         for: 5m
         annotations: {summary: "Node {{ $labels.peer }} is {{ $value }} entries behind the leader"}
+      - alert: KvserverPeerTakesNoEntries  # Such a peer has no raft_peer_lag_entries.
+        expr: raft_peer_answered == 0
+        for: 5m
+        annotations: {summary: "Node {{ $labels.peer }} has taken no entries from this leader; it is down, or still receives a snapshot"}
       - alert: KvserverSlowDisk  # A third of the default election timeout.
         expr: histogram_quantile(0.99, rate(raft_sync_seconds_bucket[5m])) > 0.16
         for: 5m

@@ -554,6 +554,7 @@ std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::stri
     }
     warn_of_secrets(settings, configuration.warnings);
     warn_of_slips(settings, options, configuration.warnings);
+    configuration.file = settings.text("config");
     configuration.only_checks = settings.is_on("check-config");
     return configuration;
   } catch (const Usage& usage) {

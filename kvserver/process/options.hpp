@@ -67,6 +67,7 @@ struct Configuration {
   Options options;
   std::vector<std::string> warnings;  ///< Of settings that are ignored, or probably mistaken.
   bool only_checks = false;           ///< Looks at the files that are named here, and ends.
+  std::string file;                   ///< Of --config; empty: none.
 };
 
 /// The process is done before it began: print, and end.

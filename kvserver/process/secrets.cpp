@@ -1,6 +1,7 @@
 #include "kvserver/process/secrets.hpp"
 
 #include <utility>
+#include <variant>
 
 namespace kv {
 namespace {
@@ -60,6 +61,30 @@ raft::Result<ClientTls> read_join_tls(const Options& options) {
   auto tls = read_client_tls(options.join_authority);
   if (tls) tls->checks_names = true;  // That CA signs for other hosts too.
   return tls;
+}
+
+std::vector<std::string> start_files(const Configuration& configuration) {
+  const Options& options = configuration.options;
+  std::vector<std::string> files{configuration.file, options.join_token_file,
+                                 options.join_authority};
+  std::erase(files, "");
+  return files;
+}
+
+std::string next_start_error(const std::vector<std::string>& arguments,
+                             const std::vector<std::string>& in_use) {
+  const auto parsed = parse_options(arguments);
+  if (const auto* const early = std::get_if<EarlyExit>(&parsed)) {
+    return early->text.substr(0, early->text.find('\n'));
+  }
+  const Options& options = std::get<Configuration>(parsed).options;
+  if (secret_files(options) != in_use) {
+    if (const auto secrets = read_secrets(options); !secrets) return secrets.error().detail;
+  }
+  if (const auto tls = read_join_tls(options); !tls) return tls.error().detail;
+  if (options.join_token_file.empty()) return {};
+  const auto token = read_token(options.join_token_file, Right::admin);
+  return token ? "" : token.error().detail;
 }
 
 }  // namespace kv

@@ -30,4 +30,12 @@ raft::Result<Secrets> read_secrets(const Options& options);
 /// Errors as above.
 raft::Result<ClientTls> read_join_tls(const Options& options);
 
+/// The files that a node reads only when it starts: its configuration, and those for --join.
+std::vector<std::string> start_files(const Configuration& configuration);
+
+/// Reads those files as a start with these `arguments` would, and returns why that start would
+/// fail. Empty: it would not. Secrets are read only if they are not the files `in_use`.
+std::string next_start_error(const std::vector<std::string>& arguments,
+                             const std::vector<std::string>& in_use);
+
 }  // namespace kv

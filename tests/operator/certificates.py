@@ -1,7 +1,9 @@
 """Catches certificates that a node or a strict client rejects, a CA that is overwritten, and
 changed files that take no effect."""
+import os
 import shutil
 import ssl
+import struct
 import subprocess
 import textwrap
 from pathlib import Path
@@ -71,6 +73,111 @@ def test_no_file_is_replaced_unless_it_is_renewed(node: Node) -> None:
     (node.folder / "ca.key").unlink()
     expect_in(make(node, "5=e", code=1), "cannot read", "ca.key")
     expect((node.folder / "ca.pem").read_bytes() == before["ca.pem"], "the CA was replaced")
+
+
+def openssl(node: Node, line: str) -> str:
+    return subprocess.run(["openssl", *line.split()], cwd=node.folder, check=True, text=True,
+                          capture_output=True).stdout
+
+
+def terms_of(node: Node, number: int) -> tuple[set[str], int]:
+    """The names beyond the two that every certificate has, and the days that it lasts from now."""
+    start, end, _, names = openssl(
+        node, f"x509 -in node-{number}.pem -noout -dates -ext subjectAltName").splitlines()
+    first, last = (ssl.cert_time_to_seconds(each.partition("=")[2]) for each in (start, end))
+    hosts = {name.partition(":")[2] for name in names.split(", ")}
+    return hosts - {"127.0.0.1", "localhost"}, round((last - first) / 86400) - 1
+
+
+def test_a_renewal_keeps_names_and_lifetime(node: Node) -> None:
+    make(node, "--days=1000", "10.0.0.1,kv1.example,*.kv.example")
+    make(node, "--days=90", "7=fd00::7,b")
+    first, seventh = terms_of(node, 1), terms_of(node, 7)
+    expect(first == ({"10.0.0.1", "kv1.example", "*.kv.example"}, 1000), first)
+    for words, renewed in ((["10.0.0.1"], [1]), ([], [1, 7]), (["7"], [7])):
+        before = files_in(node.folder)
+        expect("no longer" not in make(node, "--renew", *words), f"{words} drops a name")
+        changed = {name for name, text in files_in(node.folder).items() if before[name] != text}
+        expect(changed == {f"node-{n}.{kind}" for n in renewed for kind in ("pem", "key")}, changed)
+        expect((terms_of(node, 1), terms_of(node, 7)) == (first, seventh), f"{words} changes terms")
+    make(node, "--renew", "--days=365", "10.0.0.1,more")
+    expect(terms_of(node, 1) == (first[0] | {"more"}, 365), terms_of(node, 1))
+    expect_in(make(node, "--renew", "1=10.0.0.9,more"),
+              "; no longer for 10.0.0.1 kv1.example *.kv.example\n")
+    expect(terms_of(node, 1) == ({"10.0.0.9", "more"}, 365), terms_of(node, 1))
+
+    write(node, "node-7.pem", "damaged")
+    before = files_in(node.folder)
+    for words in ([], ["7"], ["8"]):
+        expect_in(make(node, "--renew", *words, code=2), "is missing or no certificate", "=HOSTS")
+    expect_in(make(node, "--renew", "--dir=elsewhere", code=2), "no node-ID.pem to renew")
+    expect(files_in(node.folder) == before, "a refused command has changed files")
+    make(node, "--renew", "7=b")
+
+
+def test_a_renewal_keeps_who_may_read_the_files(node: Node) -> None:
+    make(node, "a", "b")
+    files = [node.folder / name for name in ("node-1.key", "node-1.pem", "node-2.key")]
+    for file, mode in zip(files, (0o640, 0o400)):
+        file.chmod(mode)
+        if os.geteuid() == 0:
+            os.chown(file, 999, 998)
+    # As from `setfacl -m u:ID:r`: the owner, that user, the group, the mask and all others.
+    acl, none = "system.posix_acl_access", 0xFFFFFFFF
+    entries = (1, 6, none), (2, 4, os.getuid()), (4, 0, none), (16, 4, none), (32, 0, none)
+    try:
+        os.setxattr(files[2], acl, b"\2\0\0\0" + b"".join(struct.pack("<HHI", *e) for e in entries))
+    except OSError as error:
+        print(f"this file system has no access control lists: {error}")
+
+    def access() -> list[tuple[object, ...]]:
+        return [(file.stat().st_uid, file.stat().st_gid, file.stat().st_mode,
+                 acl in os.listxattr(file) and os.getxattr(file, acl)) for file in files]
+
+    before = access()
+    make(node, "--renew", "a", "b")
+    expect(access() == before, f"{before} became {access()}")
+
+
+def test_clients_may_trust_the_root_of_an_intermediate_ca(node: Node) -> None:
+    new = ("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
+           "-addext keyUsage=keyCertSign")
+    openssl(node, f"{new} -subj /CN=root -keyout root.key -out root.pem")
+    openssl(node, f"{new} -subj /CN=team -keyout ca.key -out ca.pem -CA root.pem -CAkey root.key")
+    make(node, "--days=1", HOST, HOST)
+    two = Node(node.binary, node.folder, 2, take_ports(2)[0])
+    node.start("--bootstrap", *tls_flags(node.folder, 1)[:3])
+    two.start(f"--join={node.http}", f"--join-timeout={PATIENCE}s", *tls_flags(node.folder, 2)[:3])
+    for each in (node, two):
+        wait_logged(each, "last index")
+        each.flags = [f"--tls-ca={node.folder}/root.pem"]  # The rig trusts only this CA.
+        each.ask("GET", "/livez")
+    wait_voters([node, two], PATIENCE)
+
+
+def test_a_file_that_would_stop_the_next_start_is_shown(node: Node) -> None:
+    make(node, HOST, HOST)
+    node.token = token_in(node.folder)
+    write(node, "join", node.token)
+    write(node, "conf", "join-token-file = join\n")
+    node.flags = [*tls_flags(node.folder, 1), "--config=conf"]
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+
+    def wait_shown(is_unusable: bool) -> None:
+        wait_for([node], lambda: node.status()["files_unusable"] is is_unusable
+                 and node.metric("kv_files_unusable") == is_unusable, "it is shown", PATIENCE)
+
+    wait_shown(False)
+    expect(node.status()["certificate"]["expires_at"] == node.metric("kv_certificate_end_seconds"),
+           "the status and the metric differ")
+    for name, wrong in (("node-1.key", (node.folder / "node-2.key").read_text()),
+                        ("join", "null"), ("conf", "colour = blue\n")):
+        right = (node.folder / name).read_text()
+        write(node, name, wrong)
+        wait_shown(True)
+        wait_for([node], lambda: name in node.last_words(), f"the log names {name}", PATIENCE)
+        write(node, name, right)
+        wait_shown(False)
 
 
 def test_a_ca_that_openssl_has_made_can_sign(node: Node) -> None:
