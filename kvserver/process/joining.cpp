@@ -9,6 +9,8 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
+#include <cstdlib>
+#include <filesystem>
 #include <utility>
 
 #include <libraft/offline.hpp>
@@ -51,8 +53,15 @@ Failure verify_restore(const Options& options) {
   const auto backup = raft::verify_backup(options.restore);
   if (backup) return {};
   const bool is_newer = backup.code() == raft::Errc::newer_format;
-  return {is_newer ? exit_code::newer_format : exit_code::data_missing,
-          "--restore: " + backup.error().detail};
+  std::string why = backup.error().detail;
+  std::error_code ignored;
+  if (std::filesystem::is_other(options.restore, ignored)) {
+    why = options.restore + " is a pipe or a device; save the backup as an unpacked file first";
+  } else if (!std::filesystem::exists(options.restore, ignored) &&
+             std::getenv("NOTIFY_SOCKET") != nullptr) {
+    why += "; the systemd unit hides /tmp, /home and /root, so put the backup into /etc/kvserver";
+  }
+  return {is_newer ? exit_code::newer_format : exit_code::data_missing, "--restore: " + why};
 }
 
 bool can_heal(const std::string& data) {
@@ -313,8 +322,9 @@ std::string Joining::advice(raft::Errc error) const {
            join_flag;
   }
   if (error == raft::Errc::removed) {
-    return "; to come back as a new member, empty " + data_ +
-           " and start this node with --join=HOST:PORT, the --http address of any member";
+    return "; to keep this node away, disable its service before you delete its data; to come back "
+           "as a new member, empty " +
+           data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
   if (error == raft::Errc::timed_out) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

@@ -158,6 +158,11 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
 
   std::error_code ignored;
   if (!recovers && std::filesystem::is_regular_file(data, ignored)) return inspect_backup(data);
+  if (std::filesystem::is_other(data, ignored)) {
+    return fail(exit_code::usage, data +
+                                      " is a pipe or a device; name a data directory, or save the "
+                                      "backup as an unpacked file first");
+  }
   if (const Failure failure = recovers ? refuse_foreign_folder(data) : Failure{}) {
     return fail(failure.exit_code, failure.text);
   }

@@ -1,4 +1,5 @@
 """Catches help that shows the parser's notation, and common words that are no commands."""
+import os
 import re
 
 from cases import expect_in, output_of, run
@@ -36,6 +37,22 @@ def test_inspect_takes_a_path(node: Node) -> None:
         expect(output == output_of(node, "inspect", f"--data={path}"), "--data does another thing")
     expect_in(output_of(node, "inspect", code=2), "name a data directory or a backup")
     output_of(node, "inspect", "backup", node.name, code=2)
+
+
+def test_a_backup_in_a_pipe_is_not_called_corrupt(node: Node) -> None:
+    os.mkfifo(node.folder / "pipe")
+    expect_in(output_of(node, "inspect", "pipe", code=2), "is a pipe", "unpacked file")
+    start = *node.all_flags(), "--bootstrap"
+    expect_in(output_of(node, *start, "--restore=pipe", code=66), "is a pipe", "unpacked file")
+    expect_in(output_of(node, *start, "--restore=hidden", code=66, NOTIFY_SOCKET="unused"),
+              "there is no file", "hides /tmp")
+
+
+def test_replace_says_to_stop_a_running_node(node: Node) -> None:
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+    output = output_of(node, "replace", *node.all_flags(), code=1)
+    expect_in(output, "stop it first")
+    expect("--http" not in output, output)
 
 
 run(globals())
