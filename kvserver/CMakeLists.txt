@@ -69,12 +69,12 @@ add_subdirectory(clients)
 
 # kvctl is one unit, so that the client's headers are read once. It mostly waits, and -O1 is enough.
 add_executable(kvctl
-  input/values.cpp
-  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/keys.cpp kvctl/main.cpp
-  kvctl/output.cpp kvctl/status.cpp)
+  input/lines.cpp input/values.cpp
+  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/keys.cpp
+  kvctl/main.cpp kvctl/output.cpp kvctl/status.cpp)
 set_target_properties(kvctl PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(kvctl PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(kvctl PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_compile_options(kvctl PRIVATE -O1)
 target_link_libraries(kvctl PRIVATE
-  kvserver::client_tls libraft::raft Boost::program_options libraft_flags)
+  kvserver::client_tls libraft::raft libraft_flags)

@@ -1,9 +1,6 @@
 #include "kvserver/kvctl/arguments.hpp"
 
 #include <algorithm>
-#include <boost/program_options/options_description.hpp>
-#include <boost/program_options/parsers.hpp>
-#include <boost/program_options/value_semantic.hpp>
 #include <locale>
 
 #include <libraft/settings.hpp>
@@ -11,6 +8,32 @@
 #include "kvserver/kvctl/failure.hpp"
 
 namespace kvctl {
+namespace {
+
+// "-", "-5", and the hyphens that begin YAML or PEM are no options. "-x" and "---x" are slips.
+bool looks_like_option(const std::string& word) {
+  const std::size_t hyphens = std::min(word.find_first_not_of('-'), word.size());
+  const bool has_letter = std::isalpha(word[hyphens], std::locale::classic());
+  return hyphens == 2 || ((hyphens == 1 || hyphens == 3) && has_letter);
+}
+
+// The word may be a secret that was meant as a value, so the message gives only its position. An
+// option's name is shown where the command takes no value.
+Failure unknown_option(const std::vector<std::string>& line, std::size_t at) {
+  const std::string name = line[at].substr(0, line[at].find('='));
+  const std::string position = "argument " + std::to_string(at + 1);
+  const std::string advice = "; if it is a key or a value, put -- before it";
+  if (name == "--token") {
+    return {Exit::usage, "there is no option --token; use KV_TOKEN or --token-file"};
+  }
+  if (!name.starts_with("--")) {
+    return {Exit::usage, position + " has one hyphen, but options have two hyphens" + advice};
+  }
+  const bool may_be_value = std::ranges::count(line, "put") != 0;
+  return {Exit::usage, (may_be_value ? position : name) + " is no option of kvctl --help" + advice};
+}
+
+}  // namespace
 
 std::string Arguments::text(const std::string& option) const {
   return has(option) ? options.at(option) : "";
@@ -26,53 +49,51 @@ std::optional<std::uint64_t> Arguments::number(const std::string& option) const 
   return to_number(text(option), "--" + option);
 }
 
-Arguments parse_arguments(std::vector<std::string> line, std::span<const Option> known) {
-  // Otherwise `put key -json` would write the value "-json".
-  for (std::string& word : std::span(line.begin(), std::ranges::find(line, "--"))) {
-    if (word == "-h") word = "--help";
-    if (word.size() > 1 && word[0] == '-' && std::isalpha(word[1], std::locale::classic())) {
-      throw Failure(Exit::usage, "options have two hyphens; if " + word +
-                                     " is a key or a value, put -- before it");
-    }
-  }
-  namespace po = boost::program_options;
-  namespace style = po::command_line_style;
-  po::options_description description;
-  for (const Option& option : known) {
-    description.add_options()(option.name.c_str(), new po::untyped_value(option.value.empty()));
-  }
-  po::command_line_parser parser(line);
-  parser.options(description);
-  parser.style(style::allow_long | style::long_allow_adjacent | style::long_allow_next);
+Arguments parse_arguments(const std::vector<std::string>& line, std::span<const Option> known) {
+  const auto option_in = [&](const std::string& word) {
+    const std::string name = word == "-h" ? "--help" : word.substr(0, word.find('='));
+    return std::ranges::find(known, name, [](const Option& each) { return "--" + each.name; });
+  };
   Arguments arguments;
-  try {
-    for (const po::option& found : parser.run().options) {
-      const std::string& name = found.string_key;
-      const std::string value = found.value.empty() ? "" : found.value.front();
-      if (name.empty()) {
-        arguments.words.push_back(value);
-      } else if (!found.value.empty() && value.empty()) {
-        throw Failure(Exit::usage, "--" + name + " is empty");
-      } else if (!arguments.options.emplace(name, value).second) {
-        throw Failure(Exit::usage, "--" + name + " is given twice");
-      }
+  bool takes_options = true;
+  for (std::size_t at = 0; at < line.size(); ++at) {
+    const std::string& word = line[at];
+    if (takes_options && word == "--") {
+      takes_options = false;
+      continue;
     }
-  } catch (const po::error& error) {
-    throw Failure(Exit::usage, error.what() + std::string("; see kvctl --help"));
+    if (!takes_options || !looks_like_option(word)) {
+      arguments.words.push_back(word);
+      continue;
+    }
+    const auto option = option_in(word);
+    if (option == known.end()) throw unknown_option(line, at);
+    const std::string name = "--" + option->name;
+    std::string value;
+    if (const std::size_t equals = word.find('='); equals != std::string::npos) {
+      if (option->value.empty()) throw Failure(Exit::usage, name + " takes no value");
+      value = word.substr(equals + 1);
+    } else if (!option->value.empty() && at + 1 < line.size() && !looks_like_option(line[at + 1])) {
+      value = line[++at];
+    }
+    if (!option->value.empty() && value.empty()) throw Failure(Exit::usage, name + " is empty");
+    if (!arguments.options.emplace(option->name, value).second) {
+      throw Failure(Exit::usage, name + " is given twice");
+    }
   }
   return arguments;
 }
 
 std::uint64_t to_number(const std::string& text, const std::string& what) {
   if (const auto number = raft::parse_number(text)) return *number;
-  throw Failure(Exit::usage, what + " is a whole number, not \"" + text + "\"");
+  throw Failure(Exit::usage, what + " must be a whole number");
 }
 
 std::chrono::milliseconds to_duration(const std::string& text, const std::string& what) {
   if (const auto duration = kv::input::duration(text)) {
     return std::chrono::ceil<std::chrono::milliseconds>(*duration);
   }
-  throw Failure(Exit::usage, what + " is a duration such as 30s or 1h30m, not \"" + text + "\"");
+  throw Failure(Exit::usage, what + " must be a duration such as 30s or 1h30m");
 }
 
 }  // namespace kvctl

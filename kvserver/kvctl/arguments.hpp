@@ -1,4 +1,5 @@
 // The words and options of a command line. All functions throw a Failure for an invalid one.
+// Its message never quotes a word that may be a value or a token.
 #pragma once
 
 #include <chrono>
@@ -27,8 +28,9 @@ struct Arguments {
   std::optional<std::uint64_t> number(const std::string& option) const;
 };
 
-// Options other than -h begin with two hyphens. "-", "-5" and all that follows "--" are words.
-Arguments parse_arguments(std::vector<std::string> line, std::span<const Option> known);
+// Options other than -h begin with two hyphens. "-", "-5", "---" and all that follows "--" are
+// words.
+Arguments parse_arguments(const std::vector<std::string>& line, std::span<const Option> known);
 
 // `what` names the text in the message.
 std::uint64_t to_number(const std::string& text, const std::string& what);

@@ -28,6 +28,17 @@ Exit report(const Arguments& arguments, const std::string& sentence, const json:
   return Exit::success;
 }
 
+// Only its data tells a node that it was removed. Without the data it would join again.
+Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::string& sentence,
+                    const json::object& object) {
+  report(arguments, sentence, object);
+  const std::string node = std::to_string(id);
+  print_note("To keep node " + node + " from joining again, run on its host, in this order:");
+  print_note("  systemctl disable --now kvserver@" + node);
+  print_note("  rm -r /var/lib/kvserver/node-" + node);
+  return Exit::success;
+}
+
 Exit report_comparison(Cache& cache, const Arguments& arguments, Cache::Call call) {
   call.timeout = std::chrono::minutes(10);
   const json::value result = json::parse(administer(cache, arguments, call).body());
@@ -51,7 +62,7 @@ json::object document(Cache& cache, const Cache::Call& call) {
 std::string field(const json::value& object, std::string_view name) {
   const json::value* const value =
       object.is_object() ? object.get_object().if_contains(name) : nullptr;
-  if (value == nullptr) return "-";
+  if (value == nullptr || *value == "") return "-";
   return value->is_string() ? std::string(value->get_string()) : json::serialize(*value);
 }
 
@@ -82,7 +93,7 @@ Exit add_member(Cache& cache, const Arguments& arguments) {
 Exit remove_member(Cache& cache, const Arguments& arguments) {
   const std::uint64_t id = to_number(arguments.words[0], "ID");
   administer(cache, arguments, {Cache::Verb::delete_, "/v1/cluster/members/" + std::to_string(id)});
-  return report(arguments, "removed node " + std::to_string(id), {{"removed", id}});
+  return report_removal(arguments, id, "removed node " + std::to_string(id), {{"removed", id}});
 }
 
 Exit replace_member(Cache& cache, const Arguments& arguments) {
@@ -112,8 +123,9 @@ Exit replace_member(Cache& cache, const Arguments& arguments) {
   call.headers = {{"If-Match", '"' + field(cluster, "membership_index") + '"'}};
   call.timeout = std::chrono::minutes(10);  // The new node catches up first.
   administer(cache, arguments, call);
-  return report(arguments, "replaced node " + old_name + " with node " + field(successor, "id"),
-                {{"removed", old_id}, {"added", successor.at("id")}});
+  return report_removal(arguments, old_id,
+                        "replaced node " + old_name + " with node " + field(successor, "id"),
+                        {{"removed", old_id}, {"added", successor.at("id")}});
 }
 
 Exit transfer_leadership(Cache& cache, const Arguments& arguments) {

@@ -10,6 +10,9 @@
 
 namespace kvctl {
 
+// connection.cpp: the client for the nodes that the options and the variables name.
+Cache open_cache(const Arguments& arguments);
+
 // keys.cpp
 Exit get_key(Cache& cache, const Arguments& arguments);
 Exit put_key(Cache& cache, const Arguments& arguments);
@@ -30,7 +33,7 @@ Exit trust_replica(Cache& cache, const Arguments& arguments);
 
 // Sends a request and parses its answer.
 boost::json::object document(Cache& cache, const Cache::Call& call);
-// A member of a document as text, or "-" if a node of an older release does not send it.
+// A member of a document as text, or "-" if it is empty or the node does not send it.
 std::string field(const boost::json::value& object, std::string_view name);
 // Moves the client to a node that answers and knows a leader, for a request that cannot be retried.
 void find_serving_node(Cache& cache);

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 #include <cstring>
+#include <memory>
 
 #include "kvserver/kvctl/commands.hpp"
 
@@ -45,42 +46,87 @@ bool delete_key(Cache& cache, const Arguments& arguments) try {
   return false;
 }
 
-std::string read_input() {
+Failure unreadable_input() {
+  return {Exit::file, std::string("cannot read the input: ") + std::strerror(errno)};
+}
+
+std::string read_input(std::FILE* input) {
   constexpr std::size_t bytes_max = std::size_t{4} << 20;  // The largest --max-value.
-  if (::isatty(STDIN_FILENO) != 0) std::fputs("Type the value, and then Ctrl-D.\n", stderr);
+  if (::isatty(::fileno(input)) != 0) print_note("Type the value, and then Ctrl-D.");
   std::string value(bytes_max + 1, '\0');
-  value.resize(std::fread(value.data(), 1, value.size(), stdin));
-  if (std::ferror(stdin) != 0) {
-    throw Failure(Exit::file, std::string("cannot read the input: ") + std::strerror(errno));
-  }
+  value.resize(std::fread(value.data(), 1, value.size(), input));
+  if (std::ferror(input) != 0) throw unreadable_input();
   if (value.size() > bytes_max) throw Failure(Exit::refused, "no value may exceed 4 MiB");
   return value;
 }
 
+std::string read_file(const std::string& name) {
+  const auto close = [](std::FILE* file) { std::fclose(file); };
+  const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen(name.c_str(), "rb"), close);
+  if (!file) throw unreadable_input();
+  return read_input(file.get());
+}
+
+// An empty input usually comes from a command that has failed, so --from refuses it.
+std::string value_in(const Arguments& arguments) {
+  const bool has_value = arguments.words.size() > 1;
+  if (!arguments.has("from")) return has_value ? arguments.words[1] : read_input(stdin);
+  if (has_value) throw Failure(Exit::usage, "give either VALUE or --from");
+  const std::string file = arguments.text("from");
+  std::string value = file == "-" ? read_input(stdin) : read_file(file);
+  if (value.empty()) {
+    throw Failure(Exit::file,
+                  "the input is empty, so the key is unchanged; put KEY '' writes an empty value");
+  }
+  return value;
+}
+
 // A list of keys alone has neither values nor indexes.
-void print_entry(const Cache::Entry& entry, bool has_value) {
+boost::json::object entry_object(const Cache::Entry& entry, bool has_value) {
   boost::json::object object;
   add_bytes(object, "key", entry.key);
   if (has_value) {
     add_bytes(object, "value", entry.value);
     object["index"] = entry.index;
   }
-  print_json(object);
+  return object;
+}
+
+// The value, its index and its time to live come from one response.
+boost::json::object read_with_ttl(Cache& cache, const Arguments& arguments) {
+  const std::string& key = key_in(arguments);
+  const Cache::Response response = cache.send(Cache::Verb::get, key, query_of(arguments));
+  if (response.result_int() == 404) throw no_such_key(key);
+  const std::string tag(response["ETag"]);
+  const Cache::Index index = std::stoull(tag.substr(tag.find('"') + 1));
+  boost::json::object object = entry_object({key, response.body(), index}, true);
+  if (const std::string ttl(response["X-KV-TTL"]); !ttl.empty()) object["ttl"] = std::stoull(ttl);
+  return object;
 }
 
 }  // namespace
 
 Exit get_key(Cache& cache, const Arguments& arguments) {
+  if (arguments.has("json")) {
+    print_json(read_with_ttl(cache, arguments));
+    return Exit::success;
+  }
   const auto entry = cache.entry(key_in(arguments), query_of(arguments));
   if (!entry) throw no_such_key(key_in(arguments));
-  arguments.has("json") ? print_entry(*entry, true) : print_value(entry->value);
+  print_value(entry->value);
   return Exit::success;
 }
 
 Exit put_key(Cache& cache, const Arguments& arguments) {
-  const std::string value = arguments.words.size() > 1 ? arguments.words[1] : read_input();
+  const std::string value = value_in(arguments);
   const Cache::Response response =
       cache.request({Cache::Verb::put, path_in(arguments), query_of(arguments), value});
+  if (arguments.words.size() == 1 && value.empty()) {
+    print_note(
+        "kvctl: warning: the input was empty, and so is the value now; --from=- refuses that");
+  } else if (arguments.words.size() > 1 && value == "-") {
+    print_note("kvctl: warning: the value is now a hyphen; --from=- reads the standard input");
+  }
   if (arguments.has("json")) {
     print_json({{"index", std::stoull(std::string(response["X-Raft-Index"]))},
                 {"created", response.result_int() == 201}});
@@ -125,7 +171,7 @@ Exit list_keys(Cache& cache, const Arguments& arguments) {
   std::vector<Row> rows{{"KEY", "INDEX", "VALUE"}};
   std::size_t bytes = 0;
   const auto show = [&](const Cache::Entry& entry) {
-    if (arguments.has("json")) return print_entry(entry, !arguments.has("keys"));
+    if (arguments.has("json")) return print_json(entry_object(entry, !arguments.has("keys")));
     if (!is_table) return print(escaped(entry.key) + "\n");
     rows.push_back({entry.key, std::to_string(entry.index), entry.value});
     bytes += entry.key.size() + entry.value.size();

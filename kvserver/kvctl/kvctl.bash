@@ -15,7 +15,8 @@ _kvctl() {
   done
   if [[ $word == -* ]]; then
     names=$("$1" "${command[@]}" --help | sed -n 's/^  \(--[a-z-]*\).*/\1/p')
-  elif [[ $before =~ ^--(ca|cert|key|token-file)$ || ${command[*]} == backup ]]; then
+  elif [[ $before =~ ^--(ca|cert|key|token-file)$ || ${command[*]} == backup ||
+    "${command[*]} $before" == "put --from" ]]; then
     compopt -o filenames 2>/dev/null
     mapfile -t COMPREPLY < <(compgen -f -- "$word")
     return

@@ -1,6 +1,4 @@
 // kvctl: the table of commands, their help, and the exit code for each error.
-#include <iostream>
-
 #include "kvserver/kvctl/commands.hpp"
 
 namespace kvctl {
@@ -35,12 +33,14 @@ std::vector<Command> all_commands() {
   const Option keys{"keys", "", "leave out the values"};
   const Option prefix{"prefix", "", "delete all keys that begin with KEY, and print how many"};
   const Option from{"from", "INDEX", "begin at this index"};
+  const Option source{"from", "FILE",
+                      "take the value from this file, or with - from the standard input"};
   const Option count{"count", "N", "end after this many events"};
   const Option wait{"wait", "DURATION", "wait this long for the cluster to become healthy"};
   const Option learner{"learner", "", "let the node copy the data without a vote"};
   return {
       {"get", "KEY", "print a value", get_key, {stale}},
-      {"put", "KEY [VALUE]", "write a value, or the standard input", put_key, {ttl, cas}},
+      {"put", "KEY [VALUE]", "write a value", put_key, {source, ttl, cas}},
       {"delete", "KEY", "delete a key", delete_keys, {cas, prefix}},
       {"incr", "KEY [BY]", "add to a number and print the sum", increment_key, {ttl}},
       {"touch", "KEY TTL", "set a key's time to live", touch_key},
@@ -122,18 +122,6 @@ void check_arguments(const Command& command, const Arguments& arguments) {
   }
 }
 
-Cache open_cache(const Arguments& arguments) {
-  Cache::Options options{.urls = arguments.text("urls"),
-                         .ca = arguments.text("ca"),
-                         .cert = arguments.text("cert"),
-                         .key = arguments.text("key"),
-                         .token_file = arguments.text("token-file")};
-  if (options.urls.empty() && std::getenv("KV_URLS") == nullptr) options.urls = "localhost:6000";
-  options.patience = arguments.duration("patience").value_or(options.patience);
-  options.timeout = arguments.duration("timeout").value_or(options.timeout);
-  return Cache::open(options);
-}
-
 Exit run(std::vector<std::string> line) {
   const std::vector<Command> commands = all_commands();
   std::map<std::string, Option> by_name;
@@ -185,7 +173,7 @@ Exit exit_for(const Cache::Error& error) {
 }
 
 int fail(Exit exit, const std::string& message) {
-  std::cerr << "kvctl: " + escaped(message) + "\n";
+  print_note("kvctl: " + message);
   return static_cast<int>(exit);
 }
 

@@ -140,4 +140,6 @@ void print_table(std::vector<Row> rows) {
   print(text);
 }
 
+void print_note(std::string_view line) { std::fputs((escaped(line) + "\n").c_str(), stderr); }
+
 }  // namespace kvctl

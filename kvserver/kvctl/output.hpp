@@ -1,4 +1,4 @@
-// What kvctl writes to its standard output. Each function throws a Failure if that fails.
+// What kvctl writes to its standard output, and notes. Failing output throws a Failure.
 #pragma once
 
 #include <boost/json/object.hpp>
@@ -25,5 +25,8 @@ void print(std::string_view text);
 void print_value(const std::string& bytes);  // Unchanged, except on a terminal.
 void print_json(const boost::json::value& value);
 void print_table(std::vector<Row> rows);
+
+// Writes a line to the standard error, where it does not disturb a script that reads the output.
+void print_note(std::string_view line);
 
 }  // namespace kvctl

@@ -1,5 +1,6 @@
 // `kvctl status`: asks every URL, and judges the other members by what those nodes know of them.
 #include <boost/algorithm/string/join.hpp>
+#include <ctime>
 #include <future>
 
 #include "kvserver/kvctl/commands.hpp"
@@ -21,7 +22,8 @@ struct Probe {
 // NOLINTNEXTLINE(bugprone-exception-escape): as for Probe.
 struct Health {
   std::vector<std::string> problems;
-  std::string summary;  // For a cluster without problems.
+  std::vector<std::string> warnings;  // Of what will stop a node later.
+  std::string summary;                // For a cluster without problems.
   json::array nodes;
 };
 
@@ -37,8 +39,9 @@ std::string failed_checks(const std::string& page) {
   return reasons.empty() ? page : boost::algorithm::join(reasons, ", ");
 }
 
-Probe probe(const Cache::Node& node, const Cache::Options& options) {
-  Cache cache{{node}, options};
+Probe probe(const Cache::Node& node, const Cache& all) {
+  Cache cache{{node}, all.options};
+  cache.shared_.credentials = all.shared_.credentials;  // Their files may be pipes.
   cache.options.patience = {};
   Probe found{node.host + ":" + node.port};
   try {
@@ -57,7 +60,7 @@ Probe probe(const Cache::Node& node, const Cache::Options& options) {
 std::vector<Probe> probe_all(const Cache& cache) {
   std::vector<std::future<Probe>> running(cache.nodes.size());
   std::ranges::transform(cache.nodes, running.begin(), [&](const Cache::Node& node) {
-    return std::async(std::launch::async, probe, node, cache.options);
+    return std::async(std::launch::async, probe, node, std::cref(cache));
   });
   std::vector<Probe> probes(running.size());
   std::ranges::transform(running, probes.begin(), [](auto& each) { return each.get(); });
@@ -77,6 +80,37 @@ bool is_probe_of(const Probe& each, const json::value& member) {
   return each.address == http || each.address.ends_with("//" + http);
 }
 
+// Empty while the node's first certificate to expire has more than 30 days left.
+std::string expiry_warning(const json::value& certificate) {
+  constexpr std::int64_t day = std::int64_t{24} * 60 * 60;
+  const auto left = certificate.at("expires_at").to_number<std::int64_t>() - std::time(nullptr);
+  if (left > 30 * day) return {};
+  const std::string when = left <= 0        ? " has expired"
+                           : left < 2 * day ? " expires within two days"
+                                            : " expires in " + std::to_string(left / day) + " days";
+  const std::string name = field(certificate, "name");
+  if (name == "this node's certificate") {
+    return "its certificate" + when +
+           "; run kvserver certificates --renew, and copy the new files over those of the node";
+  }
+  return name + when + "; replace it as \"Rotating certificates\" in security.md describes";
+}
+
+void add_warnings(const json::value& status, Health& health) {
+  if (status.is_null()) return;
+  const std::string id = field(status, "id");
+  if (field(status, "files_unusable") == "true") {
+    health.warnings.push_back(
+        "node " + id +
+        " cannot use or reload a changed file, so its next start would fail; correct "
+        "the file that journalctl -p err -u kvserver@" +
+        id + " names");
+  }
+  const json::value* const certificate = status.as_object().if_contains("certificate");
+  const std::string expiry = certificate != nullptr ? expiry_warning(*certificate) : "";
+  if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
+}
+
 // Adds a member's row and problem, and takes the probes of that member out of `probes`.
 void judge_member(const json::value& member, std::vector<Probe>& probes, Health& health) {
   const auto is_its = [&](const Probe& each) { return is_probe_of(each, member); };
@@ -93,6 +127,12 @@ void judge_member(const json::value& member, std::vector<Probe>& probes, Health&
   }
   json::object node = member.as_object();
   node["status"] = own.status;
+  add_warnings(own.status, health);
+  // A node that has just created a cluster with others announces its HTTP address a moment later.
+  if (field(member, "http") == "-" && !own.address.empty()) {
+    const std::size_t scheme = own.address.find("://");
+    node["http"] = own.address.substr(scheme == std::string::npos ? 0 : scheme + 3);
+  }
   if (!problem.empty()) {
     node["problem"] = problem;
     health.problems.push_back("node " + field(member, "id") + " " + problem);
@@ -147,6 +187,8 @@ void print_health(const Health& health) {
   }
   print("\n");
   print_table(rows);
+  if (!health.warnings.empty()) print("\n");
+  for (const std::string& warning : health.warnings) print("warning: " + escaped(warning) + "\n");
 }
 
 }  // namespace
@@ -161,7 +203,11 @@ Exit show_status(Cache& cache, const Arguments& arguments) {
   }
   if (arguments.has("json")) {
     const json::array problems(health.problems.begin(), health.problems.end());
-    print_json({{"healthy", problems.empty()}, {"problems", problems}, {"nodes", health.nodes}});
+    const json::array warnings(health.warnings.begin(), health.warnings.end());
+    print_json({{"healthy", problems.empty()},
+                {"problems", problems},
+                {"warnings", warnings},
+                {"nodes", health.nodes}});
   } else {
     print_health(health);
   }

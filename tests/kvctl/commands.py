@@ -60,7 +60,8 @@ def mistakes_are_refused_before_any_request(kvctl: Kvctl, cluster: Cluster) -> N
             ("--ttl", "put a b --ttl="), ("1 or more", "watch --count=0"),
             ("one key", "delete a --prefix --cas=1"), ("a whole number", "transfer two"),
             ("another id", "members replace 1 1 a:1 a:2"), ("no --json", "backup - --json"),
-            ("absent.pem", "get a --ca=absent.pem"), ("token alone", "get a --token-file=tokens")]:
+            ("absent.pem", "get a --ca=absent.pem"), ("token alone", "get a --token-file=node.pem"),
+            ("either VALUE or --from", "put a b --from=-"), ("no value", "get a --json=1")]:
         kvctl.fails(2, words, f"{line} --urls={HOST}:1 --patience=0")
     kvctl.fails(2, "is not a URL", "get a --urls=ftp://host")
     kvctl.fails(2, "the key is empty", "delete --prefix", "")
@@ -70,8 +71,11 @@ def mistakes_are_refused_before_any_request(kvctl: Kvctl, cluster: Cluster) -> N
 
 
 def values_pass_through_pipes_unchanged(kvctl: Kvctl, cluster: Cluster) -> None:
-    for value in (b"", b"line\n\n", ALL_BYTES * 1000):
-        same([kvctl("put pipe", data=value), kvctl("get pipe")], [b"", value])
+    for value in (b"line\n\n", ALL_BYTES * 1000):
+        (kvctl.folder / "value").write_bytes(value)
+        for line in ("put pipe", "put pipe --from -", "put pipe --from=value"):
+            kvctl("delete pipe")
+            same([kvctl(line, data=value), kvctl("get pipe")], [b"", value])
     kvctl("put", "--", b"-a b/\xff?#", "--json")
     same(kvctl("get --stale", "--", b"-a b/\xff?#"), b"--json")
     kvctl.fails(1, "there is no key none", "get none")
@@ -79,6 +83,30 @@ def values_pass_through_pipes_unchanged(kvctl: Kvctl, cluster: Cluster) -> None:
     kvctl.fails(7, "4 MiB", "put large", data=b"x" * ((4 << 20) + 1))
     with open("/dev/full", "wb") as full:
         kvctl.fails(9, "No space left", "get pipe", stdout=full)
+
+
+def put_does_not_lose_a_value_in_silence(kvctl: Kvctl, cluster: Cluster) -> None:
+    kvctl("put config good")
+    for words, source in (("is empty", "-"), ("is empty", "/dev/null"), ("No such file", "absent"),
+                          ("Is a directory", ".")):
+        kvctl.fails(9, words, f"put config --from={source}")
+    same(kvctl("get config"), b"good")
+    for line, data, stored in (("put config", b"", b""), ("put config -", b"new", b"-")):
+        code, output, errors = kvctl.run(line, data=data)
+        same([code, output, kvctl("get config")], [0, b"", stored])
+        matches(errors, r"kvctl: warning: [^\n]*--from=-[^\n]*\n")
+    for value in ("", "---\nname: ann", "-----BEGIN KEY-----"):
+        same([kvctl("put config", value), kvctl("get config")], [b"", value.encode()])
+
+
+def no_error_prints_a_secret(kvctl: Kvctl, cluster: Cluster) -> None:
+    for line in ("put a -hush", "put a --hush", "put a ---hush", "put a b hush", "put a --ttl hush",
+                 "put a --cas hush", "put a --from hush", "put a --json=hush", "get a -thush",
+                 "get a --token=hush", "get a --token hush", "get a --password=hush",
+                 "get a --token-file=hush", "get a --cert=node.pem --key=hush", "get a --cert=hush",
+                 "get a --urls=https://host/?token=hush", "get a --urls=https://ann:hush@host"):
+        code, output, errors = kvctl.run(line)
+        expect(code != 0 and errors and b"hush" not in output + errors, f"{line}: {errors!r}")
 
 
 def a_terminal_gets_no_control_characters(kvctl: Kvctl, cluster: Cluster) -> None:
@@ -100,11 +128,15 @@ def writes_take_conditions_and_lifetimes(kvctl: Kvctl, cluster: Cluster) -> None
     (first,) = kvctl.json("put lock ann --cas=0 --ttl=1h")
     index = first["index"]
     same(first, {"index": index, "created": True})
-    same(kvctl.json("get lock"), [{"key": "lock", "value": "ann", "index": index}])
+    (entry,) = kvctl.json("get lock")
+    expect(0 < entry.pop("ttl", 0) <= 3600, "get shows no time to live")
+    same(entry, {"key": "lock", "value": "ann", "index": index})
     expect(0 < ttl(kvctl, cluster, "lock") <= 3600, "put sets no time to live")
     same(kvctl.json("touch lock 2d"), [{"touched": 1}])
     expect(ttl(kvctl, cluster, "lock") > 86400, "touch sets no time to live")
     same([kvctl("touch lock 0"), ttl(kvctl, cluster, "lock")], [b"", 0])
+    same(kvctl.json("get lock"), [entry])
+    kvctl.fails(1, "there is no key none", "get none --json")
     kvctl.fails(3, f"last changed at index {index} (not applied)", "put lock bob --cas=0")
     kvctl.fails(3, "(not applied)", f"delete lock --cas={index - 1}")
     kvctl.fails(3, "no whole number", "incr lock")
@@ -144,6 +176,9 @@ def tokens_and_certificates_are_checked(kvctl: Kvctl, cluster: Cluster) -> None:
         kvctl.fails(6, "forbidden", f"{line} --token-file=shop")
     for line in ("get a", "status"):
         kvctl.fails(6, "KV_TOKEN", line, env={**kvctl.variables, "KV_TOKEN": ""})
+    no_token = {**kvctl.variables, "KV_TOKEN": ""}
+    kvctl("put other 1", env={**no_token, "KV_TOKEN_FILE": "tokens"})
+    kvctl(f"{HEALTHY} --token-file=/dev/stdin", data=ADMIN.encode(), env=no_token)
     (kvctl.folder / "other").mkdir()
     tls_flags(kvctl.folder / "other")
     kvctl.fails(4, "certificate is not trusted", "get a --ca=other/node.pem")
@@ -194,7 +229,9 @@ def a_healthy_cluster_is_shown_and_led(kvctl: Kvctl, cluster: Cluster) -> None:
     matches(kvctl(HEALTHY),
             r"healthy: 3 members, node \d leads, cluster version \d+\n\n"
             r"NODE +ROLE +HEALTH +HTTP +APPLIED +KEYS +DATA +VERSION\n"
-            r"(\d +(leader|voter) +ok +\S+ +\d+ +\d+ +[\d.]+ KiB +[\d.]+\n){3}")
+            r"(\d +(leader|voter) +ok +\S+ +\d+ +\d+ +[\d.]+ KiB +[\d.]+\n){3}"
+            r"\n(warning: node \d: its certificate expires in 29 days; run kvserver certificates "
+            r"--renew[^\n]*\n){3}")
     (status,) = kvctl.json(HEALTHY)
     same([status["healthy"], status["problems"]], [True, []])
     same([each["status"]["id"] for each in status["nodes"]], [1, 2, 3])
@@ -209,6 +246,30 @@ def a_healthy_cluster_is_shown_and_led(kvctl: Kvctl, cluster: Cluster) -> None:
     kvctl.fails(1, "node 9 is no member", "transfer 9")
     matches(kvctl("compare"), r"equal at index \d+\n")
     kvctl.fails(7, "no split", "trust 1")
+
+
+def the_status_warns_of_what_stops_a_node_later(kvctl: Kvctl, cluster: Cluster) -> None:
+    folder = kvctl.folder / "single"
+    folder.mkdir()
+    node = Node(cluster.binary, folder, 1, take_ports(2)[0])
+    node.command("certificates", "--days=32", HOST, HOST)
+    node.start("--bootstrap", "--tls-cert=node-1.pem", "--tls-key=node-1.key", "--tls-ca=ca.pem")
+    status = f"{HEALTHY} --urls={node.http} --ca={folder}/ca.pem"
+
+    def await_warning(pattern: str) -> None:
+        cluster.wait(lambda: re.fullmatch(pattern, "".join(kvctl.json(status)[0]["warnings"])),
+                     f"status warns that {pattern}")
+        matches(kvctl(status), r"healthy: [^\n]*\n\nNODE[^\n]*\n1 [^\n]*\n"
+                + (pattern and rf"\nwarning: {pattern}\n"))
+
+    expect(b"warning" not in kvctl(status), "a sound node has a warning")
+    (folder / "node-2.key").replace(folder / "node-1.key")
+    await_warning("node 1 cannot .* its next start would fail; .*journalctl -p err -u kvserver@1.*")
+    node.command("certificates", "--renew", "--days=1", "1")
+    await_warning("node 1: its certificate expires within two days; .*--renew.*")
+    node.command("certificates", "--renew", "--days=32", "1")
+    await_warning("")
+    node.stop(kill=True)
 
 
 def a_watch_and_the_status_follow_a_dead_node(kvctl: Kvctl, cluster: Cluster) -> None:
@@ -238,15 +299,21 @@ def members_come_and_go(kvctl: Kvctl, cluster: Cluster) -> None:
         cluster.wait(lambda: node.ask("GET", "/livez").status == 200, f"{node} runs")
         return node, f"{node.number} {node.raft} {node.http}"
 
+    def removes(number: int, line: str, sentence: bytes) -> None:
+        code, output, steps = kvctl.run(line)
+        same([code, output], [0, sentence])
+        matches(steps, rf"To keep node {number} .*\n  systemctl disable --now kvserver@{number}\n"
+                rf"  rm -r /var/lib/kvserver/node-{number}\n")
+
     (four, four_words), (five, five_words) = waiting_node(), waiting_node()
     same(kvctl(f"members add {four_words} --learner"), b"added node 4 as a learner\n")
     same(members(kvctl)[4], "learner")
     kvctl.fails(1, "node 4 is not a voter", f"members replace 4 {five_words}")
     same(kvctl.json(f"members add {four_words}"), [{"added": 4}])
     wait_voters(cluster.nodes[:4], PATIENCE)
-    same(kvctl(f"members replace 4 {five_words}"), b"replaced node 4 with node 5\n")
+    removes(4, f"members replace 4 {five_words}", b"replaced node 4 with node 5\n")
     wait_voters([*cluster.nodes[:3], five], PATIENCE)
-    same(kvctl("members remove 5"), b"removed node 5\n")
+    removes(5, "members remove 5", b"removed node 5\n")
     cluster.wait(lambda: sorted(members(kvctl)) == [1, 2, 3], "the first nodes remain")
     kvctl.fails(1, "node 5 is no member", "members remove 5")
     for node in (four, five):
@@ -296,7 +363,8 @@ def bash_completes_commands_options_and_files(kvctl: Kvctl, cluster: Cluster) ->
     for line, offered in [("t", "touch transfer trust"), ("--json me", "members"), ("get t", ""),
                           ("members re", "remove replace"), ("members add --l", "--learner"),
                           ("put --t", "--ttl --token-file --timeout"), ("backup tok", "tokens"),
-                          ("get --ca = node.p", "node.pem"), ("put members a", "")]:
+                          ("get --ca = node.p", "node.pem"), ("put members a", ""),
+                          ("put a --from tok", "tokens")]:
         words = [ROOT / "kvserver/kvctl/kvctl.bash", kvctl.program, *line.split()]
         printed = subprocess.check_output(["bash", "-c", script, *words], cwd=kvctl.folder)
         same((line, printed.decode()), (line, offered + "\n"))
@@ -317,10 +385,12 @@ def the_manual_has_what_was_run(kvctl: Kvctl, cluster: Cluster) -> None:
 # In this order, since later cases use the backup and lose nodes.
 CASES = [
     mistakes_are_refused_before_any_request, values_pass_through_pipes_unchanged,
+    put_does_not_lose_a_value_in_silence, no_error_prints_a_secret,
     a_terminal_gets_no_control_characters, writes_take_conditions_and_lifetimes,
     lists_have_all_keys, tokens_and_certificates_are_checked,
     errors_say_whether_a_write_was_applied, only_a_whole_backup_replaces_the_last,
     a_healthy_cluster_is_shown_and_led, a_watch_and_the_status_follow_a_dead_node,
+    the_status_warns_of_what_stops_a_node_later,
     members_come_and_go, a_backup_is_restored_and_a_split_settled,
     without_a_majority_the_reason_is_given, bash_completes_commands_options_and_files,
     the_manual_has_what_was_run]

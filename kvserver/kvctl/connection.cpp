@@ -1,0 +1,79 @@
+// Makes the client from the options and the variables.
+#include <filesystem>
+#include <sstream>
+
+#include "kvserver/input/lines.hpp"
+#include "kvserver/input/values.hpp"
+#include "kvserver/kvctl/commands.hpp"
+
+namespace kvctl {
+namespace {
+
+std::string variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
+std::string setting(const Arguments& arguments, const std::string& option, const char* name) {
+  return arguments.has(option) ? arguments.text(option) : variable(name);
+}
+
+// The last `admin` token of a server's token file, which is the only one that a node's host has.
+// Empty: the file is of another kind. A pipe is left to the client, since it can be read only once.
+std::string admin_token_in(const std::string& file) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(file, ignored)) return {};
+  const auto lines = kv::input::read_lines(file);
+  if (!lines) return {};
+  std::string last;
+  for (const std::string& line : *lines) {
+    std::istringstream words(line);
+    std::string role;
+    std::string token;
+    if (words >> role >> token && kv::input::word(role) == "admin") {
+      last = kv::input::unquote(token);
+    }
+  }
+  return last;
+}
+
+// The client's errors quote the setting. But a token or a private key that was given in place of
+// its file, or within a URL, must not be printed.
+void reject_without_quoting(const Arguments& arguments, const std::string& message) {
+  for (const auto& [option, name] : {std::pair{"token-file", "KV_TOKEN_FILE"},
+                                     std::pair{"key", "KV_KEY"}, std::pair{"cert", "KV_CERT"}}) {
+    const std::string file = setting(arguments, option, name);
+    std::error_code ignored;
+    if (file.empty() || std::filesystem::exists(file, ignored)) continue;
+    if (message.find(file) == std::string::npos) continue;
+    throw Failure(Exit::usage,
+                  std::string("--") + option + " or " + name + " names no file that can be read");
+  }
+  if (const std::size_t at = message.rfind(" is not a URL"); at != std::string::npos) {
+    throw Failure(Exit::usage, "a word of --urls or KV_URLS" + message.substr(at));
+  }
+}
+
+}  // namespace
+
+Cache open_cache(const Arguments& arguments) {
+  Cache::Options options{.urls = arguments.text("urls"),
+                         .ca = arguments.text("ca"),
+                         .cert = arguments.text("cert"),
+                         .key = arguments.text("key"),
+                         .token_file = arguments.text("token-file")};
+  if (options.urls.empty() && std::getenv("KV_URLS") == nullptr) options.urls = "localhost:6000";
+  if (arguments.has("token-file") || variable("KV_TOKEN").empty()) {
+    options.token = admin_token_in(setting(arguments, "token-file", "KV_TOKEN_FILE"));
+  }
+  options.patience = arguments.duration("patience").value_or(options.patience);
+  options.timeout = arguments.duration("timeout").value_or(options.timeout);
+  try {
+    return Cache::open(options);
+  } catch (const std::invalid_argument& error) {
+    reject_without_quoting(arguments, error.what());
+    throw;
+  }
+}
+
+}  // namespace kvctl
