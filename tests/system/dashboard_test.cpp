@@ -13,6 +13,7 @@ std::string page_of(const Cluster& cluster, int id) { return "http://" + cluster
 
 std::string row_of(int id) { return "#members tr:nth-child(" + std::to_string(id) + ")"; }
 std::string role_of(int id) { return row_of(id) + " td:nth-child(2)"; }
+std::string lag_of(int id) { return row_of(id) + " td:nth-child(4)"; }
 
 // The first value that follows the former one.
 std::string value_after(HttpClient& client, const std::string& key, const std::string& former) {
@@ -34,16 +35,25 @@ TEST_CASE("the dashboard shows the next leader, and goes on when its own node di
   const int follower = cluster.some_follower();
   Browser browser;
   browser.open(page_of(cluster, follower) + "#user%2f");
-  browser.wait_text("#health", "Healthy. One node may fail.");
+  browser.wait_text("#health", "Healthy. Tolerates one failure.");
   browser.wait_text(role_of(leader), "leader");
+  browser.wait_text(lag_of(leader), "0");
   browser.run("window.isSamePage = true");
 
   cluster.kill(leader);
   const std::string silence = "Node " + std::to_string(leader) + " does not answer.";
-  browser.wait_text("#health", silence + " No other node may fail.");
-  browser.wait_text("#reason", "elected in");
+  browser.wait_text("#health", silence + " One more failure stops the cluster.");
+  browser.wait_text("#reason", "without a leader");
   const int next = cluster.wait_leader();
   browser.wait_text(role_of(next), "leader");
+  Browser at_leader;
+  at_leader.open(page_of(cluster, next));
+  at_leader.wait_text(role_of(next), "leader");
+  at_leader.wait_text(lag_of(6 - leader - next), "0");
+  CHECK(at_leader.text(lag_of(leader)).empty());
+  at_leader.click(row_of(leader) + " [aria-label^=remove]");
+  at_leader.wait_text("#consequence", "2 voters. One failure stops the cluster.");
+  at_leader.wait_text("#consequence", "systemctl disable kvserver@" + std::to_string(leader));
   cluster.restart(leader);
   wait_for("all is well",
            [&] { return browser.run("return document.documentElement.dataset.state") == "good"; });
@@ -171,6 +181,9 @@ TEST_CASE("the dashboard asks for a token, and for another where its rights end"
   browser.click("dialog[open] button");
   browser.wait_text("#keys", "name");
   CHECK(cluster.client(1).get("/v1/kv/name").body == "text");
+  CHECK(browser.text("#warning").empty());
+  std::ofstream(tokens) << "admin null\n";
+  browser.wait_text("#warning", "The next start of this node would fail");
 }
 
 TEST_CASE("the dashboard of a follower names another one that is slow", "[system][ui]") {
@@ -200,7 +213,7 @@ TEST_CASE("the dashboard adds and removes members", "[system][ui]") {
   cluster.start_new(2, "--join=wait");
   Browser browser;
   browser.open(page_of(cluster, 1));
-  browser.wait_text("#health", "no node may fail");
+  browser.wait_text("#health", "One failure stops the cluster.");
   browser.click("#add");
   browser.type("[name=http]", cluster.http(2));
   browser.type("[name=raft]", cluster.raft(2));
@@ -234,7 +247,7 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
   browser.wait_text("#compared", "ago: equal.");
   cluster.pause(follower);
   const std::string silence = "ode " + std::to_string(follower) + " does not answer";
-  browser.wait_text("#health", "N" + silence + ". No other node may fail.");
+  browser.wait_text("#health", "N" + silence + ". One more failure stops the cluster.");
   wait_for("the log says so",
            [&] { return cluster.log(viewed).find("n" + silence) != std::string::npos; });
 }
