@@ -9,7 +9,7 @@ RUN cmake -G Ninja -S /source -B /build -DCMAKE_BUILD_TYPE=Release -DLIBRAFT_BUI
 
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
-      curl libboost-program-options1.81.0 librocksdb7.8 libssl3 && \
+      ca-certificates curl libboost-program-options1.81.0 librocksdb7.8 libssl3 && \
     rm -rf /var/lib/apt/lists/* && \
     groupadd --system --gid 999 kvserver && useradd --system --uid 999 --gid 999 kvserver && \
     install -d -o kvserver -m 700 /data

@@ -82,6 +82,11 @@ spec:
                   fieldPath: metadata.namespace
             # The same as --data. Otherwise a node warns that the image's value is ignored.
             - {name: KVSERVER_DATA, value: /data/node}
+            # For kubectl exec kvserver-1 -- kvctl status.
+            - name: KV_URLS
+              value: kvserver-1.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-2.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-3.kvserver-peers.$(NAMESPACE).svc:6000
+            - {name: KV_CA, value: /secret/ca.pem}
+            - {name: KV_TOKEN_FILE, value: /secret/tokens}
           args:
             - --node=$(NODE)
             - --members=1=kvserver-1.kvserver-peers.$(NAMESPACE).svc:7000,2=kvserver-2.kvserver-peers.$(NAMESPACE).svc:7000,3=kvserver-3.kvserver-peers.$(NAMESPACE).svc:7000

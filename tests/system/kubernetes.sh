@@ -40,6 +40,12 @@ for n in 3 2 1; do start_pod $n; done
 for n in 1 2 3; do await $n; done
 ask 3 /v1/kv/name -d ann
 
+# kvctl in a pod, with the manifest's variables.
+mapfile -t variables < <(sed -n 's#.*{name: \(KV_[A-Z_]*\), value: /\(.*\)}#\1=\2#p' "$manifest")
+urls=$(sed -n '/name: KV_URLS/{n; s/.*value: //p}' "$manifest" |
+  sed -E 's/kvserver-([0-9])[^:]*:6[0]00/10.0.0.\1:6000/g')
+env "${variables[@]}" KV_URLS="$urls" kvctl status --wait=2m
+
 # Scaling up.
 start_pod 4
 await 4

@@ -13,6 +13,12 @@ if grep -vxFf metrics named; then
 fi
 python3 -m json.tool "$ops/dashboard.json" json
 
+for metric in kv_files_unusable kv_certificate_end_seconds raft_peer_answered; do
+  grep -q "expr: .*$metric" "$ops/alerts.yaml"
+done
+# A node with --http-cert trusts the system's CAs when it joins.
+grep -qw ca-certificates "$ops/Dockerfile"
+
 # Each node of the compose file, with the settings of its image.
 sed -n 's/^ENV //p' "$ops/Dockerfile" | tr ' ' '\n' >settings
 sed -n 's/^ *\(KVSERVER_[A-Z_]*\): /\1=/p' "$ops/compose.yaml" >>settings
@@ -69,6 +75,7 @@ has() { command -v "$1" || { echo "skipped: $1 is missing" && false; }; }
 # With the real program in the place where it is not installed.
 for unit in kvserver@.service kvserver-replace@.service; do
   sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/$unit" >$unit
+  grep -qx SyslogLevel=err $unit  # For errors that precede the log.
   if has systemd-analyze; then
     systemd-analyze verify "$PWD/$unit"
     systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/$unit" >security
