@@ -24,12 +24,14 @@ kvserver --http=127.0.0.1:6001 --raft=127.0.0.1:7001 --node=2 --join=127.0.0.1:6
 kvserver --http=127.0.0.1:6002 --raft=127.0.0.1:7002 --node=3 --join=127.0.0.1:6000
 )";
 
-// The README and every page of the manual but clients.md, which clients_test.cpp runs.
+// The README and every page of the manual but clients.md, which clients_test.cpp runs, and
+// chores.md, which tests/operator/chores.sh runs.
 std::set<fs::path> pages() {
   std::set<fs::path> found{"README.md"};
   for (const auto& entry : fs::recursive_directory_iterator(fs::path(repository()) / "docs")) {
     const fs::path page = entry.path().lexically_relative(repository());
-    if (page.extension() == ".md" && page.filename() != "clients.md") found.insert(page);
+    if (page.filename() == "clients.md" || page.filename() == "chores.md") continue;
+    if (page.extension() == ".md") found.insert(page);
   }
   return found;
 }

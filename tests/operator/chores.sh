@@ -1,0 +1,157 @@
+#!/usr/bin/env bash
+# chores.sh KVSERVER KVCTL [OLDER_KVSERVER]: runs docs/server/chores.md on the cluster of
+# first-cluster.md, while a client writes. After each chore it restarts every enabled node. Catches a
+# chore that fails a request, loses a write, or leaves a trap for the next boot.
+# The hosts run OLDER_KVSERVER until the upgrade. Without it they run a copy of KVSERVER.
+set -euo pipefail
+repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
+
+# The namespaces have their own ports and users, and all their processes end with this script.
+if [ $$ != 1 ]; then
+  private=(unshare --net --mount --pid --mount-proc --kill-child)
+  "${private[@]}" setpriv --reuid=60999 true || { echo "skipped: this needs root" && exit 77; }
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  chmod 755 "$work"
+  install -D -t "$work/new" "$1" "$2"
+  install -D "${3:-$1}" "$work/old/kvserver"
+  cd "$work"
+  setpriv --pdeathsig KILL "${private[@]}" "$repository/tests/operator/chores.sh" && exit
+  tail -n 20 hosts/*/*.log
+  exit 1
+fi
+umask 022
+PATH=$PWD/new:$PATH
+unset "${!KV_@}" "${!KVSERVER_@}"
+python3 -c 'import fcntl, socket, struct  # SIOCSIFFLAGS brings the loopback interface up.
+fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))'
+echo 'kvserver:x:60999:60999::/:/bin/false' | cat - /etc/passwd >passwd
+echo 'kvserver:x:60999:' | cat - /etc/group >group
+for file in passwd group; do mount --bind $file /etc/$file; done
+# shellcheck source=hosts.sh
+source "$repository/tests/operator/hosts.sh"
+
+fail() { echo "$*" >&2 && exit 1; }
+same() { [ "$1" = "$2" ] || fail "\"$1\" instead of \"$2\""; }
+prints() { same "$("${@:2}")" "$1"; }
+
+# It increments a counter with the nodes and the token that the page has last given to the clients.
+keep_writing() {
+  local count
+  for ((count = 1; ; ++count)); do
+    # shellcheck source=/dev/null
+    source client.settings
+    prints $count kvctl incr writes --patience=4m
+    echo $count >>acknowledged
+    sleep
+  done
+}
+
+# Returns once the writer has made a whole write with the present settings.
+update_writer() {
+  local before
+  declare -p KV_URLS KV_CA KV_TOKEN >client.next && mv client.next client.settings
+  if [ -z "${writer:-}" ]; then
+    : >acknowledged
+    keep_writing &
+    writer=$!
+  fi
+  before=$(wc -l <acknowledged)
+  until (($(wc -l <acknowledged) > before + 1)); do
+    kill -0 "$writer" || fail "the client has seen an error"
+    sleep
+  done
+}
+
+# follow PAGE HEADING runs the blocks under that heading, with hosts on loopback addresses.
+follow() {
+  local block
+  echo "=== $2"
+  echo "$2" >>"followed-$1"
+  rm -f block-*
+  awk -v heading="$2" '
+    /^```/ { is_code = $0 == "```sh"; blocks += is_code; next }
+    /^#+ / && !is_code { is_wanted = substr($0, index($0, " ") + 1) == heading }
+    is_code && is_wanted { print > sprintf("block-%02d", blocks) }' "$repository/docs/server/$1"
+  for block in block-*; do
+    sed -i -E 's#10[.]0[.]0[.]#127.0.1.#g; s#/(etc|var)/#\1/#g' "$block"
+    sed -i -E "s/(.*)# prints (.*)/prints '\2' \1/" "$block"
+    # shellcheck source=/dev/null
+    source "$block"
+    if [ -n "${KV_TOKEN:-}" ]; then update_writer; fi
+  done
+}
+
+# The cluster's id, and the id, instance and addresses of each member. All must be voters.
+describe_cluster() {
+  kvctl status --wait=4m --json | python3 -c 'import json, sys
+status = json.load(sys.stdin)
+assert not status["warnings"], status["warnings"]
+for node in status["nodes"]:
+    assert node["status"], ("an unexpected member", node)
+    assert node["role"] in ("leader", "voter"), node
+    print(node["id"], node["http"], node["raft"], node["instance"], node["status"]["cluster"])'
+}
+
+# expect_after_boot MEMBERS, each as ID@HOST with the last number of the host's address.
+expect_after_boot() {
+  local before after enabled unit
+  kvctl get name >/dev/null
+  before=$(describe_cluster)
+  for enabled in hosts/*/*.enabled; do
+    unit=$(basename "$enabled" .enabled)
+    (cd "${enabled%/*}" && systemctl restart "$unit")
+    kvctl status --wait=4m >/dev/null
+  done
+  after=$(describe_cluster)
+  same "$after" "$before"
+  same "$(sed -E 's/ 127.0.1.([0-9]):6001 127.0.1.\1:7000 .*/@\1/' <<<"$before" | xargs)" "$1"
+  same "$(cut -d' ' -f5 <<<"$before" | sort -u)" "${cluster:=${before##* }}"
+  same "$(find hosts -name '*.enabled' | wc -l)" "$(wc -l <<<"$before")"
+  prints ann kvctl get name
+  update_writer
+}
+
+served_by() { openssl s_client -connect "127.0.1.$1:6001" </dev/null 2>/dev/null | openssl x509; }
+
+mkdir packages
+echo "$PWD/old/kvserver" >packages/kvserver_1_all.deb
+for heading in Install 'Start three nodes' 'Use it from the command line'; do
+  follow first-cluster.md "$heading"
+done
+follow chores.md Chores
+
+former=$(cat node-2.pem)
+follow chores.md 'Renew the certificates'
+[ "$(cat node-2.pem)" != "$former" ] || fail "the certificate is the old one"
+for n in 1 2 3; do until served_by $n | cmp -s - node-$n.pem; do sleep; done; done
+expect_after_boot '1@1 2@2 3@3'
+
+former=$KV_TOKEN
+follow chores.md 'Rotate a token'
+for n in 1 2 3; do
+  same "$(KV_TOKEN=$former kvctl get name --urls=127.0.1.$n:6001 2>/dev/null || echo $?)" 6
+done
+expect_after_boot '1@1 2@2 3@3'
+
+follow chores.md 'Grow to five nodes'
+expect_after_boot '1@1 2@2 3@3 4@4 5@5'
+
+follow chores.md 'Shrink to three nodes'
+expect_after_boot '1@1 2@2 3@3'
+
+follow chores.md 'Move a node to another host'
+expect_after_boot '1@1 2@2 3@4'
+
+echo "$PWD/new/kvserver" >packages/kvserver_1_all.deb
+follow chores.md Upgrade
+for enabled in hosts/*/*.enabled; do
+  same "$(readlink "/proc/$(cat "${enabled%.*}.pid")/exe")" "$PWD/new/kvserver"
+done
+expect_after_boot '1@1 2@2 3@4'
+
+follow chores.md 'Check a backup'
+expect_after_boot '1@1 2@2 3@4'
+
+same "$(cat followed-chores.md)" "$(sed -n 's/^##* //p' "$repository/docs/server/chores.md")"
+echo "the client has made $(wc -l <acknowledged) writes, and each has counted once"
