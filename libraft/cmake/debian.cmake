@@ -7,11 +7,12 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_PACKAGE_CONTACT "libraft" CACHE STRING "The maintainer of the Debian packages")
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/debian-changelog.cmake)
 
 set(CPACK_DEBIAN_LIBRAFT_PACKAGE_NAME libraft-cpp-dev)
 set(CPACK_DEBIAN_LIBRAFT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRAFT_DESCRIPTION
-    "Headers and static libraries of libraft and its simulator, for CMake and pkg-config.")
+    "Headers and static libraries of libraft and its simulator,\nfor CMake and pkg-config.")
 # The archives fit the minor versions of Boost and RocksDB with which they were compiled.
 math(EXPR next_rocksdb "${RocksDB_VERSION_MINOR} + 1")
 string(JOIN ", " CPACK_DEBIAN_LIBRAFT_PACKAGE_DEPENDS
@@ -44,9 +45,10 @@ if(TARGET kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)
   set(CPACK_DEBIAN_KVSERVER_DESCRIPTION
-      "A replicated HTTP cache, its client kvctl, and the systemd unit kvserver@N for node N.")
+      "A replicated HTTP cache, its client kvctl,\nand the systemd unit kvserver@N for node N.")
   # The unit reloads a node with /bin/kill, which belongs to procps.
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_DEPENDS "adduser, procps")
+  set(CPACK_DEBIAN_KVSERVER_PACKAGE_RECOMMENDS ca-certificates)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SHLIBDEPS ON)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_CONTROL_EXTRA
       ${ops}/debian/postinst ${ops}/debian/prerm ${ops}/debian/postrm)

@@ -19,6 +19,15 @@ for package in kvserver libraft-cpp-dev; do
   [ "$(grep -cvE '^(drwxr-xr-x|-rwxr-xr-x|-rw-r--r--) root/root .* \./usr/' listing)" = 0 ]
 done
 
+# The errors that may remain need a licence, or the address that CPACK_PACKAGE_CONTACT gives.
+if command -v lintian >/dev/null; then
+  lintian --allow-root --fail-on none --display-level '>=error' ./*.deb | tee errors
+  grep -q no-copyright-file errors
+  [ "$(grep -cvE ': (no-copyright-file|malformed-contact)\b' errors)" = 0 ]
+else
+  echo "skipped: lintian is missing"
+fi
+
 cd libraft-cpp-dev
 diff -r "$source/libraft/include/libraft" usr/include/libraft
 for file in libraft-cpp{,-sim,-core}.a libraft-cpp{,-sim}.pc libraft-config{,-version}.cmake; do
