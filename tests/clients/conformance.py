@@ -174,7 +174,9 @@ def bad_settings_are_refused(client: Client) -> None:
         client.start()
         fails(client.open(patience=0, **settings) or client("get", b"key"), 0, None, "no")
     client.start(KV_TOKEN_FILE="absent.token")
-    fails(client.open(token=None) or client("get", b"key"), 0, None, "no", b"absent.token")
+    # kvctl does not print the name of a missing token file, since that may be the token itself.
+    named = b"KV_TOKEN_FILE" if client.name == "kvctl" else b"absent.token"
+    fails(client.open(token=None) or client("get", b"key"), 0, None, "no", named)
 
 
 def tls_is_verified(client: Client) -> None:
