@@ -111,8 +111,9 @@ class Core {
   /// Leader only. Appends the membership in force with a newer version; the driver knows that all
   /// members can run it. False: not now, for a change of members or of the leader is under way.
   bool raise_version(ClusterVersion version, Instant now);
-  /// Leader only. A ticket that comes back in a ReadGrant.
-  Result<std::uint64_t> request_read(bool lease, Instant now);
+  /// Leader only. A ticket that comes back in a ReadGrant. `asker` is a peer that has forwarded the
+  /// read: after the read began, that peer took this node for the leader of its present term.
+  Result<std::uint64_t> request_read(bool lease, Instant now, NodeId asker = {});
   /// On the leader: sends a peer the commit index now instead of with the next heartbeat, for it
   /// has readers that wait for it.
   void tell_commit(NodeId peer);
@@ -311,6 +312,7 @@ class Core {
   // core_reads.cpp
   bool serves_reads() const;
   bool lease_serves() const;
+  bool confirms_read(NodeId asker) const;
   void begin_read_round();
   void confirm_read_round();
   void fail_reads();

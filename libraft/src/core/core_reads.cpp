@@ -7,14 +7,15 @@
 
 namespace raft::core {
 
-Result<std::uint64_t> Core::request_read(bool lease, Instant now) {
+Result<std::uint64_t> Core::request_read(bool lease, Instant now, NodeId asker) {
   now_ = std::max(now_, now);
   dirty_ = true;
   Leader* leader = leading();
   if (leader == nullptr) return Errc::not_leader;
-  if (lease && lease_serves()) {
+  const bool has_lease = lease && lease_serves();
+  if (has_lease || confirms_read(asker)) {
     const std::uint64_t ticket = next_ticket_++;
-    ++lease_reads_;
+    if (has_lease) ++lease_reads_;
     ready_.reads.push_back({ticket, hard_.commit});
     return ticket;
   }
@@ -32,6 +33,15 @@ bool Core::serves_reads() const {
 
 bool Core::lease_serves() const {
   return options_.lease_reads && serves_reads() && leader_state()->lease.runs_at(now_);
+}
+
+/// Whether a forwarded read needs no round. When the read began, neither the asker nor this node
+/// had voted in a later term. If the two are a majority, no later leader had been elected by then.
+/// The asker has promised nothing about its future votes, so this extends no lease.
+bool Core::confirms_read(NodeId asker) const {
+  if (!asker || !serves_reads()) return false;
+  const auto is_witness = [&](NodeId id) { return id == asker || id == options_.id; };
+  return has_quorum(*membership().membership, is_witness);
 }
 
 // This turn's appends carry the number of the round. A voter that gets no append is sent a
