@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "replica/hand_group.hpp"
+#include "replica/texts.hpp"
 
 namespace raft::replica::forwarding_cases {
 namespace {
@@ -86,6 +87,39 @@ TEST_CASE("the reads of one turn are one question", "[RD-02][replica][forwarding
   CHECK(passing.sent().size() == 1);
   passing.group.settle();
   CHECK(passing.told == Lines(100, "read: done"));
+}
+
+// Would take two round trips where the question itself is the confirmation of a majority.
+TEST_CASE("a forwarded read needs a round unless asker and leader are a majority",
+          "[replica][forwarding][reads]") {
+  const auto [voters, is_learner, rounds] = GENERATE(
+      table<std::uint64_t, bool, std::uint64_t>({{3, false, 0}, {3, true, 1}, {4, false, 1}}));
+  HandGroup group(voters);
+  const NodeId asker = group.follower();
+  Replica& leader = group.replica(group.leader());
+  MembershipChange change;
+  if (is_learner) change.demote = {asker};
+  leader.change_membership(change, [](const Result<void>&) {});
+  group.run_for(milliseconds(100));
+  const ReadRound before = leader.core().leader_state()->reads.newest();
+  const auto told = HandGroup::nobody();
+  group.replica(asker).read(ReadLevel::linearizable, never, {}, HandGroup::tell(told));
+  group.settle();
+  CHECK(told->value_or(Errc::timed_out));
+  CHECK(leader.core().leader_state()->reads.newest().value == before.value + rounds);
+}
+
+// A question promises nothing about the asker's next vote, and may have been under way for long.
+TEST_CASE("a forwarded read extends no lease", "[replica][forwarding][reads]") {
+  texts::Texts t(false, {.lease_reads = true});
+  HandNode& leader = t.group.node(t.leader);
+  leader.driver.time += seconds(1);
+  leader.replica->receive({t.follower, t.leader, ReadRequest{{}, true}}, {});
+  leader.replica->pump();
+  leader.replica->run_completions();
+  REQUIRE(leader.outbox.services.size() == 1);
+  CHECK(std::get<ReadReply>(leader.outbox.services.front().body).error == 0);
+  CHECK_FALSE(leader.replica->core().leader_state()->lease.runs_at(leader.driver.time));
 }
 
 // --- the link ---
@@ -239,6 +273,46 @@ TEST_CASE("a failed leader carries nothing out that is passed on to it, and the 
   REQUIRE(passing.group.run_until([&] { return passing.told.size() == 6; }));
   for (const std::string& line : all_done) CHECK(passing.is_told(line));
   CHECK(leader.core().log().last_index() == before);
+}
+
+// Would end with unknown_outcome whenever the entry is quicker than the answer.
+TEST_CASE("a follower that asks for its own removal waits for the answer",
+          "[replica][forwarding]") {
+  Passing passing;
+  std::optional<ServiceMessage> held;
+  passing.group.loses = [&](const ServiceMessage& message) {
+    if (std::holds_alternative<ServiceReply>(message.body)) held = message;
+    return held.has_value();
+  };
+  MembershipChange change;
+  change.remove = {passing.asked};
+  passing.replica().change_membership(change, passing.teller("removal"));
+  REQUIRE(passing.group.run_until([&] { return passing.replica().core().removed(); }));
+  const Index removal = passing.replica().core().membership().index;
+  passing.replica().refused(passing.third, {Refusal::removed, {}, removal, "removed"});
+  passing.replica().receive(held.value(), {});
+  passing.group.settle();
+  CHECK(passing.told == Lines{"removal: done"});
+  CHECK(passing.replica().failure());
+}
+
+// Would close the connection over which the answer is to come.
+TEST_CASE("a removed leader is no stranger while it owes an answer", "[replica][forwarding]") {
+  Passing passing;
+  passing.group.loses = [](const ServiceMessage& message) {
+    return std::holds_alternative<ServiceReply>(message.body);
+  };
+  MembershipChange change;
+  change.remove = {passing.leader};
+  passing.replica().change_membership(change, passing.teller("removal"));
+  passing.group.settle();
+  REQUIRE(passing.replica().core().leader() != passing.leader);
+  const std::vector<NodeId>& closed = passing.group.node(passing.asked).outbox.disconnected;
+  passing.replica().receive({passing.leader, passing.asked, ReadReply{}}, {});
+  CHECK(closed.empty());
+  REQUIRE(passing.group.run_until([&] { return !passing.told.empty(); }));
+  passing.replica().receive({passing.leader, passing.asked, ReadReply{}}, {});
+  CHECK(closed == std::vector{passing.leader});
 }
 
 // --- wrong answers ---

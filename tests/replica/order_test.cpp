@@ -1,4 +1,4 @@
-// Commands that are proposed in order on one node take effect in that order.
+// The commands of one node take effect in the order of their calls, and so do its changes.
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <string>
@@ -87,6 +87,42 @@ TEST_CASE("commands keep their order through transfers and partitions", "[order]
   CHECK(std::ranges::is_sorted(applied));
   CHECK(applied.size() == writer.acknowledged.size());
   CHECK(applied.size() == 'z' - 'A');
+}
+
+HandGroup::Told set_attributes(Texts& t, NodeId on, const Bytes& value,
+                               std::optional<Index> expected = {}) {
+  MembershipChange change;
+  change.update.push_back({t.third, std::nullopt, value});
+  change.expected_index = expected;
+  auto told = HandGroup::nobody();
+  t.group.replica(on).change_membership(change, HandGroup::tell(told));
+  return told;
+}
+
+// Would let the third change pass the second, which the leader has refused while the first ran.
+TEST_CASE("a change of members does not pass one that waits", "[order]") {
+  Texts t(false, {});
+  const NodeId asked = GENERATE(true, false) ? t.follower : t.leader;
+  const auto first = set_attributes(t, asked, "1");
+  const auto second = set_attributes(t, asked, "2");
+  REQUIRE(t.await(first));
+  CHECK(t.await(set_attributes(t, asked, "3")));
+  CHECK(t.await(second));
+  CHECK(t.status(t.leader).membership.membership->find(t.third)->attributes == "3");
+}
+
+TEST_CASE("a change of members does not pass one that has waited for a transfer", "[order]") {
+  Texts t(false, {});
+  replica::Replica& leader = t.group.replica(t.leader);
+  t.group.isolate(t.follower);
+  leader.transfer_leadership(t.follower, [](const Result<void>&) {});
+  const auto first = set_attributes(t, t.leader, "1");
+  leader.transfer_leadership(t.leader, [](const Result<void>&) {});
+  const auto conditional = set_attributes(t, t.leader, "x", t.status(t.leader).membership.index);
+  CHECK(t.await(set_attributes(t, t.leader, "2")));
+  CHECK(t.await(first));
+  CHECK(t.await(conditional).code() == Errc::conflict);
+  CHECK(t.status(t.leader).membership.membership->find(t.third)->attributes == "2");
 }
 
 }  // namespace raft::test::order_cases

@@ -114,7 +114,7 @@ TEST_CASE("a former leader answers what it took, and holds up nothing else", "[s
   t.group.run_for(700ms);
   REQUIRE(t.group.leader() != t.leader);
   CHECK(t.write_through(t.follower, "second"));
-  t.group.run_for(1min);
+  t.group.run_for(1s);
   CHECK_FALSE(told->has_value());
   SECTION("once its machine goes on") {
     t.group.release_jobs();
@@ -126,7 +126,7 @@ TEST_CASE("a former leader answers what it took, and holds up nothing else", "[s
     const auto removed = HandGroup::nobody();
     t.group.replica(t.follower).change_membership(change, HandGroup::tell(removed));
     REQUIRE(t.await(removed));
-    t.group.run_for(1s);
+    t.group.run_for(300ms);
     t.group.release_jobs();
     CHECK(t.await(told));
   }
@@ -135,6 +135,67 @@ TEST_CASE("a former leader answers what it took, and holds up nothing else", "[s
     CHECK(t.await(told).code() == Errc::unknown_outcome);
   }
   CHECK(t.text[t.follower].content.ends_with("firstsecond"));
+}
+
+// Would keep callers without a session until their deadline, although a sound node leads.
+TEST_CASE("the wait for a former leader that hangs is bounded", "[slow]") {
+  Texts t(true, {});
+  t.group.node(t.follower).driver.lets_sleep = true;
+  replica::Replica& follower = t.group.replica(t.follower);
+  std::size_t sent = 0;
+  t.group.loses = [&](const ServiceMessage& message) {
+    const bool is_request = std::holds_alternative<ProposeRequest>(message.body) ||
+                            std::holds_alternative<ChangeRequest>(message.body);
+    sent += is_request ? 1 : 0;
+    return is_request;
+  };
+  const auto told = HandGroup::nobody();
+  SECTION("for a command") {
+    follower.propose({{}, 0, "once"}, replica::never, [told](const Result<Applied>& result) {
+      *told = result ? Result<void>() : result.error();
+    });
+  }
+  SECTION("for a change of members") { follower.change_membership({}, HandGroup::tell(told)); }
+  t.group.settle();
+  REQUIRE(transfer(t, t.third));
+  t.group.run_for(1900ms);
+  CHECK_FALSE(told->has_value());
+  REQUIRE(t.group.run_until([&] { return told->has_value(); }, 200ms));
+  CHECK(t.await(told).code() == Errc::unknown_outcome);
+  t.group.run_for(1min);
+  CHECK(sent == 1);
+}
+
+// Would answer every command with `busy` while the former leader hangs.
+TEST_CASE("commands that wait for a former leader leave their room to new ones", "[slow]") {
+  Texts t(true, {});
+  t.group.node(t.follower).driver.lets_sleep = true;
+  t.group.loses = [&](const ServiceMessage& message) {
+    return message.to == t.leader && std::holds_alternative<ProposeRequest>(message.body);
+  };
+  const Bytes large(replica::unlogged_bytes_max / 8, 'x');
+  for (int times = 0; times < 8; ++times) {
+    t.group.replica(t.follower).propose({{}, 0, large}, replica::never, [](auto) {});
+  }
+  REQUIRE(t.write_through(t.follower, "small").code() == Errc::busy);
+  REQUIRE(transfer(t, t.third));
+  t.group.run_for(200ms);
+  CHECK(t.write_through(t.follower, "small"));
+  CHECK(t.status(t.follower).pending_proposals == 8);
+}
+
+// Would leave open whether a leader was removed, just when its machine hangs.
+TEST_CASE("a forwarded change does not wait for the leader's machine", "[slow]") {
+  Texts t(true, {});
+  t.group.hold_jobs(t.leader);
+  send_write(t, t.leader);
+  MembershipChange change;
+  change.remove = {t.leader};
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.follower).change_membership(change, HandGroup::tell(told));
+  t.group.settle();
+  REQUIRE(told->has_value());
+  CHECK(t.await(told));
 }
 
 TEST_CASE("a single pause of the leader's disk is forgotten, also in an idle group", "[slow]") {

@@ -43,7 +43,9 @@ auto as_result(Token&& token);
 /// hop. While there is no leader, or leadership is handed over, requests wait until their deadline,
 /// by default `default_deadline`. If a leader dies during a request, reads and proposals with a
 /// session continue with the next leader; other requests that may have been carried out end with
-/// `unknown_outcome`.
+/// `unknown_outcome`. If the leader is replaced but still runs, those requests wait for its answer
+/// for at most four election timeouts. Then they end with `unknown_outcome` too, and are never sent
+/// again.
 ///
 /// **Completion.** Every operation completes exactly once, on the handler's associated executor (by
 /// default the node's), never inside the initiating call. A node that shuts down completes all
@@ -77,8 +79,8 @@ class Group {
   /// Replicates and applies one command. Completes with (error_code, Applied).
   /// Errors: busy, dropped, too_large, invalid_argument (a session's client above 64 bytes, or its
   /// sequence 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome:
-  /// cancelled, or ProposeOptions::deadline passed, or the leader died. timed_out: not applied, for
-  /// it reached the leader too late.
+  /// cancelled, or ProposeOptions::deadline passed, or the leader died or hung. timed_out: not
+  /// applied, for it reached the leader too late.
   ///
   /// Commands that one thread proposes on one node take effect in the order of the calls, whatever
   /// happens to the leader. One may fail, but it is never applied after a later one, unless the
@@ -108,6 +110,8 @@ class Group {
 
   /// Completes with (error_code) when the new membership is committed and no longer joint.
   /// A change without MembershipChange::expected_index first waits for one that is under way.
+  /// Changes that one thread asks for on one node take effect in the order of the calls, unless the
+  /// earlier one ends with unknown_outcome.
   /// Errors: conflict (the other change has not ended, or `expected_index` does not match),
   /// id_taken, invalid_argument, too_large, busy, storage_full: nothing changed; unknown_outcome,
   /// also where it takes longer than default_deadline.

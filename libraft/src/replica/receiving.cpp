@@ -160,7 +160,9 @@ void Replica::refused(NodeId peer, const Refused& why) {
   // names this node: it is still joining, and they may remember an earlier node with its id. The
   // member that it asks to join tells it whether the id is free.
   if (why.membership < core_.membership().index || !core_.was_named()) return;
-  if (has_removal_to_apply() && requests_.awaits_apply()) return;  // The peer will refuse again.
+  // A caller that has asked for the removal gets its answer first. The peer will refuse again.
+  if (has_removal_to_apply() && requests_.awaits_apply()) return;
+  if (why.reason == Refusal::removed && requests_.awaits_own_removal()) return;
   fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
 }
 
@@ -188,9 +190,9 @@ void Replica::act_on(const core::Note& note) {
   }
 }
 
-/// Keeps the connection if another group needs it.
+/// Keeps the connection if another group needs it, or if a removed leader still owes answers.
 void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
-  if (!context_.ports.driver.is_needed_beside(group(), peer))
+  if (!awaits_answer_of(peer) && !context_.ports.driver.is_needed_beside(group(), peer))
     context_.ports.transport.disconnect(peer, why);
 }
 

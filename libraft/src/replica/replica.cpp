@@ -245,6 +245,7 @@ void Replica::pump() try {
     RAFT_ASSERT(!violation, *violation);
     carry_out(ready);
   }
+  fail_if_removed();  // It may have waited for the leader's answer.
   requests_.tell_waiting();
   sleep_.sleep_if_idle();
   context_.is_pumping = false;
@@ -280,7 +281,7 @@ void Replica::carry_out(core::Ready& ready) {
   if (ready.persist) persist(*ready.persist);
   if (context_.has_failed()) return;
   if (ready.restore) repair_.replace_state(snapshots_.take_received(ready.restore->last.index));
-  requests_.drop_overtaken();
+  requests_.commit_advanced();
   // Before applying, so that a worker reads meanwhile.
   for (const core::LogFetch& wanted : ready.fetch) fetch(wanted);
   if (!ready.apply.empty())
@@ -407,7 +408,7 @@ bool Replica::has_removal_to_apply() const {
 /// With the removal in its log, the replica fails again after every restart. To come back, the node
 /// erases the group.
 void Replica::fail_if_removed() {
-  if (!core_.removed() || has_removal_to_apply()) return;
+  if (!core_.removed() || has_removal_to_apply() || requests_.awaits_own_removal()) return;
   fail({Errc::removed, was_removed("this node", group())});
 }
 

@@ -108,6 +108,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   const LoggedMembership& applied_membership() const { return context_.applied_membership; }
   /// The group's part of this node's hello: its term, its log, and the entry that names this node.
   Standing standing() const;
+  bool awaits_answer_of(NodeId peer) const { return requests_.awaits_answer_of(peer); }
   /// No request is pending, and everything is on disk.
   bool is_idle() const;
 

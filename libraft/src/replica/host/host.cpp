@@ -287,7 +287,8 @@ void Host::turn() {
   for (const GroupId group : turning_) {
     if (Replica* awake = replica(group)) awake->pump();
   }
-  if (peers_changed_ && now() >= no_peer_update_before_) update_peers();
+  // A group that has just failed needs its connections for its last answers.
+  if (peers_changed_ && !has_new_failure_ && now() >= no_peer_update_before_) update_peers();
   driver_.transport().flush();
 }
 
@@ -363,7 +364,7 @@ void Host::update_peers() {
   for_each_replica([&](const Replica& replica) {
     // A node that was removed from a group dials no members for it: they would refuse it.
     const auto& failure = replica.failure();
-    if (!failure || failure->code != Errc::removed) collect_peers(replica.core(), peers);
+    if (!failure || failure->code != Errc::removed) collect_peers(replica, peers);
   });
   driver_.transport().set_peers(peers);
   disconnect_replaced();
@@ -384,8 +385,10 @@ void Host::disconnect_replaced() {
 }
 
 // Connections are kept to members until their removal is committed; to the leader, which may be
-// removing itself; and from a leader to removed peers, which it tells of their removal.
-void Host::collect_peers(const core::Core& core, std::map<NodeId, std::string>& peers) {
+// removing itself; to a former leader that owes answers; and from a leader to removed peers, which
+// it tells of their removal.
+void Host::collect_peers(const Replica& replica, std::map<NodeId, std::string>& peers) {
+  const core::Core& core = replica.core();
   std::set<NodeId> wanted{core.leader()};
   for (const LoggedMembership* known :
        {&core.log().membership_at(core.commit()), &core.membership()}) {
@@ -396,6 +399,11 @@ void Host::collect_peers(const core::Core& core, std::map<NodeId, std::string>& 
   }
   if (const core::Leader* leader = core.leader_state()) {
     for (const auto& [peer, progress] : leader->peers) wanted.insert(peer);
+  }
+  for (const auto& [peer, directory] : connected_) {
+    if (wanted.contains(peer) || !replica.awaits_answer_of(peer)) continue;
+    wanted.insert(peer);
+    peers_changed_ = true;  // The next turn looks again, until the last answer has come.
   }
   wanted.erase(core.id());
   for (const NodeId peer : wanted) {

@@ -176,7 +176,7 @@ class Host : public TransportHandler, public Driver {
   void tell_inflows();
   void update_peers();
   void disconnect_replaced();
-  void collect_peers(const core::Core& core, std::map<NodeId, std::string>& peers);
+  void collect_peers(const Replica& replica, std::map<NodeId, std::string>& peers);
 
   HostDriver& driver_;
   IdentityKeeper& identity_;

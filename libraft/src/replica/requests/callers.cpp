@@ -22,6 +22,7 @@ Ticket Callers::add(Caller&& caller) {
   Row& row = callers_.emplace_hint(callers_.end(), ticket, std::move(caller))->second;
   row.by_event = by_event_.emplace_hint(by_event_.begin(), row.caller.event, ticket);
   row.by_deadline = by_deadline_.emplace_hint(by_deadline_.end(), row.caller.deadline, ticket);
+  if (std::holds_alternative<Change>(row.caller.request)) changes_.insert(ticket);
   return ticket;
 }
 
@@ -34,6 +35,7 @@ void Callers::remove(Ticket ticket) {
   const auto found = callers_.find(ticket);
   Row& row = found->second;
   leave_chain(row.caller);
+  changes_.erase(ticket);
   by_event_.erase(row.by_event);
   by_deadline_.erase(row.by_deadline);
   if (std::holds_alternative<Read>(row.caller.request)) --reads_;
@@ -80,6 +82,14 @@ void Callers::cut_chain(std::uint64_t question) {
 void Callers::leave_chain(Caller& caller) {
   const std::uint64_t chain = std::exchange(caller.chain, 0);
   if (chain != 0) --(chain == chain_ ? in_chain_ : in_former_chains_);
+}
+
+void Callers::release(Caller& caller) {
+  leave_chain(caller);
+  // An assignment of empty bytes could keep the buffer.
+  if (auto* proposal = std::get_if<Proposal>(&caller.request))
+    Bytes().swap(proposal->command.bytes);
+  count_bytes(caller);
 }
 
 void Callers::count_bytes(Caller& caller) {

@@ -146,6 +146,7 @@ struct Caller {
   Instant asked{};
   NodeId asked_node{};           ///< The node it was last forwarded to,
   Term asked_in{};               ///< and the term that it led.
+  Instant answer_due = never;    ///< Set once that node has a successor.
   bool may_be_applied = false;   ///< An earlier attempt was sent and never answered.
   std::size_t bytes = 0;         ///< Of its command, while no entry has it; counted by Callers.
   std::size_t logged_bytes = 0;  ///< The same while one has.
@@ -187,6 +188,8 @@ class Callers {
   std::vector<Ticket> all(Awaited what) const;
   /// The first whose deadline has come; with `never`, of all.
   std::optional<Ticket> due(Instant now) const;
+  /// The changes of members, in the order of their calls.
+  const std::set<Ticket>& changes() const { return changes_; }
 
   std::uint64_t chain() const { return chain_; }
   /// The number under which the leader knows the present chain.
@@ -197,6 +200,8 @@ class Callers {
   void cut_chain(std::uint64_t question);
   /// Nothing can overtake the proposal any more.
   void leave_chain(Caller& caller);
+  /// The request will never be sent again. A proposal leaves its chain, and its command is freed.
+  void release(Caller& caller);
   bool has_former_chain() const { return in_former_chains_ > 0; }
 
   bool empty() const { return callers_.empty(); }
@@ -230,6 +235,7 @@ class Callers {
   std::pmr::map<Ticket, Row> callers_{&memory_};
   ByEvent by_event_{&memory_};
   ByDeadline by_deadline_{&memory_};
+  std::set<Ticket> changes_;
   std::size_t reads_ = 0;
   std::size_t writes_ = 0;
   std::size_t waits_ = 0;

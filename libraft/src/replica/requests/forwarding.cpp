@@ -8,6 +8,9 @@
 namespace raft::replica {
 namespace {
 
+/// In election timeouts: how long callers wait for a former leader once it has a successor.
+constexpr int former_leader_wait_max = 4;
+
 /// Whether the request may be sent twice without harm.
 bool is_repeatable(const Caller& caller) {
   const auto* proposal = std::get_if<Proposal>(&caller.request);
@@ -60,11 +63,14 @@ void Requests::ask_leader() {
   bool sends_proposals = may_send_proposals();
   for (const Ticket ticket : callers_.all(Awaited::leader)) {
     const Caller& caller = callers_.at(ticket);
+    const bool must_wait = std::holds_alternative<Proposal>(caller.request)
+                               ? !sends_proposals
+                               : is_write(caller.request) && has_open_change_before(ticket);
     if (is_handed_over(caller, leader)) {
       answer(ticket, Applied{});
     } else if (is_outdated(caller, core_)) {
       answer(ticket, Errc::not_leader);
-    } else if (!sends_proposals && std::holds_alternative<Proposal>(caller.request)) {
+    } else if (must_wait) {
       continue;
     } else if (core_.is_leader()) {
       begin(ticket);
@@ -78,6 +84,8 @@ void Requests::ask_leader() {
     }
   }
   if (readers.empty()) return;
+  // The leader counts this question as a confirmation of its term. So it goes only to the leader of
+  // the present term, and no read joins it later: see Core::confirms_read().
   question.id = {context_.self.boot, ++last_question_};
   context_.send(leader, question);
   for (const Ticket ticket : readers) wait_for_answer(ticket, leader);
@@ -117,6 +125,7 @@ void Requests::wait_for_answer(Ticket ticket, NodeId leader) {
   Caller& caller = callers_.at(ticket);
   caller.asked_node = leader;
   caller.asked_in = core_.term();
+  caller.answer_due = never;
   callers_.wait_for(ticket, {Awaited::answer, last_question_});
 }
 
@@ -224,13 +233,22 @@ bool Requests::awaits_answer_of(NodeId node) const {
                              [&](Ticket ticket) { return callers_.at(ticket).asked_node == node; });
 }
 
+bool Requests::awaits_own_removal() const {
+  return std::ranges::any_of(callers_.changes(), [&](Ticket ticket) {
+    const Caller& caller = callers_.at(ticket);
+    return caller.event.what == Awaited::answer &&
+           std::ranges::count(std::get<Change>(caller.request).what.remove, core_.id()) > 0;
+  });
+}
+
 void Requests::leader_changed() {
   ask_again_at_ = {};
   leave_former_leaders();
 }
 
-/// Requests that may be repeated go to the next leader. The others wait for the former one while
-/// its node is heard, since only it knows their results, but soon hold up no later proposal.
+/// Requests that may be repeated go to the next leader. The others wait for the former one, since
+/// only it knows their results, but soon hold up no later proposal. The wait is bounded, for a node
+/// that has handed over because it hangs is still heard.
 void Requests::leave_former_leaders() {
   const NodeId leader = core_.leader_at_hand();
   const auto is_former = [&](Ticket ticket) {
@@ -240,16 +258,22 @@ void Requests::leave_former_leaders() {
   const auto oldest = callers_.waiting_up_to({Awaited::answer, last_question_});
   if (!oldest || !is_former(*oldest)) return;
   follow_term();
-  const bool is_due = leader && sleep_.last_look() >= refusals_due_;
+  const Instant now = sleep_.last_look();
+  const Duration wait_max = former_leader_wait_max * context_.options.timing.election_timeout;
+  const bool is_due = leader && now >= refusals_due_;
+  const bool lacks_room = !callers_.has_room(context_.options.limits.command_bytes_max);
   for (const Ticket ticket : callers_.all(Awaited::answer)) {
     if (!is_former(ticket)) break;
     Caller& caller = callers_.at(ticket);
+    if (leader) caller.answer_due = std::min(caller.answer_due, now + wait_max);
     if (is_repeatable(caller)) {
       lost(ticket, "the leader changed");
+    } else if (now >= caller.answer_due) {
+      give_up(ticket, {Errc::timed_out, "the leader changed, and the former one does not answer"});
     } else if (is_due && !is_heard(context_.ports.driver.last_heartbeat(caller.asked_node))) {
       give_up(ticket, {Errc::timed_out, "the leader changed, and the former one is silent"});
-    } else if (is_due && callers_.waiting_for({Awaited::leader})) {
-      callers_.leave_chain(caller);
+    } else if (is_due && (lacks_room || callers_.waiting_for({Awaited::leader}))) {
+      callers_.release(caller);
     }
   }
 }

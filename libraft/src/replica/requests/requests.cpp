@@ -1,12 +1,16 @@
 #include "replica/requests/requests.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "core/membership_change.hpp"
 
 namespace raft::replica {
 namespace {
+
+/// Stands for a request that has no ticket yet, and so follows all others.
+constexpr Ticket newest_ticket = std::numeric_limits<Ticket>::max();
 
 /// The error that callers get from a failed group. A node that never became a member tells why. On
 /// a member, failures that concern only the operator become `stopped`: its callers use another
@@ -69,10 +73,11 @@ Ticket Requests::start(Caller&& caller) {
   return ticket;
 }
 
-/// A proposal of this node never passes an earlier one that waits or may be sent again.
+/// A write of this node never passes an earlier one of its kind that waits or may be sent again.
 bool Requests::may_begin_at_once(const Caller& caller) {
   if (!core_.is_leader()) return false;
-  if (caller.from || !std::holds_alternative<Proposal>(caller.request)) return true;
+  if (caller.from || !is_write(caller.request)) return true;
+  if (std::holds_alternative<Change>(caller.request)) return !has_open_change_before(newest_ticket);
   return !callers_.waiting_for({Awaited::leader}) && may_send_proposals();
 }
 
@@ -95,6 +100,30 @@ bool Requests::may_send_proposals() {
     }
   }
   return !callers_.has_former_chain();
+}
+
+/// Whether an earlier change of this node may still have to be sent again.
+bool Requests::has_open_change_before(Ticket ticket) const {
+  const std::set<Ticket>& changes = callers_.changes();
+  return std::any_of(changes.begin(), changes.lower_bound(ticket), [&](Ticket earlier) {
+    const Caller& change = callers_.at(earlier);
+    return !change.from && !is_committed(change);
+  });
+}
+
+/// Whether this node has logged the change, and the entry that begins it is committed.
+bool Requests::is_committed(const Caller& change) const {
+  if (change.event.what != Awaited::entry) return change.event.what == Awaited::simple_again;
+  const Index index{change.event.number};
+  return index <= core_.commit() &&
+         core_.log().term_at(index) == std::get<Change>(change.request).term;
+}
+
+/// On a leader: it leaves new commands to its successor. After the entry of its own removal, it
+/// would never learn whether they are committed.
+bool Requests::is_giving_way() const {
+  return core_.leader_state()->transfer ||
+         core_.membership().membership->find(core_.id()) == nullptr;
 }
 
 std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begins) const {
@@ -126,7 +155,11 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
     return Error{Errc::busy, "too many writes are waiting"};
   }
   if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
-  const Result<void> checked = core::check_size(std::get<Change>(request).what);
+  const MembershipChange& change = std::get<Change>(request).what;
+  if (change.expected_index && !caller.from && has_open_change_before(newest_ticket)) {
+    return Error{Errc::conflict, "another membership change is under way"};
+  }
+  const Result<void> checked = core::check_size(change);
   return checked ? std::nullopt : std::optional(checked.error());
 }
 
@@ -142,7 +175,7 @@ std::optional<Error> Requests::reason_to_refuse(const Command& command, bool beg
                                       " bytes, and command_bytes_max is " +
                                       std::to_string(context_.options.limits.command_bytes_max)};
   }
-  const bool is_logged_at_once = begins && !core_.leader_state()->transfer;
+  const bool is_logged_at_once = begins && !is_giving_way();
   if (!is_logged_at_once && !callers_.has_room(command.bytes.size())) {
     return Error{Errc::busy, "too many commands are waiting for the leader"};
   }
@@ -189,7 +222,7 @@ void Requests::begin(Ticket ticket) {
 }
 
 void Requests::begin(Ticket ticket, Proposal& proposal) {
-  if (core_.leader_state()->transfer) return refused(ticket, {Errc::transferring, {}});
+  if (is_giving_way()) return refused(ticket, {Errc::transferring, {}});
   // The version need not be committed: the command follows its entry, and commits only with it.
   if (proposal.machine_version > core_.membership().membership->version.machine) {
     return answer(ticket, Errc::version_too_old);
@@ -206,7 +239,8 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
 }
 
 void Requests::begin(Ticket ticket, Read& read) {
-  const Result<std::uint64_t> asked = core_.request_read(read.lease, sleep_.now());
+  const NodeId asker = callers_.at(ticket).from;
+  const Result<std::uint64_t> asked = core_.request_read(read.lease, sleep_.now(), asker);
   if (!asked) return refused(ticket, asked.error());
   callers_.wait_for(ticket, {Awaited::read_index, *asked});
 }
@@ -299,6 +333,22 @@ void Requests::job_took(const std::vector<EntryPtr>& entries, Duration took) {
   const auto commands = std::ranges::count_if(
       entries, [](const EntryPtr& entry) { return entry->command() != nullptr; });
   overload_.applied(static_cast<std::size_t>(commands), took, sleep_.last_look());
+}
+
+void Requests::commit_advanced() {
+  confirm_forwarded_changes();
+  drop_overtaken();
+}
+
+/// A caller on another node does not wait for this node's machine. A leader is often removed
+/// because that machine hangs.
+void Requests::confirm_forwarded_changes() {
+  const std::set<Ticket>& changes = callers_.changes();
+  if (changes.empty() || core_.log().membership_at(core_.commit()).membership->is_joint()) return;
+  for (const Ticket ticket : std::vector<Ticket>(changes.begin(), changes.end())) {
+    const Caller& change = callers_.at(ticket);
+    if (change.from && is_committed(change)) answer(ticket, Applied{});
+  }
 }
 
 /// Terms never fall along a log. So behind a committed entry no entry of an earlier term will be

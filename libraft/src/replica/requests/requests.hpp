@@ -61,13 +61,15 @@ class Requests {
   void received(NodeId from, ServiceReply reply);
   void link_ended(NodeId node);
   bool awaits_answer_of(NodeId node) const;
+  /// Whether a caller has asked the leader to remove this node, and waits for the answer.
+  bool awaits_own_removal() const;
   /// Whether a write waits for this node's machine.
   bool awaits_apply() const;
   void leader_changed();
   /// With each tick.
   void leave_former_leaders();
   /// Whenever the commit index may have risen.
-  void drop_overtaken();
+  void commit_advanced();
   void end_transfers();
 
   // --- time, and the end ---
@@ -86,6 +88,9 @@ class Requests {
   bool may_begin_at_once(const Caller& caller);
   void follow_term();
   bool may_send_proposals();
+  bool has_open_change_before(Ticket ticket) const;
+  bool is_committed(const Caller& change) const;
+  bool is_giving_way() const;
   std::optional<Error> reason_to_refuse(const Caller& caller, bool begins) const;
   std::optional<Error> reason_to_refuse(const Command& command, bool begins) const;
   void begin(Ticket ticket);
@@ -94,6 +99,8 @@ class Requests {
   void begin(Ticket ticket, Change& change);
   void begin(Ticket ticket, Transfer& transfer);
   void entry_applied(Ticket ticket, Outcome& outcome);
+  void confirm_forwarded_changes();
+  void drop_overtaken();
   void granted(Ticket ticket, Index index);
   void serve(Ticket ticket);
   Error no_leader(const Request& request) const;
