@@ -105,7 +105,6 @@ class Server::Impl {
 
   Applied propose(const Bytes& command, ProposeOptions options);
   void add(Member member, Duration deadline);
-  void remove(NodeId id, Duration deadline);
   Index write_backup(SnapshotReader& backup, const std::string& path);
   Status status(Duration wait);
   Status status() { return status(patience_); }
@@ -243,26 +242,6 @@ void Server::Impl::add(Member member, Duration deadline) {
   }
 }
 
-// A leader that removes itself may lose its connections before it has answered.
-void Server::Impl::remove(NodeId id, Duration deadline) {
-  const Clock::time_point until = begin_call(deadline);
-  MembershipChange change;
-  change.remove.push_back(id);
-  bool is_in_doubt = false;
-  const auto attempt = [&] {
-    Result<void> result = wait<void>(
-        until, [&](auto token) { group_->async_change_membership(change, std::move(token)); });
-    is_in_doubt = is_in_doubt || (!result && result.code() == Errc::unknown_outcome);
-    return result;
-  };
-  const Result<void> removed = retried(
-      until, attempt, [](Errc code) { return may_retry(code) || code == Errc::unknown_outcome; });
-  if (removed) return;
-  if (!is_in_doubt) throw explained(removed.error());
-  if (removed.code() == Errc::removed && id == status().id) return;
-  throw explained({Errc::unknown_outcome, removed.error().detail});
-}
-
 Index Server::Impl::write_backup(SnapshotReader& backup, const std::string& path) {
   const util::MutexLock lock(backups_);
   restore_file(backup, path).value();
@@ -370,7 +349,11 @@ void Server::add_learner(std::uint64_t id, const std::string& address, Duration 
   impl_->add(Member(NodeId{id}, address), deadline);
 }
 
-void Server::remove_member(std::uint64_t id, Duration deadline) { impl_->remove({id}, deadline); }
+void Server::remove_member(std::uint64_t id, Duration deadline) {
+  MembershipChange change;
+  change.remove.push_back({id});
+  change_membership(change, deadline);
+}
 
 void Server::change_membership(const MembershipChange& change, Duration deadline) {
   impl_->call<void>(deadline,
