@@ -45,6 +45,7 @@ class Run {
   void slow_nodes_down();
   void start_load();
   void read_on_leader();
+  void propose_large_commands();
   void happen(Incident incident);
   void stop_slowly(NodeId id);
   void fail_leader(bool restarts);
@@ -60,6 +61,10 @@ class Run {
   NodeId any_of(const std::vector<NodeId>& ids) { return ids.at(random_.between(0, ids.size())); }
   std::vector<NodeId> followers() const;
   bool hands_over() const { return world_.profile().group.hand_over_when_slow; }
+  /// A machine hangs, and no handover gets round it.
+  bool is_stuck() const {
+    return drawn_.is_slow(Kind::hang) && (!hands_over() || drawn_.where == Where::everywhere);
+  }
   /// Of the callers that are no flood.
   Duration deadline() const { return (drawn_.is_slow(Kind::links) ? 120 : 40) * timeout_; }
 
@@ -99,8 +104,8 @@ Yield Run::play() {
   world_.run_for(rest);
   const std::uint64_t commands = load_.counts().done;
   check_answers(offered);
-  check_service();
   check_overload(before, rest);
+  check_service();
   if (drawn_.has(Incident::join)) world_.run_until([&] { return has_joined(); }, seconds(40));
   check_leadership(world_.checkers().newest_term().value - first_term.value);
   return {commands, has_joined()};
@@ -159,6 +164,10 @@ void Run::start_load() {
     }
   }
   if (drawn_.is_slow(Kind::reads)) read_on_leader();
+  if (drawn_.is_slow(Kind::hang) && drawn_.where == Where::leader && !is_stuck() &&
+      drawn_.incidents.empty()) {
+    propose_large_commands();
+  }
   if (!drawn_.is_slow(Kind::links)) return;
   // As a few long frames, or as a steady queue of short ones.
   const std::size_t pieces = random_.between(0, 2) == 0 ? 1 : 10;
@@ -172,6 +181,17 @@ void Run::read_on_leader() {
   if (const NodeId leader = world_.leader())
     cluster_.clients.front().inquiries().read_stale(leader);
   world_.later(2 * drawn_.slowness.each, [this] { read_on_leader(); });
+}
+
+/// Commands without a session fill a follower's room for commands that wait for the leader. Another
+/// one needs that room after the handover.
+void Run::propose_large_commands() {
+  constexpr std::size_t large_bytes = 4'000'000;
+  std::vector<NodeId> nodes = followers();
+  std::erase(nodes, outcast_);
+  const Load::Caller large{nodes.front(), deadline(), {}, large_bytes, false, false};
+  for (std::size_t at = 0; at < replica::unlogged_bytes_max / large_bytes; ++at) load_.add(large);
+  world_.later(14 * timeout_, [this, large] { load_.add(large); });
 }
 
 void Run::happen(Incident incident) {
@@ -252,13 +272,12 @@ void Run::require(bool is_so, const char* invariant, const std::string& what) {
 void Run::check_answers(std::size_t offered_before) {
   if (drawn_.loses_replica() || snapshots_offered() != offered_before) return;
   require(load_.lost_answer().empty(), "V32",
-          "an outcome is unknown before its deadline on " + load_.lost_answer());
+          "an outcome is unknown too early on " + load_.lost_answer());
 }
 
 /// V33: the callers of sound nodes wait for an election, and for the work that any leader has.
 void Run::check_service() {
-  const bool is_bound_to_leader = !hands_over() || drawn_.where == Where::everywhere;
-  if (drawn_.demand == Demand::flood || (drawn_.is_slow(Kind::hang) && is_bound_to_leader)) return;
+  if (drawn_.demand == Demand::flood || is_stuck()) return;
   Duration::rep pieces = drawn_.where == Where::nowhere ? 0 : 4;
   if (drawn_.is_slow(Kind::links)) pieces = 40;
   if (drawn_.is_slow(Kind::pauses) && drawn_.has(Incident::burst)) pieces = 10;
@@ -266,7 +285,7 @@ void Run::check_service() {
   const Duration limit = 14 * timeout_ + pieces * drawn_.slowness.each;
   for (const NodeId id : founders_) {
     require(impaired_.contains(id) || load_.outage_of(id) <= limit, "V33",
-            node_name(id) + " serves no write for " + in_ms(load_.outage_of(id)));
+            "a caller on " + node_name(id) + " has no success for " + in_ms(load_.outage_of(id)));
   }
 }
 
@@ -274,7 +293,7 @@ void Run::check_service() {
 void Run::check_overload(const Load::Counts& before, Duration time) {
   const Load::Counts& now = load_.counts();
   if (drawn_.demand != Demand::flood) {
-    return require(now.busy == 0 || drawn_.is_slow(Kind::hang), "V34",
+    return require(now.busy == 0 || is_stuck(), "V34",
                    "a command is refused that would have been applied in time");
   }
   if (drawn_.where != Where::everywhere || !drawn_.incidents.empty() || drawn_.has_slow_followers)

@@ -3,8 +3,9 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/run/cluster.hpp"
 
@@ -29,28 +30,34 @@ class Load {
   /// Must stay until the world has run for the last time.
   Load(Cluster& cluster, GroupId group);
 
-  void add(const Caller& caller) { propose(caller); }
+  void add(const Caller& caller);
   const Counts& counts() const { return counts_; }
-  /// The reason of the first outcome that was unknown before its deadline; empty: there is none.
+  /// The reason of the first outcome that was unknown too early; empty: there is none.
   const std::string& lost_answer() const { return lost_answer_; }
-  /// The longest time for which the node's callers with a session have waited for a success.
+  /// The longest time for which one of the node's callers has waited for a success.
   Duration outage_of(NodeId node) const;
 
  private:
   struct Service {
-    std::optional<Duration> awaited_since;
+    Caller caller;
+    Duration asked{0};  ///< When the present command was proposed,
+    Term asked_in{};    ///< and the node's term at that time.
+    std::optional<Duration> awaited_since{};
     Duration outage{0};
   };
 
-  void propose(const Caller& caller);
-  void answered(const Caller& caller, Duration took, const Result<Applied>& result);
+  void propose(std::size_t number);
+  void answered(std::size_t number, const Result<Applied>& result);
+  bool may_be_unknown(const Service& service) const;
+  Term term_of(NodeId node) const;
 
   World& world_;
+  GroupId group_;
   Inquiries& inquiries_;
   core::Random random_;
   Counts counts_;
   std::string lost_answer_;
-  std::map<NodeId, Service> services_;
+  std::vector<Service> services_;  ///< One for each caller.
   std::uint64_t sessions_ = 0;
 };
 

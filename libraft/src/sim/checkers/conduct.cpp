@@ -56,6 +56,10 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
   if (replica != nullptr && replica->failure()) {
     require(false, group, "D5", std::string("has failed, and sends a ") + name_of(body));
   }
+  if (replica == nullptr || !is_any<ReadRequest>(body)) return;
+  require(message.to == replica->core().leader() &&
+              message.to == world_.checkers(group).leader_of(replica->core().term()),
+          group, "R9", "forwards a read to a node that is not the leader of its term");
 }
 
 void Conduct::gets(GroupId group, const ServiceMessage& message,
@@ -64,11 +68,38 @@ void Conduct::gets(GroupId group, const ServiceMessage& message,
   const auto due = answer_due(replica, node_.process->group(group) != nullptr, message);
   const char* const name = name_of(message.body);
   answers_.emplace();
-  deliver();
+  if (replica != nullptr && replica->core().is_leader() && is_any<ReadRequest>(message.body)) {
+    check_read(group, message.from, deliver);
+  } else {
+    deliver();
+  }
   const bool is_answered = !due || answers_->contains(due->index());
   answers_.reset();
   if (is_answered || node_.process->has_lacked_memory()) return;
   require(false, group, "V30", std::string("does not answer a ") + name);
+}
+
+/// A forwarded read that the leader takes, and that waits for no round, is granted at once. Without
+/// a lease, the asker and the leader must then be a majority of each half.
+void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()>& deliver) {
+  const replica::Replica& replica = *world_.replica(node_.id, group);
+  const core::Core& core = replica.core();
+  const Status before = replica.status();
+  const std::uint64_t lease_reads = core.lease_reads();
+  deliver();
+  const core::Leader& leader = *core.leader_state();
+  if (leader.reads.has_waiting() || core.lease_reads() > lease_reads) return;
+  if (replica.status().pending_reads <= before.pending_reads) return;
+  require(core.commit() >= leader.term_start, group, "R2",
+          "grants a forwarded read before an entry of its term is committed");
+  const Membership& members = *core.membership().membership;
+  const auto is_witness = [&](NodeId id) { return id == asker || id == node_.id; };
+  if (core::has_quorum(members, is_witness)) return;
+  const bool has_one_half = core::has_quorum(Membership{members.members, {}}, is_witness);
+  require(false, group, has_one_half ? "M4" : "R1",
+          "grants a read of " + node_name(asker) +
+              " without a round, and the two are no majority of each half of " +
+              to_string(members));
 }
 
 // Peers ask for the versions once for each connection, and the options may have changed.
@@ -132,20 +163,22 @@ void Conduct::sets_peers(const std::map<NodeId, std::string>& peers) {
   }
 }
 
-// A node may lead that no membership here names yet, or any more.
+// A node may lead that no membership here names yet, or any more. A removed leader may owe answers.
 void Conduct::check_peers() {
   std::set<NodeId> known;
+  std::set<NodeId> tolerated = leaders_;
   for (const GroupId group : world_.groups()) {
     const replica::Replica* const replica = world_.replica(node_.id, group);
     if (replica == nullptr || is_removed_for_good(*replica)) continue;
     if (replica->failure() || replica->core().log().has_unstaged()) return;
     for (const NodeId id : world_.ids()) {
       if (id != node_.id && replica->core().knows(id)) known.insert(id);
+      if (replica->awaits_answer_of(id)) tolerated.insert(id);
     }
   }
   for (const NodeId id : world_.ids()) {
     if (peers_.contains(id) == known.contains(id)) continue;
-    require(peers_.contains(id) && id != node_.id && leaders_.contains(id), {}, "A12",
+    require(peers_.contains(id) && id != node_.id && tolerated.contains(id), {}, "A12",
             "is wrong about whether to dial " + node_name(id));
   }
 }

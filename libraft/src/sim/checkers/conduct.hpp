@@ -19,7 +19,7 @@ class Conduct {
  public:
   Conduct(World& world, Node& node) : world_(world), node_(node) {}
 
-  /// D5: a failed replica takes no part.
+  /// D5: a failed replica takes no part. R9: a read goes to the leader of the present term.
   void sends(GroupId group, const ServiceMessage& message);
   /// V30: `deliver` gives the message to the host, which must answer what needs no waiting.
   void gets(GroupId group, const ServiceMessage& message, const std::function<void()>& deliver);
@@ -41,6 +41,7 @@ class Conduct {
   };
 
   void require(bool is_so, GroupId group, const char* invariant, const std::string& what);
+  void check_read(GroupId group, NodeId asker, const std::function<void()>& deliver);
   void check_sleep(GroupId group, const replica::Replica& replica);
   void check_peers();
   Instant now() const;

@@ -524,12 +524,6 @@ void Liveness::commits_soon() {
            peer->second.match.value + near >= core.log().last_index().value;
   };
   if (!core::has_quorum(*core.membership().membership, is_near)) return;
-  // Its callers that wait for a former leader with a stalled disk may take all places there are.
-  const auto has_place = [&] {
-    return !world_.works(leader) || world_.replica(leader)->status().pending_proposals <
-                                        world_.profile().group.limits.pending_proposals_max;
-  };
-  if (!has_place()) world_.run_until(has_place, default_deadline);
   world_.trace().event(leader, "is to commit");
   require(clients_.front().writes_something(10 * timeout_ + some_steps), "V2",
           "nothing commits within 10 election timeouts of an election");
