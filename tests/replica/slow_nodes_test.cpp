@@ -281,6 +281,28 @@ TEST_CASE("a follower that wakes waits for its leader while bytes arrive, but no
   CHECK(follower.core().leader() == NodeId{});
 }
 
+// Catches a leader that steps down while its request to wake waits behind the one to sleep.
+TEST_CASE("a leader that wakes is patient also after an answer from before its sleep", "[slow]") {
+  Texts t(false, {});
+  for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = true;
+  REQUIRE(t.group.run_until([&] { return t.status(t.leader).is_asleep; }));
+  t.group.isolate(t.leader);
+  replica::Replica& leader = t.group.replica(t.leader);
+  leader.wake_up();
+  for (const NodeId peer : {t.follower, t.third}) {
+    PeerMark mark;
+    mark.session = leader.core().leader_state()->peers.at(peer).session;
+    const Duration clock = t.group.node(peer).driver.time.time_since_epoch();
+    leader.receive({peer, t.leader, leader.core().term(), HeartbeatReply{mark}, clock});
+  }
+  for (Duration passed{0}; passed < 2s; passed += 50ms) {
+    const Instant now = t.group.node(t.leader).driver.time;
+    leader.peer_is_sending(t.follower, now.time_since_epoch(), now);
+    t.group.run_for(50ms);
+  }
+  CHECK(leader.core().is_leader());
+}
+
 TEST_CASE("a node that stops is not chosen as the successor", "[slow]") {
   Texts t(false, {});
   const bool is_first = GENERATE(false, true);

@@ -84,6 +84,7 @@ struct Leader {
   std::size_t bytes_since_recall = 0;  ///< Appended since spares were last sent their entries.
   LogTime time_at_start;               ///< Log time continues from here ...
   Instant clock_at_start;              ///< ... by what has passed since.
+  Instant waking_until{};  ///< Until then an answer may be to a message from before a sleep.
 };
 
 /// Inputs are methods, completions are inputs too, outputs are pulled with take_ready(). Time comes

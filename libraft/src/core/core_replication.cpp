@@ -123,7 +123,8 @@ Progress* Core::answered(const Message& message, const PeerMark& mark, Index mat
   }
   peer.last_heard = now_;
   peer.heard_clock = message.clock;
-  peer.first_answer_due = {};
+  // A peer that answers a message from before the sleep has yet to fall asleep and be woken.
+  peer.first_answer_due = std::min(peer.first_answer_due, leading()->waking_until);
   peer.is_lost = false;
   peer.is_full = mark.is_full;
   peer.health = mark.health;

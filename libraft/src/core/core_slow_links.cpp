@@ -44,6 +44,7 @@ void Core::await_first_answers(Instant now) {
   now_ = std::max(now_, now);
   const Instant due = now_ + queue_max * options_.timing.election_timeout;
   if (Leader* leader = leading()) {
+    leader->waking_until = due;
     for (auto& [id, peer] : leader->peers) peer.first_answer_due = due;
   } else {
     // The leader's node has sent nothing for this group while it slept, and that is no silence.
