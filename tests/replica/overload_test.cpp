@@ -110,6 +110,30 @@ TEST_CASE("a refused command whose refusal is lost is not passed by a later one"
   CHECK(t.text[t.leader].content.ends_with("firstsecond"));
 }
 
+// Catches a far follower whose chains each begin with a command that expires on the way.
+TEST_CASE("a refused command is sent again only if it can arrive in time", "[overload]") {
+  Texts t(false, {});
+  std::vector<RequestId> sent;
+  t.group.loses = [&](const ServiceMessage& message) {
+    const auto* request = std::get_if<ProposeRequest>(&message.body);
+    if (request != nullptr) sent.push_back(request->id);
+    return request != nullptr;
+  };
+  const bool has_time = GENERATE(false, true);
+  const auto told = HandGroup::nobody();
+  replica::Replica& follower = t.group.replica(t.follower);
+  follower.propose(
+      {{}, 0, "far"}, t.group.node(t.follower).driver.time + (has_time ? 600ms : 400ms),
+      [told](const Result<Applied>& result) { *told = result ? Result<void>() : result.error(); });
+  t.group.run_for(210ms);
+  ProposeReply refusal;
+  refusal.id = sent.at(0);
+  refusal.error = static_cast<std::uint8_t>(Errc::not_leader);
+  follower.receive(ServiceMessage{t.leader, t.follower, refusal}, {});
+  CHECK(t.await(told).code() == (has_time ? Errc::unknown_outcome : Errc::timed_out));
+  CHECK(sent.size() == (has_time ? 2U : 1U));
+}
+
 TEST_CASE("commands are refused behind a read that has lasted a whole deadline", "[overload]") {
   Texts t(true, {});
   t.group.hold_jobs(t.leader);

@@ -151,6 +151,8 @@ struct Caller {
   std::size_t bytes = 0;         ///< Of its command, while no entry has it; counted by Callers.
   std::size_t logged_bytes = 0;  ///< The same while one has.
   std::uint64_t chain = 0;       ///< In which a proposal of this node is under way; set by Callers.
+  Instant sent{};                ///< When it was last forwarded,
+  Duration round_trip{0};        ///< and how long the leader's refusal took.
 };
 
 /// The term to whose leader the request is bound; 0: none.

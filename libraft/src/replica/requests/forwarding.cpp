@@ -43,6 +43,14 @@ bool rests(const Caller& caller, const core::Core& core, Instant now) {
   return change != nullptr && now < change->again_at && caller.asked_in == core.term();
 }
 
+/// Whether a command that this leader has refused would expire on its way there again. The leader
+/// would then refuse the rest of its chain too, and the next oldest command would do the same.
+bool would_expire(const Caller& caller, const core::Core& core, Instant now) {
+  const Duration needed = std::min(caller.round_trip, core.options().timing.election_timeout);
+  return needed > Duration{0} && caller.asked_in == core.term() && !caller.may_be_applied &&
+         now + needed > caller.deadline;
+}
+
 /// Whether the transfer has reached its aim: `leader` is the one that it asked for.
 bool is_handed_over(const Caller& caller, NodeId leader) {
   const auto* transfer = std::get_if<Transfer>(&caller.request);
@@ -78,6 +86,8 @@ void Requests::ask_leader() {
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
       readers.push_back(ticket);
       question.lease = question.lease && read->lease;
+    } else if (would_expire(caller, core_, sleep_.last_look())) {
+      answer(ticket, Error{Errc::timed_out, "too little time is left to ask the leader again"});
     } else if (!rests(caller, core_, sleep_.last_look()) &&
                context_.ports.transport.has_room(leader)) {
       pass_on(ticket, leader);
@@ -126,6 +136,7 @@ void Requests::wait_for_answer(Ticket ticket, NodeId leader) {
   caller.asked_node = leader;
   caller.asked_in = core_.term();
   caller.answer_due = never;
+  caller.sent = sleep_.last_look();
   callers_.wait_for(ticket, {Awaited::answer, last_question_});
 }
 
@@ -145,7 +156,8 @@ std::optional<Ticket> Requests::answered_by(NodeId from, RequestId id) {
 void Requests::received(NodeId from, ProposeReply reply) {
   const auto ticket = answered_by<Proposal>(from, reply.id);
   if (!ticket) return;
-  const Caller& caller = callers_.at(*ticket);
+  Caller& caller = callers_.at(*ticket);
+  caller.round_trip = sleep_.last_look() - caller.sent;
   const auto error = static_cast<Errc>(reply.error);
   // The leader refuses the rest of the chain.
   if (reply.error != 0 && caller.chain == callers_.chain()) {
