@@ -18,14 +18,16 @@ bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
   return true;
 }
 
-/// Where a leader's log was seen to end; null: this replica does not return.
+/// Returns the entry that a returning replica must commit to count as caught up, or null if this
+/// replica is not returning.
 EntryId* Core::awaited() {
   if (hard_.erased) return &hard_.erased.awaited;
   return first_contact_ ? &*first_contact_ : nullptr;
 }
 
-/// The log may name and remove a replica that has never stored anything, too. So one that begins
-/// empty returns as an erased one does, as soon as the cluster's version allows a tombstone.
+/// A replica that has never stored anything may also find its own addition and removal in the log.
+/// So a replica that begins empty returns as an erased one does, as soon as the cluster version
+/// allows a tombstone.
 void Core::follow_return(const LoggedMembership& committed) {
   const auto is_named_by = [this](const LoggedMembership& logged) {
     return logged.membership->names(options_.id, options_.instance);
@@ -35,8 +37,8 @@ void Core::follow_return(const LoggedMembership& committed) {
       hard_.erased = {hard_.term, {}, *first_contact_};
     if (hard_.erased || is_named_by(committed)) first_contact_.reset();
   }
-  // It was a member when the leader first reached it, or later. So a removal from here on is news,
-  // also one that is committed in the same turn.
+  // The replica was a member when the leader first reached it, or became one later. So any removal
+  // from here on is a new one, even if it is committed in the same turn.
   const Erasure& erased = hard_.erased;
   if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
   if (committed.index <= std::max(erased.awaited.index, log_.base().last.index)) return;
@@ -46,8 +48,8 @@ void Core::follow_return(const LoggedMembership& committed) {
   named_by_ = before.index;
 }
 
-/// The log that an erased replica receives names it and removes it, as in its former life. So it
-/// counts as a member only once it has committed what a leader had when it first reached it: that
+/// An erased replica receives a log that contains its earlier addition and removal. So it counts as
+/// a member only once it has committed all that the leader had at their first contact, which
 /// includes the entry that adds it again.
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};

@@ -11,7 +11,7 @@ namespace raft::core {
 
 void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   now_ = std::max(now_, now);
-  // When the last message would have come, had it been held up as long as the bytes of now.
+  // Computes when the peer's last message would have arrived with the link's present delay.
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
@@ -31,14 +31,16 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   reassure_leader(now_);
 }
 
-/// Before a peer has had a message of this leader, it cannot say that the next ones are held up. So
-/// at the start of a term or a connection it is given this long, while its node is heard at all.
+/// A peer cannot report that messages are held up before it has received one from this leader. So
+/// at the start of a term or a connection, any bytes from its node count as contact until the
+/// returned time.
 Instant Core::first_answer_due() const {
   constexpr int queue_max = 20;  // In election timeouts.
   return now_ + queue_max * options_.timing.election_timeout;
 }
 
-// Sooner than at the start of a term: the followers may have woken this leader because they stop.
+// The wait is shorter than at the start of a term, because the followers may have woken this leader
+// only to say that they are stopping.
 void Core::await_first_answers(Instant now) {
   constexpr int queue_max = 5;
   now_ = std::max(now_, now);
@@ -68,7 +70,8 @@ void Core::reassure_leader(Instant now) {
   claim(leader_, HeartbeatReply{echo({leader_heard_.session, ReadRound{}, Index{}})});
 }
 
-/// A peer can tell that bytes arrive only once it knows the leader and the session.
+/// Sends a heartbeat ahead of a large probe, because a peer can report arriving bytes only once it
+/// knows the leader and the session.
 void Core::announce(NodeId id, Progress& peer, const std::vector<EntryPtr>& entries) {
   constexpr std::size_t quick_bytes_max = std::size_t{8} << 10;
   std::size_t bytes = 0;

@@ -5,7 +5,7 @@
 namespace raft::core {
 namespace {
 
-/// The share of `value` that `time` has of the span of the mean.
+/// Scales `value` by the share that `time` has of the period over which the mean is taken.
 Duration weighed(Duration value, Duration time, Duration election_timeout) {
   const Duration span = 2 * election_timeout;
   if (time >= span) return value;

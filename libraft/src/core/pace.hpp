@@ -23,11 +23,13 @@ class Pace {
 
   /// `entries`: how many entries have shared the piece's time. A write counts as one.
   void ended(Instant begun, Instant now, Duration election_timeout, std::size_t entries = 1);
-  /// `pending`: when the oldest piece began that has not ended. 0: there has been none.
+  /// Returns the present pace, or 0 if there has been no work. `pending` is when the oldest
+  /// unfinished piece began.
   Duration at(Instant now, std::optional<Instant> pending, Duration election_timeout) const;
 
  private:
-  /// The newest first. With these, the median is the shortest piece until there are three.
+  /// The last three durations, newest first. The initial values make the median equal to the
+  /// shortest piece until there are three.
   std::array<Duration, 3> last_{Duration{0}, Duration::max(), Duration{0}};
   Duration mean_{0};  ///< As of `ended_`.
   Instant ended_{};

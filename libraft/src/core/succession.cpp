@@ -32,7 +32,7 @@ bool writes_promptly(const Progress& peer, const Outlook& outlook) {
 
 Duration lag_of(const Health& health) { return health.sync_time + health.apply_delay; }
 
-/// Whether peers of which this is true make a majority without the leader.
+/// Whether the peers that satisfy `is_so` make a majority without the leader.
 template <class Predicate>
 bool others_suffice(const Outlook& outlook, Predicate is_so) {
   return has_quorum(outlook.membership, [&](NodeId id) {
@@ -61,7 +61,8 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   return best;
 }
 
-/// A peer that does not write the same entries may share the disk.
+/// Only a peer that writes the same entries counts. An idle peer may share the slow disk without
+/// noticing.
 bool has_quicker_disk(const Progress& peer, const Outlook& outlook) {
   return peer.health.sync_time > Duration{0} && peer.state == Progress::State::replicate &&
          !is_silent(peer, outlook) &&
@@ -82,13 +83,14 @@ bool has_quicker_machine(const Progress& peer, const Outlook& outlook) {
 }
 
 bool has_quicker_machines(const Outlook& outlook) {
-  // Commands take effect without the machines of a majority: one that works is enough.
+  // One quick voter is enough, because a command takes effect without being applied by a majority.
   return std::ranges::any_of(outlook.peers, [&](const auto& item) {
     return outlook.membership.is_voter(item.first) && has_quicker_machine(item.second, outlook);
   });
 }
 
-/// Whether the peer would be rid of the leader's trouble. Any state machine is better than none.
+/// Whether the peer would do better as leader, given this trouble. If the leader has no usable
+/// state, any peer does.
 bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
   if (trouble == Trouble::no_machine) return true;
   if (peer.is_full && !outlook.full_since) return false;
@@ -116,7 +118,8 @@ bool are_disks_tested(const Outlook& outlook, Instant hangs_since) {
                         [&](const Progress& peer) { return peer.inflight.answered() >= tested; });
 }
 
-/// As long as nothing commits without this disk, another leader would wait for it as well.
+/// Whether only the leader's disk hangs. If the others cannot commit without that disk, another
+/// leader would wait for it too.
 bool is_disk_stuck_alone(const Outlook& outlook) {
   const Instant since = outlook.writing_since.value_or(outlook.now);
   return outlook.now - since >= outlook.election_timeout && are_disks_tested(outlook, since) &&
@@ -189,12 +192,14 @@ std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
       outlook, [&](const Progress& peer) { return has_quicker_disk(peer, outlook); });
   const bool is_slow = has_slow_disk || has_quicker_machines(outlook);
   const Duration needed = timeout * (slow_before_handover << doublings_);
-  // A longer gap is a sleep, a suspension or another node's term.
+  // A gap of an election timeout or more does not count: the group slept, the process was
+  // suspended, or another node led.
   const Duration passed = now - std::exchange(advised_at_, now);
   if (passed < timeout) slow_for_ += is_slow ? passed : -passed;
   slow_for_ = std::clamp(slow_for_, Duration{0}, needed);
   if (!is_slow || slow_for_ < needed) return std::nullopt;
-  // A pace outlasts its cause, so the leader must be holding up an entry right now.
+  // A pace stays high for a while after its cause has ended, so the leader must also be holding up
+  // an entry right now.
   const auto since = has_slow_disk ? outlook.writing_since : outlook.applying_since;
   if (now - since.value_or(now) < timeout / 10) return std::nullopt;
   return has_slow_disk ? Trouble::slow_disk : Trouble::slow_machine;

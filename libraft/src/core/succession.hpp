@@ -1,4 +1,5 @@
-// The one rule for who leads: when a leader hands over by itself, to whom, and whom it refuses.
+// Decides when a leader transfers leadership by itself, to which voter, and which targets it
+// refuses.
 #pragma once
 
 #include <cstdint>
@@ -26,12 +27,12 @@ struct Outlook {
   std::optional<Instant> full_since;
   std::optional<Instant> writing_since;   ///< The oldest batch that the disk has not confirmed.
   std::optional<Instant> applying_since;  ///< The oldest entry that the machine has not applied.
-  NodeId unwilling;                       ///< Has not taken over when it was asked last.
+  NodeId unwilling;  ///< The target of the last transfer, if it did not take over.
   std::span<const NodeId> avoided;
   bool hand_over_when_slow = true;
 };
 
-/// The voter that would serve best; 0: none answers and can lead.
+/// Returns the voter that would serve best, or 0 if no voter answers and can lead.
 NodeId best_successor(const Outlook& outlook);
 /// Why leadership must not go to this peer.
 std::optional<Error> objection_to(NodeId target, const Outlook& outlook);
@@ -46,7 +47,7 @@ class Succession {
     bool tests_disks = false;  ///< Only a new entry can show whether the peers' disks work.
   };
 
-  /// At each tick of a leader that is not handing over already.
+  /// The leader calls this at each tick, unless it is already transferring leadership.
   Advice advise(const Outlook& outlook);
 
  private:
@@ -54,8 +55,8 @@ class Succession {
 
   Duration slow_for_{0};  ///< Grows while this leader is slow, and shrinks while it is not.
   Instant advised_at_{};
-  /// Of the time that slowness must last: one for each recent handover, so that a load which slows
-  /// down whichever node leads does not send leadership round and round.
+  /// Each recent handover doubles the time for which slowness must last. Otherwise a load that
+  /// slows down any leader would send leadership round and round.
   int doublings_ = 0;
   Instant doubled_at_{};
 };

@@ -9,8 +9,8 @@
 namespace raft::node {
 namespace {
 
-// Each run needs another seed: its requests are numbered from there, and answers to those of an
-// earlier run must fit none.
+// Each run of a group needs its own seed. Its requests are numbered from the seed, and a late
+// answer to an earlier run must match none of them.
 std::uint64_t seed_of(const storage::Identity& identity, GroupId group,
                       std::uint64_t earlier_runs) {
   return identity.instance.low ^ (identity.boot.value << 32) ^ group.value ^ (earlier_runs << 48);

@@ -19,7 +19,7 @@ using MachinePtr = std::unique_ptr<StateMachine, void (*)(StateMachine*)>;
 /// Opened on any thread, then handed to the node's strand, which alone uses it from then on.
 class GroupRun {
  public:
-  /// `earlier_runs`: of the group in this process.
+  /// `earlier_runs` is how often this process has started the group before.
   GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine,
            std::uint64_t earlier_runs);
 

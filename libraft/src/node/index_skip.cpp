@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t copied_at_once = std::size_t{1} << 20;
 
-/// The state at a skipped index. Its file counts once a log begins after it.
+/// Moves a snapshot to an index after the skip. Its file becomes valid once a log begins after it.
 SnapshotMeta skipped(SnapshotMeta meta) {
   meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
   return meta;
@@ -29,7 +29,7 @@ SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> 
 }
 
 Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& store, Index last) {
-  // Few at a time, since each reply may be large.
+  // The entries are applied a few at a time, since each reply may be large.
   constexpr std::uint64_t entries_at_once = 64;
   while (machine.applied().last.index < last) {
     const Index first = machine.applied().last.index.next();
@@ -93,7 +93,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   const std::uint64_t least = clock <= std::max(last.value, earliest_clock)
                                   ? last.value + fallback_distance
                                   : std::max(clock, last.value + skipped_indexes_min);
-  // A multiple, so that a machine can tell a skip from a long run of entries that it never saw.
+  // The index is rounded up, so that a state machine can tell a skip from a long run of entries
+  // that it never saw.
   return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
@@ -134,7 +135,8 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
-  // Its store is about to get entries that may never be committed.
+  // The old replica is retired, because its store is about to get entries that may never be
+  // committed.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
   if (done) done = apply_rest(machine, old_store, log->last);
   if (!done) return done;

@@ -23,7 +23,7 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 /// second, but a later start need not have the higher term. Nodes refuse a leap of 2^32 terms.
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
 
-/// Both, for the present time.
+/// Returns both the index and the term after a skip, for the present time.
 EntryId entry_after_skip(EntryId last);
 
 /// See Node::recover_group(). `self`: this node, as the only member of `fresh`.

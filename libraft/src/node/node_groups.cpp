@@ -79,7 +79,7 @@ void Node::Impl::take_in_groups() {
 
 // --- stopping ---
 
-/// Also those that are stopped.
+/// Returns the stopped groups too.
 std::vector<Group::Impl*> Node::Impl::all_groups() {
   const util::MutexLock lock(slots_mutex_);
   std::vector<Group::Impl*> all;

@@ -7,10 +7,12 @@ namespace raft::node {
 
 void Workers::tick(Instant now, std::size_t groups) {
   constexpr Duration patience = std::chrono::milliseconds(50);
-  // Shorter jobs wait only if there are very many, and then they lack cores and not threads.
+  // Only jobs longer than this make the pool grow. If shorter jobs queue, the node lacks cores and
+  // not threads.
   constexpr Duration long_job = std::chrono::milliseconds(2);
   constexpr auto long_jobs = static_cast<std::uint64_t>(patience / long_job);
-  // Jobs also look long if they share few cores, so beyond this only a standstill adds threads.
+  // Jobs also look long when they share few cores. So beyond this size, the pool grows only if no
+  // job finishes at all.
   constexpr std::size_t many_threads = 32;
   const std::uint64_t slow_count = threads() < many_threads ? threads() * long_jobs : 0;
   const std::uint64_t finished = finished_;

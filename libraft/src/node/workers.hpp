@@ -20,7 +20,7 @@ class Workers {
  public:
   explicit Workers(std::size_t threads) : threads_per_group_(threads), pool_(threads) {}
 
-  /// Any thread.
+  /// Any thread may call this.
   template <class Job>
   void run(Job job) {
     ++given_;
@@ -45,8 +45,8 @@ class Workers {
   boost::asio::thread_pool pool_;
   std::vector<std::thread> added_;
 
-  Instant waiting_since_{};            ///< At each later tick, jobs have waited behind long ones.
-  std::uint64_t finished_before_ = 0;  ///< Jobs, at that time.
+  Instant waiting_since_{};  ///< Since then, every tick has found jobs waiting behind long ones.
+  std::uint64_t finished_before_ = 0;  ///< How many jobs had finished at `waiting_since_`.
 };
 
 }  // namespace raft::node

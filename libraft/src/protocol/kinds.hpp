@@ -15,7 +15,7 @@ struct Kind {
   std::uint32_t since = 1;  ///< The first version of libraft's protocol that has it.
 };
 
-/// Number 0, which the codec does not compile with, unless the type is listed below.
+/// A type that is not listed below gets number 0, with which the codec does not compile.
 template <class Body>
 inline constexpr Kind kind_of{};
 

@@ -1,4 +1,5 @@
-// What follows for callers and the core when the machine advances: by entries, or by a snapshot.
+// Notifies the callers and the core when the state machine has applied entries or restored a
+// snapshot.
 #include <algorithm>
 #include <utility>
 
@@ -8,13 +9,14 @@
 namespace raft::replica {
 
 lifecycle::Circumstances Replica::circumstances() {
-  // Each reply may have some MiB, however short its command is.
+  // No more entries are applied while this many bytes of replies wait for their callers. A reply
+  // may have some MiB, however short its command is.
   constexpr std::size_t untold_bytes_max = std::size_t{16} << 20;
   return {sleep_.now(), lifecycle::may_heal(context_.options, *core_.membership().membership),
           requests_.results().bytes() <= untold_bytes_max};
 }
 
-/// Tells the parts of a failure, and of the beginning and the end of a healing.
+/// Notifies the replica's parts when the machine fails, begins to heal, or has healed.
 void Replica::machine_changed(bool was_healing) {
   const lifecycle::MachineState& state = context_.machine.state();
   if (const lifecycle::Failed* const end = state.failed()) return failed(end->why);

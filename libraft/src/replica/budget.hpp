@@ -62,7 +62,7 @@ struct Budgets {
   Budget early_writes;  ///< The snapshots and flushes that are written to free space.
   /// For each peer, the snapshot bytes that it was asked for and that are not written yet.
   std::map<NodeId, Budget> chunks;
-  std::map<NodeId, PeerWindow> windows;  ///< Up to which `chunks` may grow.
+  std::map<NodeId, PeerWindow> windows;  ///< The limit of `chunks` for each peer.
 };
 
 }  // namespace raft::replica

@@ -55,8 +55,9 @@ struct Context {
   }
   /// What the machine or the log lacks for writes.
   std::optional<Error> shortage() const;
-  /// How many voters this node reaches, itself included, and how many make a majority. In a joint
-  /// membership: of the half that lacks more. Both 0 while no membership is known.
+  /// Returns how many voters this node reaches, itself included, and how many make a majority. In a
+  /// joint membership, both numbers describe the half that is further from its majority. Both are 0
+  /// while no membership is known.
   std::pair<std::size_t, std::size_t> voters_in_reach() const;
 
   void send(NodeId to, ServiceBody body) const {
@@ -77,7 +78,7 @@ struct Context {
   core::Core core;
   SerialQueue files_queue;  ///< Runs all that changes snapshot files and marks.
   lifecycle::MachineRunner machine;
-  Index applied;  ///< By the machine, as known on this thread.
+  Index applied;  ///< The last index that the machine has applied, as known on this thread.
   LoggedMembership applied_membership;
   NodeId told_leader;  ///< The leader that Driver::leader_changed() was told last.
   LeaderClock leader_clock;

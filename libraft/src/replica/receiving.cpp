@@ -1,4 +1,4 @@
-// What reaches a replica from its peers, and the part that gets it.
+// Passes each message from a peer to the part of the replica that handles it.
 #include <new>
 #include <utility>
 
@@ -11,9 +11,11 @@ namespace raft::replica {
 // --- messages ---
 
 void Replica::receive(const Message& message) try {
-  // No correct node gets that far ahead in one step; to adopt such a term would use up the numbers.
+  // No correct node raises its term by this much in one step. Adopting such a term could exhaust
+  // the range of terms.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
-  // A peer that sends one may send thousands: one line per pause tells their count.
+  // A peer that sends one absurd term may send thousands, so one log line in each pause reports
+  // their number.
   constexpr Duration absurd_term_log_pause = std::chrono::seconds(10);
   if (message.term.value > core_.term().value + leap_max) {
     ++context_.counters.absurd_terms;
@@ -27,7 +29,7 @@ void Replica::receive(const Message& message) try {
     return;
   }
   if (context_.has_failed()) return;
-  // The last heartbeats are answered when the leader sleeps already.
+  // The replies to the last heartbeats arrive when the leader is already asleep.
   const bool is_late = std::holds_alternative<HeartbeatReply>(message.body);
   if (sleep_.since() && is_late && message.term == core_.term()) return;
   sleep_.forget_request();
@@ -48,11 +50,13 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     sleep_.received(from, *sleep);
     return context_.wake();
   }
-  // Probes may have the period of the attempts to sleep, and would then end each of them.
+  // Routine probes wake no group. They may come at the same interval as the attempts to sleep, and
+  // would then defeat each attempt.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
-  // Nodes that need not be members: one that asks to join, and, for that node, the ones that send
-  // it a snapshot or ask for its versions. The reply to that may come after a removal.
+  // These messages may come from a non-member. A node that asks to join is none yet, and it does
+  // not know the members that send it a snapshot or ask for its versions. A version reply may also
+  // arrive after its sender's removal.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
                                std::holds_alternative<Chunk>(message.body) ||
                                std::holds_alternative<VersionRequest>(message.body) ||

@@ -21,7 +21,7 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
              health.state == Health::State::healing};
 }
 
-/// A disk that has written nothing is not known to be quick.
+/// Marks the slow members. A disk that has written nothing does not count as quick.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

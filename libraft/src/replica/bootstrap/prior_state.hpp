@@ -1,4 +1,5 @@
-// A state machine that has data before its log has: the origin of a new cluster, or a mistake.
+// Handles a state machine that has data while its log is empty. That data either starts a new
+// cluster, or is there by mistake.
 #pragma once
 
 #include <vector>

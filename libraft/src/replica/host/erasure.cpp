@@ -35,7 +35,7 @@ Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_er
   return has_removed ? snapshots.sync_folder() : Result<void>();
 }
 
-/// The damage that the next start of the group would meet in what was erased.
+/// Returns the corruption that the group's next start would still find among the erased records.
 std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine) {
   const Result<void> scanned =
       engine.scan({storage::base_key(group), storage::key_behind(group, Index{~std::uint64_t{0}})},
@@ -46,8 +46,9 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// The engine removes damage with the erasure that follows the read that has met it. Damage in
-// records that were compacted earlier is met only after the first erasure.
+// The engine purges a corrupt file when an erasure follows a read that has met the corruption. A
+// read reaches records that were compacted earlier only after the first erasure, so one erasure may
+// not be enough.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;

@@ -11,8 +11,9 @@ namespace {
 
 using storage::StateMark;
 
-/// Refuses the store of another cluster or group: it has not applied this log's entry. Entries have
-/// the time in nanoseconds, and memberships name random instances.
+/// Refuses a store that belongs to another cluster or group, which shows in its last applied entry.
+/// That entry cannot match this log by chance, since entries carry the time in nanoseconds and
+/// memberships name random instances.
 Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
                          const ReadEntry& read_entry) {
   const Index index = applied.last.index;
@@ -69,7 +70,8 @@ Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   return none ? Result<void>() : none.error();
 }
 
-/// Neither an empty store nor a peer's state is set aside: it would take the place of one that was.
+/// An empty store or a peer's state is not set aside, because it would overwrite the state that was
+/// set aside earlier.
 Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
   const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
                          machine.damage() || (!loaded && loaded.code() == Errc::corrupt);

@@ -27,7 +27,7 @@ bool may_heal(const GroupOptions& options, const Membership& membership);
 
 struct FirstState {
   Condition condition;
-  Index applied;  ///< From where the log is applied.
+  Index applied;  ///< The last index that the machine has. The log is applied from there.
   std::optional<SnapshotInfo> newest;
   std::set<storage::StateMark> marks;
   std::uint64_t log_bytes = 0;

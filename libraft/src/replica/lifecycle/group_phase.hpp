@@ -23,7 +23,7 @@ class GroupPhase {
 
   Phase get() const;
   bool is_stopping() const { return entered_ >= Phase::winding_down; }
-  /// When a group that stops alone gives up its pending requests.
+  /// The time at which a stopping group gives up its pending requests, if its node keeps running.
   const std::optional<Instant>& deadline() const { return deadline_; }
 
   /// Does nothing if the group has reached that phase already. Draining ends by itself.

@@ -163,7 +163,8 @@ Result<void> MachineRunner::restore(const Job& job) {
   return ports_.files.set_mark(storage::StateMark::differs, false);
 }
 
-/// The file is a backup, from which a cluster can be founded. What cannot be read is not kept.
+/// Saves a wrong state as a backup, from which a cluster can be bootstrapped. A state that cannot
+/// be read is not saved.
 Result<void> MachineRunner::keep() {
   if (std::optional<Result<Capture>> capture = std::exchange(piece_.capture, std::nullopt)) {
     if (!*capture) return capture->error();

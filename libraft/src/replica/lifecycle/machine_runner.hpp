@@ -12,7 +12,8 @@
 
 namespace raft::replica::lifecycle {
 
-/// What a job needs beside the machine, and what comes of it. Only the job uses it while it runs.
+/// The inputs and the results of one job on the state machine. Only the job uses them while it
+/// runs.
 struct Workpiece {
   struct Reading {
     std::uint64_t ticket;
@@ -21,7 +22,7 @@ struct Workpiece {
   };
 
   std::vector<Reading> reads{};
-  bool wants_digest = false;  ///< After the last entry.
+  bool wants_digest = false;  ///< The job captures the state for a digest after its last entry.
 
   std::vector<Outcome> outcomes{};
   std::optional<Result<Capture>> capture{};
@@ -37,14 +38,15 @@ class MachineRunner {
     virtual void prepare(const Job& job, Workpiece& piece) = 0;
     /// The job has succeeded, and its result counts.
     virtual void job_done(const Job& job, Workpiece& piece) = 0;
-    /// There is another condition or shortage. Comes before job_done().
+    /// The machine has changed its condition, or a shortage has begun or ended. This is called
+    /// before job_done().
     virtual void machine_changed(bool was_healing) = 0;
 
    protected:
     ~Listener() = default;
   };
 
-  /// `files_queue`: of all that changes snapshot files.
+  /// `files_queue` runs all jobs that change snapshot files.
   MachineRunner(std::unique_ptr<Machine> machine, Condition first, Listener& listener,
                 const Ports& ports, SerialQueue& files_queue);
 
@@ -59,16 +61,16 @@ class MachineRunner {
 
   const MachineState& state() const { return state_; }
   bool is_durable() const { return machine_->is_durable(); }
-  /// Of the job that is running.
+  /// Returns when the running job began.
   std::optional<Instant> job_begun() const {
     return state_.job() ? std::optional(piece_.begun) : std::nullopt;
   }
-  /// As of the last look(); 0 for a volatile machine.
+  /// Returns the durable index as of the last look(), or 0 for a volatile machine.
   Index durable_index() const { return durable_index_; }
   Duration oldest_session() const { return machine_->oldest_session(); }
-  /// Only within the function of a read.
+  /// Only the function of a read may call this.
   Result<Capture> capture_for_backup();
-  /// The last applied entry. Only within the function of a read.
+  /// Returns the index of the last applied entry. Only the function of a read may call this.
   Index index_of_read() const { return machine_->applied().last.index; }
 
  private:
@@ -89,7 +91,7 @@ class MachineRunner {
   MachineState state_;
   Index durable_index_;
   Workpiece piece_;
-  Result<void> result_;      ///< Of the job.
+  Result<void> result_;      ///< The result of the running job.
   bool is_driving_ = false;  ///< A job that is asked for meanwhile begins afterwards.
 };
 

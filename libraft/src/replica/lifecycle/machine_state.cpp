@@ -11,7 +11,7 @@ namespace {
 using Kind = Job::Kind;
 using Step = Healing::Step;
 
-/// Short runs, so that replies do not pile up.
+/// A job applies only this many entries, so that replies do not pile up.
 constexpr std::ptrdiff_t entries_per_job = 64;
 constexpr Duration commit_pause = std::chrono::milliseconds(200);
 
@@ -28,7 +28,7 @@ bool is_paused(const std::optional<Shortage>& shortage, Instant now) {
   return shortage && now < shortage->until;
 }
 
-/// Another file deserves an attempt at once.
+/// Ends the pause after a failed restore, so that a new snapshot file is tried at once.
 void end_pause(std::optional<Shortage>& shortage) {
   if (shortage) shortage->until = {};
 }
@@ -227,7 +227,7 @@ std::optional<Job> MachineState::choose(Wishes& open, const Circumstances& circu
   return commits ? std::optional(Job{Kind::commit}) : std::nullopt;
 }
 
-/// Reads wait for an attempt that is due, but not through the pause after one.
+/// Reads wait while a restore is due, but they run during the pause after a failed attempt.
 std::optional<Job> MachineState::choose(Restoring& restoring, Instant now) {
   if (!is_paused(restoring.shortage, now)) return Job{Kind::restore, {}, {}, {}, restoring.file};
   if (restoring.reads.empty()) return std::nullopt;

@@ -1,5 +1,6 @@
-// What may be done to a replica's state machine, and what is done to it next. Without I/O:
-// machine_runner.hpp carries the jobs out. docs/internals/architecture.md has the table of states.
+// The states of a replica's state machine, and the choice of the next job on it. This file does no
+// I/O: machine_runner.hpp carries the jobs out. docs/internals/architecture.md has the table of
+// states.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +20,7 @@ namespace raft::replica::lifecycle {
 
 inline constexpr Duration longest_pause = std::chrono::minutes(1);
 
-/// The pause after one more failure of an attempt that may fill the disk before it fails.
+/// Returns the next longer pause before retrying an attempt that may fill the disk each time.
 constexpr Duration longer(Duration pause) {
   return std::clamp<Duration>(2 * pause, std::chrono::seconds(1), longest_pause);
 }
@@ -29,7 +30,7 @@ inline bool is_damage(const Error& error) {
   return error.code == Errc::corrupt || error.code == Errc::data_missing;
 }
 
-// --- states: a wish is kept only by those that can grant it ---
+// --- states: each holds only the pending work that it can run ---
 
 using Tickets = std::vector<std::uint64_t>;
 
@@ -71,7 +72,7 @@ struct Healing {
 
   Error why;
   Step step;
-  bool is_marked = false;  ///< As differing, on disk, or about to be.
+  bool is_marked = false;  ///< The mark `differs` is on disk, or is being written.
   bool is_final = false;   ///< The replica may not heal: it fails once the mark is written.
   std::optional<SnapshotInfo> file{};
   std::optional<Shortage> shortage{};
@@ -87,7 +88,7 @@ using Condition = std::variant<Serving, Blocked, Restoring, Healing, Failed>;
 
 struct Job {
   enum class Kind : std::uint8_t {
-    apply,  ///< And commit. A Compare entry is the last of its job.
+    apply,  ///< Applies and commits entries. A Compare entry is the last of its job.
     commit,
     read,
     refuse_reads,  ///< Does not touch the machine.
@@ -104,7 +105,7 @@ struct Job {
   Tickets reads{};
   Index upto{};
   SnapshotInfo file{};
-  bool unmarks = false;  ///< After the restore.
+  bool unmarks = false;  ///< The job removes the mark `differs` after the restore.
 };
 
 // --- events ---
@@ -126,7 +127,7 @@ struct SnapshotArrived {
 /// Found outside of a job: by a comparison, or by the machine itself.
 struct TroubleFound {
   Error why;
-  bool differs = false;  ///< From the majority's state, although it looks sound.
+  bool differs = false;  ///< The state looks sound, but differs from the majority's.
 };
 struct JobEnded {
   Result<void> result;
@@ -141,7 +142,7 @@ using Event = std::variant<EntriesCommitted, ReadAsked, CaptureAsked, FlushAsked
 struct Circumstances {
   Instant now;
   bool may_heal = false;
-  bool takes_replies = true;  ///< False while callers have yet to take many.
+  bool takes_replies = true;  ///< False while too many replies still wait for their callers.
 };
 
 /// At most one job exists, and it is chosen from the state when the previous one has ended. So no
@@ -151,8 +152,8 @@ class MachineState {
   MachineState(Condition first, bool is_durable)
       : condition_(std::move(first)), is_durable_(is_durable) {}
 
-  /// The only way to another condition. Returns the job that the event ends, if it has succeeded
-  /// and its result still counts.
+  /// This is the only function that changes the condition. It returns the job that the event ends,
+  /// if that job has succeeded and its result still counts.
   std::optional<Job> handle(Event event, const Circumstances& circumstances);
   /// Begins the next job. Null: one is running, or none is due.
   const Job* begin_job(const Circumstances& circumstances);
@@ -163,7 +164,7 @@ class MachineState {
   const Failed* failed() const { return std::get_if<Failed>(&condition_); }
   /// The machine has a state that follows the log.
   bool follows_log() const { return wishes() != nullptr; }
-  /// Healing, and all is done that comes before a snapshot is at hand.
+  /// Whether the replica is healing and has done every step that needs no snapshot.
   bool needs_snapshot() const;
   const Shortage* shortage() const;
   bool has_entries() const { return follows_log() && !wishes()->entries.empty(); }
@@ -186,7 +187,7 @@ class MachineState {
   Condition condition_;
   std::optional<Job> job_;
   bool is_durable_;
-  bool has_just_applied_ = false;  ///< Entries and the other wishes take turns.
+  bool has_just_applied_ = false;  ///< Entries take turns with the other pending work.
 };
 
 }  // namespace raft::replica::lifecycle

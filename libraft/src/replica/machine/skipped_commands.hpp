@@ -1,5 +1,5 @@
-// The newest commands that were not executed, because their session had them already or had
-// expired. Who reads the log must leave them out. Replicated state, since version 3.
+// The newest commands that were not executed, because their session had already executed them or
+// had expired. A reader of the log must leave them out. This is replicated state, since version 3.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ class SkippedCommands {
   const std::set<Index>& indexes() const { return indexes_; }
 
   void save(std::vector<MetaRecord>& records) const;
-  /// False: it is none of this table's, or not readable.
+  /// Returns false if the record does not belong to this table, or cannot be read.
   bool load(const MetaRecord& record);
 
  private:

@@ -7,7 +7,7 @@
 namespace raft::replica {
 namespace {
 
-// In election timeouts.
+// A follower must be fit for this many election timeouts before it asks for leadership.
 constexpr int fit_for = 4;
 constexpr int attempts_forgotten_after = 1200;
 
@@ -36,7 +36,8 @@ void Preference::step_ended(bool has_succeeded) {
   if (!has_succeeded) fit_since_.reset();
 }
 
-/// Rendezvous hashing: a node that leaves moves no leader but its own.
+/// Gives a voter its place among those of equal priority, by rendezvous hashing. So when a node
+/// leaves, only the groups that it led get another leader.
 std::uint64_t Preference::lot_of(NodeId voter) const {
   return core::Random(core::Random(options_.group.value).next() ^ voter.value).next();
 }
@@ -55,7 +56,8 @@ bool Preference::outranks_leader() const {
   return !membership.is_joint() && membership.is_voter(core_.id());
 }
 
-/// Voters of the same rank would split the votes if they asked together, so their lots decide.
+/// Counts the voters that go before this one. Voters of equal rank would split the votes if they
+/// asked together, so lot_of() orders them.
 int Preference::voters_preferred() const {
   const Rank own{versions_.priority(), lot_of(core_.id())};
   int count = 0;

@@ -1,4 +1,4 @@
-// When a follower takes leadership over, because it is preferred to the leader.
+// Decides when a follower that is preferred to the leader asks for the leadership.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,7 @@ class Preference {
   Preference(const GroupOptions& options, const core::Core& core, const Versions& versions)
       : options_(options), core_(core), versions_(versions) {}
 
-  /// To be called now and then. `is_fit`: this replica has nothing against leading.
+  /// The replica calls this periodically. `is_fit` says that nothing keeps it from leading.
   Step next_step(bool is_fit, Instant now);
   /// The read or the transfer of the last step has ended.
   void step_ended(bool has_succeeded);
@@ -43,7 +43,7 @@ class Preference {
   bool is_stepping_ = false;
   std::optional<Instant> fit_since_;
   Term fit_in_;
-  int doublings_ = 0;  ///< Of the time for which it must be fit: one for each recent attempt.
+  int doublings_ = 0;  ///< Each recent attempt doubles the time for which the follower must be fit.
   Instant last_attempt_{};
 };
 

@@ -1,5 +1,5 @@
-// What a replica does for its membership unasked: it raises the version, announces its address, and
-// follows the priorities.
+// The periodic membership tasks of a replica: it raises the cluster version, announces its address,
+// and follows the priorities.
 #pragma once
 
 #include <cstdint>

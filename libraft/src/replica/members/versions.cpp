@@ -8,10 +8,11 @@
 namespace raft::replica {
 namespace {
 
-/// A peer does not answer before it runs the group.
+/// Requests are repeated, because a peer does not answer before it runs the group.
 constexpr Duration pause_between_version_requests = std::chrono::seconds(1);
 
-/// Requests are counted, not time, so that a node that has stalled itself accuses no peer.
+/// A peer is silent after more unanswered requests than this. Counting requests instead of time
+/// keeps a node that has stalled from blaming its peers.
 constexpr std::uint64_t unanswered_max = 3;
 
 constexpr Duration hold_outlasts_member = std::chrono::minutes(10);

@@ -1,4 +1,5 @@
-// Which versions the members of a group can run, and so to which one the leader may raise it.
+// Tracks which versions the members of a group can run, and so how far the leader may raise the
+// cluster version.
 #pragma once
 
 #include <map>
@@ -25,8 +26,8 @@ ClusterVersion older_of(ClusterVersion a, ClusterVersion b);
 /// The oldest version that covers both.
 ClusterVersion newer_of(ClusterVersion a, ClusterVersion b);
 
-/// newer_format, with both versions, unless a node whose newest version is `newest` can take part
-/// in a cluster of version `cluster`.
+/// Fails with newer_format, naming both versions, if a node whose newest version is `newest` cannot
+/// take part in a cluster of version `cluster`.
 Result<void> check_version(NodeId node, ClusterVersion newest, ClusterVersion cluster);
 /// The same for a node of which only the hello is known, and so only the library's version.
 Result<void> check_version(const Hello& hello, ClusterVersion cluster);
@@ -44,7 +45,8 @@ class Versions {
   bool ask(const Membership& membership, Instant now);
   void answer(NodeId to, const Health& health, bool is_full);
   void answered(NodeId from, const VersionReply& reply);
-  /// Whether the message is a request, or a reply with the versions and the priority of the last.
+  /// Whether the message brings no news: it is a request, or a reply with the same versions and
+  /// priority as the last one.
   bool is_routine(const ServiceMessage& message) const;
   /// The connection to the peer has ended, or was replaced.
   void forget(NodeId peer) { peers_.erase(peer); }
@@ -54,7 +56,7 @@ class Versions {
   std::vector<MemberVersion> of_members(const Membership& membership) const;
   /// GroupOptions::priority of a peer. Absent: it is not connected, or has not told it yet.
   std::optional<std::uint32_t> priority_of(NodeId peer) const;
-  /// Of this node. Peers learn of a change with the next answer().
+  /// Returns this node's priority. Peers learn of a change with the next answer().
   std::uint32_t priority() const { return own_.priority; }
   void set_priority(std::uint32_t priority) { own_.priority = priority; }
   /// With GroupOptions::probe_members, the last answer of a member that is not silent.

@@ -54,8 +54,8 @@ void Comparisons::abandon() {
 
 // --- the standing ---
 
-/// If a write fails, the next start knows less: it doubts a confirmed copy, or shows no split until
-/// the next comparison.
+/// Changes the standing, and writes its marks. If a write fails, the next start knows less: it
+/// doubts a copy that was confirmed, or shows no split until the next comparison.
 void Comparisons::handle(StandingEvent event) {
   const StateStanding former = std::exchange(standing_, next(standing_, event));
   for (const MarkChange change : mark_changes(former, standing_)) {
@@ -72,7 +72,8 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
-/// The snapshot may be that of a member that has lost the dispute, which then begins again.
+/// The snapshot may come from a member on the losing side of a settled split. The split then counts
+/// as open again.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
   if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
@@ -91,8 +92,8 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// A member that is connected and gave no digest may give one later, which no event announces. So
-/// this one asks again, less and less often.
+/// A connected member that gave no digest may be able to give one later, and no event announces
+/// that. So this replica asks again, with growing pauses.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
@@ -107,7 +108,7 @@ void Comparisons::plan_confirmation(const Round& round, const StateComparison& r
   confirmation_ = {round.index, now + pause, pause};
 }
 
-// --- starting one ---
+// --- starting a comparison ---
 
 // A replica that has passed a Compare entry without a digest needs a later one.
 void Comparisons::want(Index after, NodeId trusted) {
@@ -143,7 +144,8 @@ bool Comparisons::is_idle(Instant now) const {
   return !wanted_ && period_at(now) == led_.period;
 }
 
-// One that is asked for may be needed to heal, so it begins also while the disks are short.
+// A requested comparison may be needed for healing, so it begins even while the disks are short of
+// space.
 void Comparisons::lead(Instant now) {
   const core::Leader& leader = *core_.leader_state();
   if (led_.term != core_.term()) led_ = {core_.term(), period_at(leader.clock_at_start)};
@@ -151,7 +153,8 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
   const bool is_under_way = round_ || led_.appended > core_.commit();
-  // The next comparison would replace a ruling on members that have yet to draw its conclusions.
+  // A new comparison would replace the operator's decision on members that have not acted on it
+  // yet.
   const bool has_just_ruled = ruling_.trusted && ruling_.index == ended() &&
                               now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_ruled || leader.transfer) return;
@@ -164,7 +167,7 @@ void Comparisons::lead(Instant now) {
   wanted_.reset();
 }
 
-// --- carrying one out ---
+// --- running a comparison ---
 
 std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant now) {
   if (!integrity_.compare) return std::nullopt;
@@ -198,7 +201,7 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // The person may have looked at the state that was there before.
+  // The operator may have judged the state that this replica had before it was replaced.
   if (own && round.testimony.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -239,7 +242,7 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
   const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    // An older release would take a copy for a witness.
+    // An older release would count the digest of a copy towards the majority.
     const bool is_told =
         !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
@@ -275,7 +278,8 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 
 // --- results ---
 
-/// After a comparison that this state has won. A member without a digest may have the other state.
+/// Records the losers of a comparison that this state has won. A member that gave no digest counts
+/// as one, since it may have the losing state.
 void Comparisons::note_losers(const Testimony& testimony, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());
@@ -285,7 +289,7 @@ void Comparisons::note_losers(const Testimony& testimony, const StateComparison&
   losers_ = std::move(others);
 }
 
-/// A split lasts until it is settled, and not only until one side is absent.
+/// A split lasts until it is settled. It does not end because one side is absent.
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const Testimony& testimony = round.testimony;
   const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);

@@ -19,26 +19,28 @@ class Comparisons {
   /// What a comparison has found wrong with this replica.
   struct Finding {
     Error why;
-    bool differs = false;  ///< From the majority. Else the state cannot be read.
+    /// True if the state differs from the majority's, and false if it cannot be read.
+    bool differs = false;
   };
-  /// A comparison in which a member was trusted has ended.
+  /// The end of a comparison in which the operator has named a member to trust.
   struct Ruling {
     Index index;
     NodeId trusted;
     bool has_digest = false;
-    bool is_declined = false;  ///< By that member itself, and so for all.
+    /// The trusted member itself has declined, so no member acts on the comparison.
+    bool is_declined = false;
   };
-  /// What the last comparison has left open about this replica's state.
+  /// Why the last comparison has not confirmed this replica's state.
   struct Doubt {
     const char* why = nullptr;  ///< Null: the state is confirmed.
     int in_a_row = 0;
-    Instant rests_until{};  ///< No comparison is repeated earlier because of it.
+    Instant rests_until{};  ///< No comparison is repeated for this reason before then.
   };
 
   Comparisons(Context& context, StateStanding standing);
 
-  /// Whether the state is to be captured after this entry. Entries that the log had at the start
-  /// are old news.
+  /// Whether the state is to be captured after this entry. Compare entries that the log already had
+  /// at the start are ignored.
   bool begins_at(const Entry& entry) const;
   /// Replaces a comparison that is under way.
   void begin(Capture capture, NodeId trusted);
@@ -48,14 +50,14 @@ class Comparisons {
   StateStanding standing() const { return standing_; }
   /// Changes the standing, and its marks on disk.
   void handle(StandingEvent event);
-  /// Of that peer's snapshot.
+  /// Reports that a snapshot from `source` has begun to arrive.
   void transfer_begun(NodeId source);
   /// If a copy is unconfirmed, one more comparison is asked for that may confirm it.
   void seek_confirmation();
 
   /// Asks for a comparison above `after`. To be repeated until one has ended.
   void want(Index after, NodeId trusted = {});
-  /// Repeats the requests of this class itself. To be called now and then.
+  /// Repeats the comparisons that this class has asked for. The replica calls it periodically.
   void maintain(Instant now);
   /// `is_receiving`: a peer's snapshot is on its way.
   std::optional<Finding> tick(bool is_receiving, Instant now);
@@ -63,9 +65,9 @@ class Comparisons {
   void received(NodeId from, const DigestRequest& request);
   void received(NodeId from, const DigestReply& reply);
 
-  /// None is under way or due.
+  /// Whether no comparison is under way or due.
   bool is_idle(Instant now) const;
-  /// Of the last comparison that has ended.
+  /// Returns the index of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
   const Ruling& last_ruling() const { return ruling_; }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
@@ -80,8 +82,10 @@ class Comparisons {
     Digest own;
     Instant begun;
     Testimony testimony{};
-    std::map<NodeId, std::uint64_t> hashed{};  ///< Bytes, of the members that are not done.
-    std::set<NodeId> stuck{};  ///< Absent here, but they may yet give others a digest.
+    /// The bytes hashed so far by each member that is not done.
+    std::map<NodeId, std::uint64_t> hashed{};
+    /// These members gave no digest here, but may still give one to others.
+    std::set<NodeId> stuck{};
     Instant ask_at{};
     Instant progress_at{};  ///< When a member, this one included, has last got further.
   };
@@ -111,8 +115,8 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* doubt_after(const Round& round, const StateComparison& result) const;
-  /// Its own copy, or one that it holds its log for. Others may have had digests that it has
-  /// missed.
+  /// Whether this replica has an unconfirmed copy, or keeps its log for a peer's copy. Other
+  /// members may have received digests that this replica has missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const Testimony& testimony, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
@@ -134,7 +138,7 @@ class Comparisons {
   bool has_open_copies_ = false;
   /// A split is settled in this state's favour, but these members may not know that yet.
   std::set<NodeId> losers_;
-  NodeId source_;  ///< Of the last transfer.
+  NodeId source_;  ///< The sender of the last snapshot.
   Ruling ruling_{};
   Doubt doubt_{};
 

@@ -8,7 +8,7 @@ namespace raft::replica {
 namespace {
 
 constexpr std::size_t digest_slice_bytes = std::size_t{64} << 10;
-/// How much of the time that a digest has not used it may make up for.
+/// A digest that has fallen behind its rate may catch up by at most this much time.
 constexpr Duration digest_credit_max = std::chrono::milliseconds(20);
 
 /// FNV-1a. A CRC would be blind to records that end with their own CRC.
@@ -28,7 +28,8 @@ struct Digest::Work {
   // Only the job uses these while it runs.
   std::optional<Capture> capture{};
   std::uint64_t hash = fnv_basis;
-  Result<std::size_t> hashed{std::size_t{0}};  ///< By the last job; 0 at the end.
+  /// The bytes that the last job has hashed; 0 at the end.
+  Result<std::size_t> hashed{std::size_t{0}};
 
   bool is_running = false;
   Instant due{};

@@ -53,7 +53,8 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
   }
   if (reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out())
     return core_.lacks_machine();
-  // A source that lags may never get there. One that is only slow remembers the request.
+  // A lagging source may never produce the snapshot, so the healer moves on. A source that is only
+  // slow remembers the request.
   constexpr int doublings_max = 10;
   if (now - search_.asked_since > timing_.snapshot_patience * (1 << search_.overdue)) {
     search_.overdue = std::min(search_.overdue + 1, doublings_max);

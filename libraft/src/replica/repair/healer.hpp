@@ -17,14 +17,14 @@ class Healer {
 
   /// The state is lost, and a new search begins.
   void begin();
-  /// While the machine needs a snapshot and none is on its way. Returns the received one once the
-  /// machine may be restored from it.
+  /// The replica calls this while its machine needs a snapshot and none is on its way. It returns
+  /// the received snapshot once the machine may be restored from it.
   std::optional<SnapshotInfo> tick(Instant now);
   /// Whether the snapshot in the reply is to be fetched.
   bool received(NodeId from, const HealReply& reply, Instant now);
   void transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now);
 
-  /// What it waits for, for Status::damage.
+  /// Says what the healer waits for, for Status::damage.
   std::string obstacle() const;
 
  private:
@@ -33,7 +33,8 @@ class Healer {
     NodeId source{};
     bool wants_other_source = true;
     Instant asked_since{};
-    int overdue = 0;  ///< Sources that were left for it. Each one doubles the time for the next.
+    /// How many sources took too long. Each one doubles the time that the next one gets.
+    int overdue = 0;
     Instant heard{};
     Instant ask_at{};
     Duration pause{};                          ///< Grows while members refuse or transfers fail.

@@ -59,7 +59,7 @@ void Repair::ask_for_comparison() {
   }
 }
 
-/// Before this replica may lose its state by that comparison.
+/// Answers the callers of trust_state() before the comparison can take this replica's state away.
 void Repair::tell_rulings() {
   const Comparisons::Ruling& ruling = comparisons_.last_ruling();
   while (const auto ticket =
@@ -111,8 +111,8 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
   accept_received();
 }
 
-/// The log begins anew after an accepted snapshot, and a crash would then take the old state with
-/// it. So the core hears of the file only once that state is kept.
+/// An accepted snapshot replaces the log, and a crash would then lose the old state. So the core
+/// learns of the file only once the old state is saved.
 void Repair::accept_received() {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   const bool is_being_kept =
@@ -124,7 +124,7 @@ void Repair::accept_received() {
   core_.snapshot_received(wanted, true, sleep_.now());
 }
 
-/// A state that may be the only right one is kept, as one that differs is.
+/// A disputed state may be the only right one, so it is saved just as an outvoted state is.
 void Repair::withdraw_if_disputed() {
   if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
   const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
@@ -211,8 +211,9 @@ void Repair::received(NodeId from, const HealReply& reply) {
   }
 }
 
-/// A replica lends its state only after a comparison that began after the peer's first request, so
-/// that a wrong state is not spread. One that cannot get there says so, and the peer asks another.
+/// A replica gives its state to a healing peer only after a comparison that began after the peer's
+/// first request, so that no wrong state spreads. If no comparison can confirm the state, the
+/// replica refuses, and the peer asks another member.
 HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (core_.is_restoring()) return refuse("its own state is being replaced");

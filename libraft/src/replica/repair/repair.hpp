@@ -60,10 +60,12 @@ class Repair {
   Snapshots& snapshots_;
   Comparisons comparisons_;
   Healer healer_{context_};
-  std::optional<core::SnapshotWanted> received_;  ///< From the leader; the core does not know yet.
+  /// A snapshot from the leader, of which the core has not been told yet.
+  std::optional<core::SnapshotWanted> received_;
   /// False for the restore of a start, which has only waited for space and replaces nothing.
   bool restores_peers_file_ = false;
-  /// Peers that heal: HealRequest::confirmed_after, and this log's end when they first asked so.
+  /// For each healing peer: its HealRequest::confirmed_after, and the end of this log when the peer
+  /// first sent that value.
   std::map<NodeId, std::pair<Index, Index>> borrowers_;
 };
 

@@ -12,8 +12,8 @@ namespace raft::replica {
 
 enum class StateStanding : std::uint8_t {
   confirmed,      ///< It was built from the log, or a comparison has confirmed it.
-  trusted,        ///< The same, and a person has named it as right in the last ruling.
-  copy,           ///< It is, or is about to be, a peer's snapshot. So it is no witness.
+  trusted,        ///< It is confirmed, because the operator has named it as right.
+  copy,           ///< It is, or is about to be, a peer's snapshot, and so counts for no majority.
   disputed,       ///< States differ, no majority agrees, and this one may be the only right one.
   disputed_copy,  ///< The same for a copy.
   withdrawn,      ///< It was disputed, and is kept aside so that a snapshot can take its place.
@@ -22,16 +22,16 @@ enum class StateStanding : std::uint8_t {
 };
 
 enum class StandingEvent : std::uint8_t {
-  transfer_begun,  ///< Of a peer's snapshot.
-  restored,        ///< From a peer's snapshot.
+  transfer_begun,  ///< A peer's snapshot has begun to arrive.
+  restored,        ///< A peer's snapshot has been restored.
   split,           ///< A comparison has found different states and no majority.
   settled,         ///< A comparison has ended a split, if any, without confirming this state.
-  confirmed,       ///< A comparison has found this state right,
-  trusted,         ///< or a person has.
-  taken_out,       ///< Of service, although it can be read.
+  confirmed,       ///< A comparison has found this state right.
+  trusted,         ///< The operator has named this state as right.
+  taken_out,       ///< The state is taken out of service, although it can be read.
 };
 
-/// The only way to another standing.
+/// Returns the standing after the event. No other code changes a standing.
 StateStanding next(StateStanding standing, StandingEvent event);
 
 bool is_copy(StateStanding standing);
@@ -49,8 +49,9 @@ struct MarkChange {
   storage::StateMark mark;
   bool is_set;
 };
-/// What a change of the standing writes, in an order that a crash may cut anywhere. A transfer sets
-/// `copy` itself, and the steps of healing set `differs`, then `replaced`, and remove `differs`.
+/// Returns the marks that a change of the standing writes, in an order that is safe if a crash cuts
+/// it short. Two other places write marks themselves. A transfer sets `copy`. Healing sets
+/// `differs`, then sets `replaced`, and finally removes `differs`.
 std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to);
 
 }  // namespace raft::replica

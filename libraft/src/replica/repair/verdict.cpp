@@ -10,8 +10,8 @@ namespace {
 
 using Verdict = StateComparison::Verdict;
 
-/// The digest that may overwrite others. A voter that is a majority by itself needs a second
-/// witness.
+/// Returns the digest that outvotes all others, if there is one. A voter that is a majority by
+/// itself needs a second member to agree.
 std::optional<std::uint64_t> ruling_digest(const Testimony& testimony,
                                            const Membership& membership) {
   if (testimony.trusted) return testimony.trusted_digest(membership);

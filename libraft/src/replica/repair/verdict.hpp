@@ -19,14 +19,14 @@ struct Testimony {
   Digests digests{};
   std::set<NodeId>
       copies{};  ///< Their states may all be the same wrong one: they are no witnesses.
-  std::set<NodeId> healing{};  ///< They have no state.
-  NodeId trusted{};            ///< A person has said that it is right.
+  std::set<NodeId> healing{};  ///< These members have no state.
+  NodeId trusted{};            ///< The operator has said that this member's state is right.
   bool is_split = false;       ///< Some member knows of an earlier split.
   bool is_void = false;        ///< Some member has ended the comparison without the trusted one.
 
-  /// The trusted member's digest, if it counts. A member that comes to the entry late must not act
-  /// on it alone: the others may have refused the ruling, and the trusted state be another one by
-  /// now.
+  /// Returns the trusted member's digest, if a majority takes part. A member that reaches the entry
+  /// late must not act on that digest alone. The others may have refused the operator's request,
+  /// and the trusted member's state may have changed since.
   std::optional<std::uint64_t> trusted_digest(const Membership& membership) const;
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };
@@ -34,9 +34,9 @@ struct Testimony {
 /// Fills verdict, differing, absent and copies.
 StateComparison judge(const Testimony& testimony, const Membership& membership);
 
-/// The digest that no member can be right to contradict: the trusted member's, that of a majority
-/// of witnesses, or the only one that there is among all members. That copies agree settles no
-/// split: they may have taken the place of the right state.
+/// Returns the digest that is known to be right: the trusted member's, that of a majority without
+/// copies, or the only one among all members. Copies that agree settle no split, because they may
+/// have replaced the right state.
 std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
                                             const Membership& membership);
 

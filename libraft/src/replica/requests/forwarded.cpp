@@ -14,7 +14,7 @@ std::uint8_t error_in(const Result<Applied>& result) {
   return result ? std::uint8_t{0} : static_cast<std::uint8_t>(result.code());
 }
 
-/// Releases before 0.2.0 name none.
+/// Returns the deadline of a forwarded request. Releases before 0.2.0 send none.
 Instant deadline_in(const Expiry& expiry, Instant now) {
   return expiry.term == Term{} ? now + default_deadline : Instant(expiry.at);
 }
@@ -30,7 +30,8 @@ bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, cons
                        expiry.term == core_.term() ? late : requests_.not_leading());
     return false;
   }
-  // The caller's deadline is later than its translation, so the leader does not give up at that.
+  // The translated deadline is earlier than the caller's real one, so the leader does not give up
+  // when it passes.
   const Instant now = sleep_.last_look();
   const Instant deadline = std::max(now + default_deadline, deadline_in(expiry, now));
   const Ticket ticket = requests_.start({std::move(request), std::move(done), deadline, from});

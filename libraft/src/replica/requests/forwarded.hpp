@@ -28,7 +28,8 @@ class Forwarded {
   const core::Core& core_ = context_.core;
   Sleep& sleep_;
   Requests& requests_;
-  std::map<NodeId, std::uint64_t> broken_chains_;  ///< Of peers; see Callers.
+  /// For each peer, the chain in which a command was refused; see Callers.
+  std::map<NodeId, std::uint64_t> broken_chains_;
 };
 
 }  // namespace raft::replica

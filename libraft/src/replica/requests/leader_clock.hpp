@@ -37,7 +37,8 @@ class LeaderClock {
   Instant heard_at_{};
 };
 
-/// On the leader of `term`. The clock of another term may be that of another boot of the host.
+/// The leader of `term` calls this. A deadline from another term cannot be compared, since the host
+/// may have rebooted in between.
 inline bool has_expired(const Expiry& expiry, Term term, Instant now) {
   return expiry.term != Term{} && (expiry.term != term || now.time_since_epoch() >= expiry.at);
 }

@@ -5,9 +5,10 @@
 namespace raft::replica {
 namespace {
 
-/// So that there are always jobs of several commands to learn from.
+/// A backlog below this is always admitted, so that there are jobs of several commands to learn
+/// from.
 constexpr std::uint64_t backlog_always_admitted = 4;
-/// No wait is foretold from jobs that took less than this part of it.
+/// A wait is predicted only from jobs that took at least an eighth of that wait.
 constexpr int extrapolation_max = 8;
 
 }  // namespace

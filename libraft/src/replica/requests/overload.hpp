@@ -23,7 +23,7 @@ class Overload {
 
  private:
   struct LongJob {
-    Duration each{0};  ///< For one more command.
+    Duration each{0};  ///< The cost of one more command.
     Duration took{0};
   };
 
@@ -32,8 +32,9 @@ class Overload {
   bool was_idle_before(Instant work) const { return work - applied_at_ > election_timeout_; }
 
   const Duration election_timeout_;
-  Duration single_{0};             ///< What the last job of one command took.
-  std::array<LongJob, 2> last_{};  ///< The cheaper one counts, so that a pause is no overload.
+  Duration single_{0};  ///< What the last job of one command took.
+  /// The cheaper job counts, so that a single pause is not taken for overload.
+  std::array<LongJob, 2> last_{};
   Instant applied_at_{};
 };
 

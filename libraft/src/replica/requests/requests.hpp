@@ -34,7 +34,7 @@ class Requests {
   Ticket ask(Request request, AnyDone done, NodeId from = {});
   void cancel(Ticket ticket);
   void answer(Ticket ticket, Result<Applied>&& result);
-  /// For a request that was never started.
+  /// Completes a request that was never started.
   void complete(AnyDone done, Result<Applied>&& result);
   /// The answer to a forwarded request that is refused.
   Error not_leading() const;
@@ -68,14 +68,14 @@ class Requests {
   void leader_changed();
   /// With each tick.
   void leave_former_leaders();
-  /// Whenever the commit index may have risen.
+  /// The replica calls this whenever the commit index may have risen.
   void commit_advanced();
   void end_transfers();
 
   // --- time, and the end ---
   /// Ends the requests whose deadline has passed.
   void expire();
-  /// At the end of a turn.
+  /// Completes the requests that only wait, at the end of a turn.
   void tell_waiting();
   void answer_all(std::initializer_list<Awaited> events, const Error& error);
   void give_up_all(const Error& error);
@@ -125,16 +125,17 @@ class Requests {
   const Refusal refusal_without_state_;
   const Index committed_at_start_ = core_.commit();
 
-  /// Number of the last request to another node. Begins at random: with a new directory boots are
-  /// counted anew, and answers to the former one must fit no request.
+  /// The number of the last request to another node. It begins at random, because a new data
+  /// directory counts its boots from the start again, and a late answer to the old directory must
+  /// match no request.
   std::uint64_t last_question_;
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
   Overload overload_{context_.options.timing.election_timeout};
-  Term chain_term_;         ///< Of the present chain of proposals.
+  Term chain_term_;         ///< The term of the present chain of proposals.
   Instant refusals_due_{};  ///< By then a former leader has refused what it has not logged.
-  Term committed_term_;     ///< Of the last committed entry.
-  Instant ask_again_at_{};  ///< After a forwarded request was refused.
+  Term committed_term_;     ///< The term of the last committed entry.
+  Instant ask_again_at_{};  ///< When to forward again after a refusal.
 };
 
 }  // namespace raft::replica

@@ -16,7 +16,7 @@ class Results {
   /// Hands results to their callers until the replies exceed `bytes_max` in all. Returns whether
   /// some are left. A caller may make new requests meanwhile.
   bool deliver(std::size_t bytes_max);
-  /// Of the replies that wait.
+  /// Returns the size of the replies that wait.
   std::size_t bytes() const { return bytes_; }
 
  private:

@@ -54,7 +54,8 @@ bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
   return has_fallen;
 }
 
-/// What peers sent while this process stood still has yet to be read.
+/// A suspension of this process does not count as silence, because what the peers sent meanwhile is
+/// still unread.
 void NodeHeartbeats::discount_standstill(Instant now) {
   const Duration gap = now - std::exchange(looked_, now).value_or(now);
   if (gap / 2 <= period_) return;

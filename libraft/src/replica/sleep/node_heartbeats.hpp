@@ -18,7 +18,7 @@ class NodeHeartbeats {
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);
-  /// The peer's next heartbeat may be waiting behind them.
+  /// Arriving bytes count as contact, since the peer's next heartbeat may be queued after them.
   void bytes_arrived(NodeId from, Instant at);
   /// The connection has ended, or was replaced.
   void forget(NodeId peer) { heard_.erase(peer); }
@@ -29,7 +29,7 @@ class NodeHeartbeats {
   bool is_due(Instant now);
   /// Whether it is time to tell the groups whose bytes have arrived.
   bool is_inflow_due(Instant now);
-  /// Whether a peer has been silent for an election timeout, which is told once.
+  /// Whether a peer has been silent for an election timeout. Each silence is reported once.
   bool has_peer_fallen_silent(Instant now);
 
  private:

@@ -8,8 +8,8 @@
 
 namespace raft::replica {
 
-/// The time is asked for at every tick at least. After a longer gap the process was suspended,
-/// and the core must know that first, or it takes the time for silence of the others.
+/// This is called at least once a tick, so a longer gap means that the process was suspended. The
+/// core must learn that first, or it takes the gap for silence of its peers.
 Instant Sleep::now() {
   if (asleep_since_) return context_.ports.driver.now();
   const Duration usual = context_.options.timing.tick + context_.options.timing.heartbeat;
@@ -19,14 +19,15 @@ Instant Sleep::now() {
   return now;
 }
 
-/// Each peer has the whole log and sends node heartbeats, or is gone and will speak up when it is
-/// back.
+/// Whether each peer either has the whole log and sends node heartbeats, or is gone and will wake
+/// the group when it returns.
 bool Sleep::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || !has(membership.version, Feature::sleep))
     return false;
-  // Its answers would be dropped, and the first read after the sleep would wait for a heartbeat.
+  // The answers to a read round would be dropped, and the first read after the sleep would wait for
+  // a heartbeat.
   if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
   for (const auto& [id, peer] : leader.peers) {
@@ -108,8 +109,8 @@ void Sleep::sleep_if_idle() {
   }
 }
 
-/// The timers go on from where they stood: on a follower, as of the last heartbeat of the leader's
-/// node.
+/// The timers continue from where they stopped. A follower's timer counts from the last heartbeat
+/// of the leader's node.
 void Sleep::wake_up(NodeId by) {
   const std::optional<Instant> since = std::exchange(asleep_since_, std::nullopt);
   if (!since) return;
@@ -130,7 +131,7 @@ void Sleep::wake_up(NodeId by) {
   context_.wake();
 }
 
-/// Also after a failure, of which sleeping peers would never learn otherwise.
+/// A failed replica wakes its peers too, or they would never learn of the failure.
 void Sleep::wake_peers() {
   for (const NodeId peer : std::exchange(to_wake_, {})) {
     if (!has(context_.ports.transport.version_with(peer), Feature::sleep)) continue;

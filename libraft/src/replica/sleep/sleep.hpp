@@ -20,11 +20,11 @@ class Sleep {
   Sleep(Context& context, const Versions& versions, IsQuiet is_quiet)
       : context_(context), versions_(versions), is_quiet_(std::move(is_quiet)) {}
 
-  /// The present time; whatever is told to the core takes it from here.
+  /// Returns the present time. Every call of the core takes its time from here.
   Instant now();
   /// What now() has returned last while the replica was awake.
   Instant last_look() const { return looked_at_clock_; }
-  /// Absent: the replica is awake.
+  /// Returns when the replica fell asleep, or nothing if it is awake.
   const std::optional<Instant>& since() const { return asleep_since_; }
 
   /// Whether this leader fell asleep without the peer, which must wake it when it is back.
@@ -34,17 +34,17 @@ class Sleep {
   /// has forgotten it. Members report their health only while the group is awake.
   bool has_outdated_health(Instant now) const;
 
-  /// `by`: a peer that is awake.
+  /// `by` is a peer that is awake already, and so needs no waking.
   void wake_up(NodeId by = {});
   /// A request keeps the group awake for a while. Returns now().
   Instant request_arrived() { return busy_at_ = now(); }
   void received(NodeId from, const SleepRequest& request);
-  /// A message other than the leader's request to sleep has followed that request.
+  /// Cancels the leader's request to sleep, because another message has followed it.
   void forget_request() { sleep_asked_.reset(); }
 
-  /// At the beginning of a turn.
+  /// The replica calls this at the beginning of a turn.
   void wake_peers();
-  /// At the end of a turn, when the core has nothing left to do.
+  /// The replica calls this at the end of a turn, when the core has nothing left to do.
   void sleep_if_idle();
 
  private:
@@ -57,7 +57,7 @@ class Sleep {
 
   Instant looked_at_clock_ = core_.now();
   std::optional<Instant> asleep_since_;
-  std::optional<SleepRequest> sleep_asked_;  ///< By the leader, in this turn.
+  std::optional<SleepRequest> sleep_asked_;  ///< The leader's request in this turn.
   std::vector<NodeId> to_wake_;
   Instant busy_at_{};                 ///< The last request, entry, apply on a peer, or waking.
   std::uint64_t work_when_busy_ = 0;  ///< The sum of the last index and the peers' applied ones.

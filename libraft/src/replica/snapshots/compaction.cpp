@@ -42,7 +42,8 @@ void Compaction::request_durable_if_due() {
   }
 }
 
-// Between the machine's other calls: while a database writes, even the request may wait.
+// The request runs as a job between the machine's other calls, because it may block while the
+// database writes.
 void Compaction::request_durable(Index upto) {
   durable_requested_ = upto;
   context_.machine.handle(lifecycle::FlushAsked{upto});
@@ -64,7 +65,7 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
                (is_corrupt ? "; a snapshot will replace them" : ""));
 }
 
-/// Once the log is compacted, peers get a snapshot.
+/// Compacts corrupt entries away, so that peers get a snapshot in their place.
 void Compaction::drop_unreadable_entries(Index kept) {
   if (kept >= unreadable_) {
     if (!compacting_) compact_log(unreadable_);
@@ -84,7 +85,8 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
   base = std::min(upto, std::max(base, sizes_.reaching_back(retention_.snapshot_log_bytes)));
   const Index limit = core_.compaction_limit();
   if (limit < base) {
-    // While a large snapshot travels, as much may be written: it must not be in vain.
+    // While a large snapshot is sent, the log may grow by as much. Those entries must stay, or the
+    // transfer was in vain.
     const std::uint64_t hold_bytes_max =
         std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
     if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
@@ -128,8 +130,9 @@ void Compaction::make_room(Index kept, Instant now) {
     snapshots_.start(*bytes_max);
 }
 
-/// The entries stay that a member lacks which is here or may soon be back. Its disk is likely short
-/// too, and then it could not receive a snapshot. Only a leader knows which ones it lacks.
+/// Keeps the entries that a member lacks, if that member is connected or may soon be back. Its disk
+/// is probably short of space too, and then it could not receive a snapshot. Only a leader knows
+/// which entries a member lacks.
 void Compaction::drop_tail(Index upto, Instant now) {
   constexpr int absence_max = 600;  // In election timeouts.
   const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;

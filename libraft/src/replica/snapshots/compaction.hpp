@@ -20,7 +20,7 @@ class Compaction {
 
   Compaction(Context& context, Snapshots& snapshots) : context_(context), snapshots_(snapshots) {}
 
-  /// `bytes`: of the whole log at the start.
+  /// `bytes` is the size of the whole log at the start.
   void recovered(std::uint64_t bytes);
   void applied(const Entry& entry) { sizes_.applied(entry.index, size_of(entry)); }
   /// Asks for a snapshot or a flush if the log is long or exceeds its share of the disk, and
@@ -30,7 +30,7 @@ class Compaction {
   /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
   void no_entries_to_send(NodeId peer, const Error& error, Instant now);
 
-  /// Of the applied entries after `from`.
+  /// Returns the size of the applied entries after `from`.
   std::uint64_t bytes_since(Index from) const;
   bool is_idle() const { return !compacting_; }
   DiskShare& share() { return share_; }

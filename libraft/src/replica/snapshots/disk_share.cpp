@@ -37,8 +37,9 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   return log_.bytes() > share ? std::optional(share / 2) : std::nullopt;
 }
 
-/// These writes together never make the disk short, and on a short one they leave half of the rest
-/// to the log. A write that is alone may try with less than `most`, which is only an upper bound.
+/// Early writes together never make the disk short of space. On a disk that is short already, they
+/// leave half of the free space to the log. A single write may try with less than `most`, which is
+/// only an upper bound.
 std::optional<std::uint64_t> DiskShare::begin_write(std::uint64_t least, std::uint64_t most,
                                                     Instant now) {
   if (write_.bytes() > 0 || now < written_at_ + pause_) return std::nullopt;

@@ -38,7 +38,7 @@ class DiskShare {
   Budget::Claim log_;
   Budget::Claim write_;  ///< Lasts until Storage::space() shows the write.
   Instant written_at_{};
-  Duration pause_{};  ///< After a write. Grows while writes do not help.
+  Duration pause_{};  ///< The pause after a write. It grows while writes do not help.
   bool was_short_ = false;
 };
 

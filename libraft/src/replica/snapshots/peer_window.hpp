@@ -1,4 +1,4 @@
-// How many snapshot bytes it pays to have under way from one peer, for all groups together.
+// The window of snapshot bytes that may be in flight from one peer, for all groups together.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,8 @@ class PeerWindow {
     if (2 * took <= 3 * quickest_) {
       bytes_ = std::min(std::max(bytes_, range.bytes_min) + chunk_bytes, range.bytes_max);
     } else if (took > 3 * quickest_) {
-      // Only by half of the chunk: requests must go on, or the sender gives the transfer up.
+      // The window shrinks only by half a chunk, because the sender gives the transfer up if the
+      // requests stop.
       bytes_ -= std::min(bytes_, chunk_bytes / 2);
     }
   }

@@ -29,19 +29,21 @@ class Snapshots {
   /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
   /// the `bytes_max` of the last call.
   void start(std::uint64_t bytes_max = storage::plenty_bytes);
-  /// `took`: how long the machine needed for it.
+  /// `took` is how long the machine needed for the capture.
   void captured(Capture capture, Duration took);
   /// Offers a peer the newest snapshot, or takes one for it.
   void send(const core::SnapshotSend& request);
   /// The state is lost: its snapshots are neither finished nor offered.
   void abandon();
-  /// Takes and removes what is due. Returns how far the machine gets without the log at a restart.
+  /// Takes a snapshot if one is due, and removes old files. Returns the index that the machine
+  /// would reach at a restart without the log.
   Index take_if_due(const LogSizes& sizes, bool is_asked_for);
 
   /// Keeps a peer's file until the core has it installed.
   void received(const SnapshotInfo& file) { received_[file.meta.last.index] = file; }
   SnapshotInfo take_received(Index last);
-  /// Registers a finished file. One of this node may be older than a snapshot installed meanwhile.
+  /// Registers a finished file. A file that this node has written may be older than a snapshot that
+  /// was installed meanwhile.
   void file_is_there(const SnapshotInfo& file);
   void remove_old_files();
   /// Replaces the newest file if it is corrupt.
@@ -53,10 +55,11 @@ class Snapshots {
   bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
   /// From start() until the file is finished or given up.
   bool is_taking() const { return bytes_max_.has_value(); }
-  /// Whether a snapshot that is not due would get in the way of none that is needed. The file of a
-  /// transfer stays, so that a new one would free nothing.
+  /// Whether an early snapshot would hold up no snapshot that is needed. During a transfer it would
+  /// free nothing, because the file that is being sent must stay.
   bool may_start_early() const { return !is_taking() && may_start() && sender_.is_idle(); }
-  /// What a snapshot of the present state is known to exceed, because one was given up.
+  /// Returns a size that a snapshot of the present state is known to exceed, because an attempt was
+  /// given up at that size.
   std::uint64_t bytes_exceeded() const {
     return given_up_.index == core_.applied_index() ? given_up_.bytes : 0;
   }
@@ -96,13 +99,15 @@ class Snapshots {
   std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
   std::shared_ptr<OwnSnapshot> writing_;
-  std::optional<std::uint64_t> bytes_max_;  ///< Of the snapshot that is being taken.
+  std::optional<std::uint64_t> bytes_max_;  ///< The size limit of the snapshot that is being taken.
   GivenUp given_up_;                        ///< The last snapshot that exceeded its limit.
   Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
-  std::optional<Duration> capture_took_;  ///< The last one since the start.
-  Instant overdue_at_{};  ///< Of the snapshot being taken. Then peers get the newest file instead.
+  std::optional<Duration> capture_took_;  ///< How long the last capture since the start took.
+  /// When the snapshot that is being taken becomes overdue. Peers then get the newest finished file
+  /// instead.
+  Instant overdue_at_{};
 };
 
 }  // namespace raft::replica
