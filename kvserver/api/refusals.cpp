@@ -73,8 +73,8 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
   return {ProblemCode::internal, "unexpected error", doubt};
 }
 
-// Which node, which limit. What is wrong with this node itself, such as the name of a file, is for
-// the log, not for whoever can reach the port.
+// Whether the error's text may go to the client, because it names a node or a limit. A fault of
+// this node itself, such as the name of a file, belongs only in the log.
 bool is_about_the_request(raft::Errc error) {
   using raft::Errc;
   return error == Errc::busy || error == Errc::conflict || error == Errc::id_taken ||
@@ -84,7 +84,8 @@ bool is_about_the_request(raft::Errc error) {
 Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   const raft::Status status = backend.status();
   raft::Error error = refusal.error;
-  // What the log has no room for is not applied either: this node lags, and its reads time out.
+  // A node without space for its log cannot apply entries either. So it lags, and its reads time
+  // out.
   if (!refusal.attempt.is_write && error.code == raft::Errc::timed_out && status.shortage) {
     error.code = raft::Errc::storage_full;
   }

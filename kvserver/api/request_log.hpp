@@ -26,7 +26,8 @@ class RequestLog {
   void end_period();
 
  private:
-  /// The lines of one period. Each is written once, and only so many different ones.
+  /// The lines of one period. Each line is written once, and the number of different lines is
+  /// limited.
   struct Period {
     raft::LogLevel level;
     std::string what;

@@ -1,4 +1,4 @@
-// The terms of one operation of the cache, and its place in the log.
+// The parameters of one operation of the cache, and the place in the log that it has reached.
 #pragma once
 
 #include <algorithm>

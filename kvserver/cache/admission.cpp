@@ -12,14 +12,15 @@
 namespace kv {
 namespace {
 
-// A measurement of the room covers so much more than its write, for the writes after it. It ages,
-// since keys come into their last minute.
+// A measurement of the free room covers this many bytes more than its own write needs, so that
+// later writes can reuse it. It expires, because keys stop being evictable in their last minute.
 constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
 constexpr auto room_lifetime = std::chrono::milliseconds(100);
-// Longer than the usual interval of scrapes, and too short for one refusal to raise the alert.
+// A refusal shows as "full" for longer than the usual interval of scrapes, but too briefly to raise
+// the alert by itself.
 constexpr auto shortfall_shown = std::chrono::seconds(45);
-// Eviction is counted on for so many unapplied bytes at most, since their room takes time to
-// measure.
+// The room is measured for at most this many bytes of unapplied writes, because measuring takes
+// time.
 constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
 
 // What a command would add to State::bytes; 0 if it would not grow.
@@ -41,13 +42,13 @@ raft::Result<std::uint64_t> growth_in(const Store& store, const Command& command
   return static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
 }
 
-// An upper bound of that, from the size of the encoded command.
+// Returns an upper bound of the growth, from the size of the encoded command.
 std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
   return 2 * (command.size() + operations * State::key_overhead);
 }
 
-// How much may be added to the data if every key that may be evicted goes, but for those of the
-// command. It stops counting keys at `wanted`.
+// Returns how much could be added to the data if all evictable keys were evicted, except the
+// command's own. It stops counting at `wanted` bytes.
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
@@ -131,7 +132,8 @@ bool Cache::fits_into(const Room& room, std::uint64_t bytes) const {
   return bytes + (store_.pinned_growth() - room.pinned_growth) <= room.bytes;
 }
 
-// A barrier does not cover the writes that are under way, but it does once a later one is answered.
+// Waits until this node's earlier writes are applied. A read barrier does not cover writes in
+// flight, but it does once a later command has been answered.
 Cache::Awaitable<> Cache::wait_for_own_writes(Access& access) {
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {false, true});
   raft::ProposeOptions options(access.time_left());

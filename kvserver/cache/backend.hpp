@@ -16,7 +16,7 @@
 
 namespace kv {
 
-/// Where this node stands. Cheap enough to be told with every reply.
+/// This node's view of the cluster. It is cheap enough to be sent with every reply.
 struct Position {
   raft::NodeId self;
   raft::NodeId leader;  ///< 0 while unknown.
@@ -63,7 +63,8 @@ class Backend {
   /// memory, else where it may wait for the disk.
   virtual boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
                                             Look look) = 0;
-  /// All that the level asks for, as the bytes of a file. Reading them may block.
+  /// Returns a backup as the bytes of a file, as fresh as the level asks for. Reading them may
+  /// block.
   virtual boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) = 0;
 

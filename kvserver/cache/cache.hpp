@@ -83,10 +83,10 @@ struct Listing {
   std::vector<Bytes> keys;
   std::vector<std::optional<Item>> items;  ///< One for each key if they are shown; or absent.
   std::vector<Size> sizes;                 ///< Of a page: one for each key.
-  std::uint64_t bytes = 0;                 ///< Of a page: the sum of all sizes,
-  std::size_t expiring = 0;                ///< and the number of keys with a time to live.
+  std::uint64_t bytes = 0;                 ///< The sum of the sizes of a page's keys.
+  std::size_t expiring = 0;                ///< How many of a page's keys have a time to live.
   std::optional<Bytes> next;               ///< There are more keys after this one.
-  LogTime first_deadline{};                ///< Of a page; 0: no key expires.
+  LogTime first_deadline{};    ///< The earliest deadline of a page's keys; 0 if none expires.
   std::vector<Bytes> folders;  ///< Of a page with a delimiter: each stands for all keys in it.
 };
 
@@ -139,7 +139,8 @@ class Cache {
                            std::span<const Index> any_of = {});
   /// Reserves memory for the values that the command will read, by their present size.
   Awaitable<> reserve_replies(Access& access, Job& job, const Command& command);
-  /// In several entries, so that none takes long to apply. Returns the number of keys erased.
+  /// Erases the keys in several entries, so that no entry takes long to apply. Returns the number
+  /// of keys erased.
   Awaitable<std::int64_t> erase_prefix(Access& access, Job& job, BytesView prefix);
 
   /// Whether this node has lately refused an evictable key that did not fit beside the keys that
@@ -203,8 +204,8 @@ class Cache {
   /// A lower bound of the room that eviction can make, so that few writes have to measure it.
   struct Room {
     std::uint64_t bytes = 0;
-    std::uint64_t limit = 0;          ///< At the measurement,
-    std::uint64_t pinned_growth = 0;  ///< as is Store::pinned_growth().
+    std::uint64_t limit = 0;          ///< The limit on data at the time of the measurement.
+    std::uint64_t pinned_growth = 0;  ///< Store::pinned_growth() at that time.
     Access::Clock::time_point valid_until{};
   };
 
@@ -273,7 +274,8 @@ class Cache {
   Room room_;
   const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
-  mutable std::optional<Index> first_commit_;   // That facts() has seen with a leader.
+  // The first commit index that facts() has seen while there was a leader.
+  mutable std::optional<Index> first_commit_;
   const std::shared_ptr<Scheduler> scheduler_;  // The last, so that its workers end first.
 };
 

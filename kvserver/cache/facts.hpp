@@ -17,8 +17,8 @@ struct Facts {
   raft::NodeIdentity identity;
   State state;
   std::uint64_t data_bytes_max = 0;  ///< See Cache::own_limit().
-  std::uint64_t hits = 0;            ///< Of keys that were read here,
-  std::uint64_t misses = 0;          ///< and of keys that were not there.
+  std::uint64_t hits = 0;            ///< Reads on this node that found their key.
+  std::uint64_t misses = 0;          ///< Reads on this node that did not.
   std::uint64_t watchers = 0;
   std::uint64_t watch_overflows = 0;
   std::optional<std::uint64_t> free_bytes{};  ///< On the disk of the log.
@@ -32,8 +32,8 @@ struct Facts {
   bool is_full() const { return state.full != 0 || lacks_room; }
 };
 
-/// The members that do not answer, also where their connections stand. The leader hears from all of
-/// them anyway; a follower asks them.
+/// Returns the members that do not answer, even if their connections are open. The leader hears
+/// from all members anyway, and a follower probes them.
 inline std::vector<raft::NodeId> silent_members(const raft::Status& status) {
   std::vector<raft::NodeId> silent;
   for (const raft::PeerStatus& peer : status.peers) {

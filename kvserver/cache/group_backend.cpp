@@ -40,7 +40,8 @@ GroupBackend::GroupBackend(raft::Node& node, Store& store)
 
 Position GroupBackend::position() const {
   const auto now = Clock::now();
-  // Who waited for a leader must not hear that there is none.
+  // The position is refreshed while it has no leader, so that a request which has waited for one is
+  // not told that there is none.
   if (!position_.leader || now - position_taken_ >= position_age_max) {
     const raft::Status status = this->status();
     position_ = {
@@ -100,7 +101,8 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
   if (!looked) throw Refusal(looked.error(), a_read);
 }
 
-/// Where it may wait for the disk. A look that has not begun by then is given up.
+/// Runs the look on a thread that may wait for the disk. A look that has not begun by the deadline
+/// is given up.
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
   struct Pending {

@@ -24,14 +24,15 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr raft::Duration look_interval = std::chrono::milliseconds(100);
-// Without entries no key expires: a disk that stood still must not keep them alive.
+// Keys expire only with new entries. So the pause is limited, or one stall of the disk would keep
+// keys alive for long.
 constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
 constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
 // Less dead space is not worth a rewrite.
 constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
-// With so much free space, a shortage is one of descriptors.
+// If a disk with this much free space reports a shortage, the node lacks file descriptors.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // While the data still shrinks, a rewrite waits for so many looks.
 constexpr unsigned shrinking_looks_max = 10;
@@ -158,9 +159,9 @@ asio::awaitable<void> Housekeeper::tick() {
   }
 }
 
-// Far from the limit the marks stay here, for when the data comes near it. Near the limit they take
-// a twentieth of the time at most, and a sixtieth when there are so many that they would slow down
-// the reads. One that is lost only makes a key look less used.
+// Far from the limit, the node keeps its read marks until the data comes near it. Near the limit,
+// proposing them takes at most a twentieth of the time, or a sixtieth if there are so many that
+// they would slow the reads. A lost mark only makes a key look less used.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);

@@ -24,9 +24,9 @@ class DeadSpace {
   bool look(std::uint64_t bytes, bool is_short = false);
 
  private:
-  std::uint64_t peak_;  // Since the files were last rewritten.
+  std::uint64_t peak_;  // The largest size since the files were last rewritten.
   std::uint64_t last_ = 0;
-  unsigned looks_dead_ = 0;  // In a row.
+  unsigned looks_dead_ = 0;  // How many looks in a row have found most of the data dead.
   bool was_short_ = false;
 };
 
@@ -59,11 +59,11 @@ class SpareMemory {
   // The least that was spare since the last trim. Absent: that trim is the last thing that
   // happened.
   std::optional<std::uint64_t> lowest_ = 0;
-  std::optional<Bytes> cursor_;  // Of the pass that is under way.
-  std::uint64_t moved_ = 0;      // By repacking, since the last trim.
-  std::uint64_t settled_ = 0;    // What was spare when it last changed by the margin,
-  unsigned passes_ = 0;          // and the passes that have begun since.
-  std::uint64_t data_peak_ = 0;  // Since has_data_shrunk() last returned true.
+  std::optional<Bytes> cursor_;  // Where the present pass of repacking continues.
+  std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
+  std::uint64_t settled_ = 0;    // The spare memory when it last changed by the margin.
+  unsigned passes_ = 0;          // The passes that have begun since that change.
+  std::uint64_t data_peak_ = 0;  // The largest size since has_data_shrunk() last returned true.
 };
 
 /// Used on the backend's executor only, which runs no handler after this is destroyed.

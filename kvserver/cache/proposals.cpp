@@ -10,15 +10,17 @@
 namespace kv {
 namespace {
 
-// The cluster forgets a session in use only after so many other clients: see raft::Session.
+// The cluster forgets an active session only after this many other clients have written; see
+// raft::Session.
 constexpr std::uint64_t remembered_clients = 65'536;
 constexpr raft::Duration session_lifetime = std::chrono::hours(1);
 
 }  // namespace
 
-// Below version 3 all nodes give a key its former name, and a key that was used then keeps it. An
-// empty command under that name gets the replies of the first attempt, if there was one. Otherwise
-// it takes the number, so that an attempt which is still under way there is not executed.
+// Checks whether an Idempotency-Key was used before cluster version 3, when its session had another
+// name. An empty command under that former name gets the replies of the first attempt, if there was
+// one. Otherwise the empty command uses up the sequence number, so that an attempt which is still
+// under way is not executed.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
   const auto is_raised = [this] {
     return has(backend_.status().version.machine, Feature::renamed_sessions);
@@ -41,7 +43,8 @@ Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape)
 
 // The command must be with libraft before the caller suspends, so nothing here waits first.
 Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {
-  // Its client may have given up, and written a newer value through another node.
+  // A late write is refused, because its client may have given up and written a newer value through
+  // another node.
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {.deadline_passed = true});
   raft::ProposeOptions options(access.session, access.time_left());
   options.machine_version = shape.version;
@@ -51,7 +54,7 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
     ++order->unanswered;
     if (shape.lets_next_begin && backend_.keeps_order()) order->let_next_begin();
   }
-  // What a leader has begun ends with it, and so do its clients' connections.
+  // The leader's own writes need no session: if it dies, its clients lose their connections too.
   const Position where = backend_.position();
   if (options.session.client.empty() && where.leader != where.self) {
     return forward(access, std::move(command), std::move(options));
@@ -69,10 +72,10 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
     auto applied = co_await backend_.propose(command, options);
     if (applied) sessions_.give_back(std::move(options.session));
     if (applied || applied.code() != raft::Errc::session_expired) co_return applied;
-    sessions_ = raft::SessionPool();  // Those that are not in use have been silent as long.
+    sessions_ = raft::SessionPool();  // The idle sessions of the pool have expired too.
 
-    // libraft may have sent the command twice. Only if the session can have been forgotten between
-    // these attempts, the first one may have been applied.
+    // libraft may have sent the command twice. The first attempt can have been applied only if
+    // there was time for the session to be forgotten between the two.
     try {
       co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     } catch (const Refusal&) {

@@ -1,4 +1,4 @@
-// The evictable keys that clients have read on this node, until the log knows of it.
+// The evictable keys that clients have read on this node, until the node reports them in the log.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +9,8 @@
 
 namespace kv {
 
-/// Its memory is bounded: when more keys are read than the log takes marks for, it
-/// holds a sample, in which a key is the likelier the more often it is read.
+/// Its memory is bounded. If more keys are read than can be reported, it keeps a sample, in which a
+/// key that is read more often is more likely to be.
 class ReadMarks {
  public:
   void add(const Bytes& key, LogTime expires);

@@ -34,7 +34,7 @@ constexpr Index any_change[] = {Index{0}};  // See Glance::known.
 // A page ends when it has passed over so many keys in folders, and the next one skips the rest.
 constexpr std::size_t folded_max = 10'000;
 
-// Empty: the key is in none.
+// Returns the folder that contains the key, or an empty view if the key is in none.
 BytesView folder_of(BytesView key, BytesView prefix, BytesView delimiter) {
   if (delimiter.empty() || !key.starts_with(prefix)) return {};
   const std::size_t at = key.find(delimiter, prefix.size());
@@ -188,8 +188,8 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   if (may_be_lost || is_foreign(access, poll.after) || (item && item->change_index > poll.after)) {
     co_return co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::reply);
   }
-  // A key that is there tells its last change itself. Of one that is not, only the history knows
-  // whether it was deleted since.
+  // An existing key records its own last change. For an absent key, only the history knows whether
+  // it was deleted since.
   const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
   admit_watcher(access, from);
   co_await wait_for_key(job, lookup.key, from, poll);
@@ -248,8 +248,8 @@ Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes
   co_return listing;
 }
 
-// Without disk space the log's clock stands still. To hide the key instead would let it reappear,
-// since only an entry can remove it on all nodes.
+// Without disk space the log's clock stands still, so an overdue key is refused. Hiding it instead
+// would let it reappear, since only an entry can remove it on all nodes.
 void Cache::refuse_if_overdue(LogTime expires) const {
   if (expires == LogTime{}) return;
   const raft::Duration late = store_.now().since_founding - expires.since_founding;
@@ -259,7 +259,7 @@ void Cache::refuse_if_overdue(LogTime expires) const {
                 "ask another one");
 }
 
-// Lists do not come here: they are no sign that a key is wanted.
+// Lists do not call this, because listing a key is no sign that it is wanted.
 void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item) refuse_if_overdue(item->expires);
   ++(item ? hits_ : misses_);
@@ -406,9 +406,10 @@ void Cache::admit_watcher(const Access& access, Index from) const {
   throw std::move(refusal);
 }
 
-// An index beyond what this node has applied after it has caught up is none of this cluster's, but
-// perhaps of a former one at the same address. A store on disk shows an entry before libraft counts
-// it as applied; libraft counts entries that the store never sees.
+// Whether the index comes from a former cluster at the same address. That is so if it lies beyond
+// all that this node has applied after catching up. Both the store's and libraft's applied index
+// count: a store on disk shows an entry before libraft counts it, and libraft counts entries that
+// the store never sees.
 bool Cache::is_foreign(const Access& access, Index index) const {
   return access.level != raft::ReadLevel::stale && index > store_.applied() &&
          index > backend_.status().applied;
@@ -416,7 +417,8 @@ bool Cache::is_foreign(const Access& access, Index index) const {
 
 Cache::Awaitable<Backup> Cache::back_up(Access& access) {
   refuse_if_draining();
-  // A store in memory keeps what is overwritten meanwhile, for each of them.
+  // A store in memory allows one backup at a time, because it keeps the overwritten values for each
+  // open backup.
   const long places = store_.machine().may_block() ? backups_max : 1;
   if (backup_places_.use_count() > places) {
     throw Refusal(Refusal::Cause::crowded, "no more backups can be read at once");

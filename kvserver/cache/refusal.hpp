@@ -31,7 +31,8 @@ struct Refusal : std::exception {
     draining,    ///< This node is shutting down.
     reused,      ///< Another request was carried out under this session number.
     reply_gone,  ///< The request was carried out before, and a value that it has read is gone.
-    overdue,     ///< A key's time is over, but a full disk keeps this node from learning its fate.
+    /// A key has passed its deadline, but a full disk keeps this node from applying its expiry.
+    overdue,
   };
 
   Refusal(Cause why, std::string text) : cause(why), detail(std::move(text)) {}

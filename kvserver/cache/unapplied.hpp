@@ -36,7 +36,7 @@ class Unapplied {
     raft::Index entry_;
   };
 
-  /// Of the writes that are under way, or in an entry after `applied`.
+  /// Returns the bytes of the writes that are under way, or in an entry after `applied`.
   std::uint64_t bytes_after(raft::Index applied) {
     for (; !ended_.empty() && ended_.front().entry <= applied; ended_.pop_front()) {
       bytes_ -= ended_.front().bytes;

@@ -1,4 +1,4 @@
-// Those who wait for changes.
+// The watches and long polls that wait for changes.
 #pragma once
 
 #include <atomic>
@@ -13,9 +13,9 @@
 
 namespace kv {
 
-/// Used on one executor, which runs no handler after this is destroyed. The writer of the history
-/// may be on any thread: it pays a look at a number while nothing watches, and one handler on the
-/// executor for all that it publishes until that runs.
+/// It is used on one executor, which runs no handler after this is destroyed. The writer of the
+/// history may be on any thread. While nothing watches, that writer only reads a counter. Otherwise
+/// it posts one handler, which covers all changes that are published until the handler runs.
 class Watchers {
  public:
   using Wake = std::function<void()>;
@@ -39,7 +39,7 @@ class Watchers {
   void close();
   bool is_closed() const { return closed_; }
 
-  /// One was dropped because the history has moved on without it.
+  /// Counts a watcher that was dropped because its next change has left the history.
   void count_overflow() { ++overflows_; }
   std::uint64_t overflows() const { return overflows_; }
 

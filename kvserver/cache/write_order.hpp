@@ -11,8 +11,9 @@ namespace kv {
 /// begins only when this one is proposed, and a write is proposed again only while it is the
 /// newest.
 struct WriteOrder {
-  std::uint64_t proposed = 0;  ///< So many writes so far; the newest has this number.
-  std::size_t unanswered = 0;  ///< Of them.
+  /// The number of writes so far, which is also the number of the newest.
+  std::uint64_t proposed = 0;
+  std::size_t unanswered = 0;  ///< How many of those writes have no answer yet.
   /// The next write may begin, as soon as the present one suspends.
   std::function<void()> let_next_begin{};
   /// Set by a write that waits until `unanswered` is 0.

@@ -53,7 +53,8 @@ Refusal refusal_of(const Replies& replies) {
   return refusal;
 }
 
-// Of what the client has asked for, so that it is the same on every node and in every attempt.
+// Hashes what the client has asked for, so that the result is the same on every node and in every
+// attempt.
 std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   for (Operation& operation : command) {
     if (operation.has_default_ttl) operation.ttl = raft::Duration(-1);
@@ -74,7 +75,7 @@ bool cluster_has(Backend& backend, Feature feature) {
          has(backend.status().version.machine, feature);
 }
 
-// It deletes, and stores nothing.
+// Whether the command deletes keys and stores none.
 bool frees_space(const Command& command) {
   const auto erases = [](const Operation& operation) {
     return operation.kind == Kind::erase || operation.kind == Kind::erase_prefix;
@@ -206,7 +207,8 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, const
   command = shape.encode(decoded);
 }
 
-// Sessions remember no values that were read, but the index of each names it.
+// A session remembers only the index of each value that was read. This looks the values up by those
+// indexes.
 Cache::Awaitable<> Cache::read_values_again(Access& access, const Shape& shape, Replies& replies) {
   const Look look = [&](const Store& store) -> raft::Result<void> {
     for (const auto& [at, key] : shape.reads) {

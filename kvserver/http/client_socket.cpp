@@ -24,7 +24,7 @@ constexpr std::size_t tls_record_bytes = std::size_t{16} << 10;
 constexpr std::size_t bulk_read_bytes = std::size_t{64} << 10;
 // Further reads of unconsumed input get the time of the last of these, so no deadline is extended.
 constexpr std::size_t arrivals_max = 128;
-// Of a reply, the kernel takes so much more than the client has room for.
+// The kernel may hold this many bytes of a reply beyond those that the client has room for.
 constexpr int kernel_bytes_max = 128 << 10;
 
 // Whether a handshake has failed on bytes that are no TLS, of which OpenSSL knows some as HTTP.
@@ -86,7 +86,7 @@ void ClientSocket::receive(bool is_body) {
     received(error, bytes);
     held->advance();
   };
-  // After the farewell of TLS there is nothing left to understand.
+  // After the TLS shutdown, further input is read without decrypting it.
   if (tls_ && state_ == State::open) return tls_->async_read_some(room, std::move(done));
   socket_.async_read_some(room, std::move(done));
 }
@@ -97,7 +97,7 @@ void ClientSocket::make_room(std::size_t bytes) {
   const std::string_view kept = input();
   const std::size_t needed = kept.size() + bytes;
   if (needed > capacity_ || (needed <= small_bytes_max && capacity_ > small_bytes_max)) {
-    // In whole steps, or a head that trickles in would be copied for each byte.
+    // The buffer grows in whole steps, or a head that trickles in would be copied for each byte.
     capacity_ = (needed + read_bytes - 1) / read_bytes * read_bytes;
     auto fresh = std::make_unique_for_overwrite<char[]>(capacity_);
     std::ranges::copy(kept, fresh.get());

@@ -60,7 +60,7 @@ class ClientSocket {
   /// Whether that is because the client has closed its sending side.
   bool is_at_end() const;
 
-  /// To append to. flush() sends it.
+  /// Returns the buffer to append to. flush() sends it.
   std::string& output();
   /// As appending to output(), but a large body is not copied unless other bytes are unsent.
   void append_body(std::string body);
@@ -120,7 +120,7 @@ class ClientSocket {
   bool is_sending_ = false;
   Charge unsent_{setup_.counters.reply_bytes_unsent};
   HttpShared::Clock::time_point drained_at_;
-  // Of the writing that the kernel did not take at once.
+  // Watches the speed of output that the kernel did not take at once.
   Pace pace_{setup_.limits.bytes_per_second_min, setup_.limits.write_grace};
 };
 

@@ -29,26 +29,27 @@ struct HttpLimits {
   /// Requests after the first of their run, over all connections. Beyond, a run has one request.
   std::size_t all_pipelined_max = 4096;
   std::size_t connections_max = 4096;
-  /// When there are so many, a newcomer takes the place of one that has been idle for so long.
+  /// At the limit on connections, a new client replaces one that has been idle for at least this
+  /// long.
   raft::Duration rest_min = std::chrono::seconds(1);
-  /// Beyond them so many more are taken, to ask once whether the node is well (/livez, /readyz). Of
-  /// anything else, and when nothing is asked in time, they hear that there are too many. A
-  /// newcomer takes the place of the oldest.
+  /// This many connections are accepted beyond the limit, each for one health check (/livez,
+  /// /readyz). Any other request, or none in time, gets the answer that there are too many
+  /// connections. A new one replaces the oldest.
   std::size_t spare_connections_max = 64;
   raft::Duration spare_deadline = std::chrono::seconds(1);
 
   raft::Duration head_deadline = std::chrono::seconds(10);  ///< From its first byte to its last.
-  /// Within so long a body, or a reply, has to move on by the minimum rate, again and again: what
-  /// came fast earlier buys no rest.
+  /// In each period of this length, a body or a reply must advance at the minimum rate. Bytes from
+  /// earlier periods do not count.
   raft::Duration body_grace = std::chrono::seconds(5);
   raft::Duration write_grace = std::chrono::seconds(10);
   /// The kernel hides a reader's progress until it has taken 150 kB or more, so a reply gets so
   /// many times `write_grace`, unless unread replies exceed `crowded_bytes`.
   int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
-  /// Load balancers keep connections for a minute; this side is to be the more patient one.
+  /// Load balancers keep idle connections for a minute, and the server must keep them longer.
   raft::Duration idle = std::chrono::seconds(75);
-  /// A stream in which nothing happens says so this often.
+  /// An idle stream sends a heartbeat at this interval.
   raft::Duration heartbeat = std::chrono::seconds(15);
   /// How long a client may go on sending after its last reply: until it pauses, and in all.
   raft::Duration linger_pause = std::chrono::seconds(5);

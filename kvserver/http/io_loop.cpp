@@ -74,8 +74,8 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   }
 
  private:
-  // Of this loop's connections at rest, the one that has rested longest makes room, if that is not
-  // a moment.
+  // Closes this loop's longest idle connection to make room, unless it has been idle only for a
+  // moment.
   bool close_idle() {
     HttpSession* oldest = nullptr;
     auto since = shared_->now - shared_->setup->limits.rest_min;
@@ -107,7 +107,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   std::time_t second_ = 0;
   /// Open ones, those that are being refused, and closed ones until the next sweep.
   std::vector<std::shared_ptr<HttpSession>> sessions_;
-  /// Of them, those above the cap, oldest first.
+  /// The sessions beyond the limit on connections, oldest first.
   std::vector<std::shared_ptr<HttpSession>> spares_;
 };
 

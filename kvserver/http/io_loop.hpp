@@ -23,7 +23,7 @@ class IoLoop {
 
   void admit(boost::asio::ip::tcp::socket socket);
   void set_tls(HttpTls tls);
-  /// Connections end once they rest.
+  /// Closes each connection as soon as it is idle.
   void drain();
 
  private:
@@ -32,7 +32,8 @@ class IoLoop {
   const std::shared_ptr<const HttpSetup> setup_;
   std::unique_ptr<boost::asio::io_context> context_;  // Null without a thread.
   std::shared_ptr<Mailbox> mailbox_;
-  std::shared_ptr<Connections> connections_;  // Only ever named in messages to them.
+  // Only the tasks that are sent to the loop's thread use it.
+  std::shared_ptr<Connections> connections_;
   std::thread thread_;
 };
 

@@ -15,7 +15,8 @@ namespace asio = boost::asio;
 // the limit on unread replies, so streams need not wait for room, and leave some to replies.
 constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
-// The client reads so many replies while the next ones are made.
+// Replies are delivered in groups of this many, so that the client reads while the next ones are
+// made.
 constexpr std::size_t replies_at_once = 24;
 
 // Completes when the handler that it leaves in `sleeper` is called.
@@ -51,7 +52,8 @@ void Pipeline::submit() {
   wake();
 }
 
-// One coroutine serves all requests but overlapping writes: a further one would make each dearer.
+// One coroutine serves all requests except overlapping writes, because a coroutine for each request
+// would cost more.
 asio::awaitable<void> Pipeline::work() {
   while (!is_closed_) {
     if (!may_begin()) {

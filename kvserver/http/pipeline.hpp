@@ -40,7 +40,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   void submit();
   /// The client has room for more.
   void resume();
-  /// Has a quiet stream show that it lives.
+  /// Makes an idle stream send a heartbeat.
   void beat();
   /// The client sends nothing more, so a request that waits for a change ends.
   void leave();
@@ -83,8 +83,8 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   std::size_t size_ = 0;
   std::size_t begun_ = 0;
   std::size_t delivered_ = 0;
-  std::size_t unanswered_ = 0;     // Of those that have begun.
-  bool lets_write_begin_ = false;  // The last one that has begun does.
+  std::size_t unanswered_ = 0;     // How many of the begun requests have no answer yet.
+  bool lets_write_begin_ = false;  // The last begun request allows the next write to begin.
   bool will_deliver_ = false;
 
   // A client gets only so many bytes before it has to show that it reads them.
@@ -98,7 +98,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
 
   std::function<void()> leave_;  // Ends a request that waits for a change.
   bool has_left_ = false;
-  bool is_abandoned_ = false;  // The present request has heard of that.
+  bool is_abandoned_ = false;  // The present request has been told that the client has left.
 };
 
 }  // namespace kv

@@ -65,8 +65,8 @@ struct Problem {
   std::optional<LeaderHint> leader{};          ///< Where else to ask.
   std::optional<raft::Index> current_index{};  ///< precondition_failed: the key's present one.
   std::optional<raft::Index> oldest_index{};   ///< compacted: the lowest that works.
-  std::string allow{};                         ///< method_not_allowed: what is.
-  std::optional<std::size_t> operation{};      ///< Of a batch, the one that failed; from 0.
+  std::string allow{};  ///< For method_not_allowed: the methods that are allowed.
+  std::optional<std::size_t> operation{};  ///< Of a batch, the one that failed; from 0.
   bool ends_connection = false;
 };
 

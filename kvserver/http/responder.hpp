@@ -60,11 +60,11 @@ class Responder {
   virtual std::unique_ptr<Dialog> connect(Client& client) = 0;
   /// Whether a request is answered even when there are too many connections. Any thread.
   virtual bool is_health_check(std::string_view target) const = 0;
-  /// Any thread.
+  /// Any thread may call this.
   virtual Pipelining pipelining_of(const Request& request) const = 0;
   /// Runs a step of long work when that delays nothing urgent, and never within this call.
   virtual void schedule(std::function<void()> step) = 0;
-  /// For replies to what is no request.
+  /// Returns the Raft headers for a reply to input that is no valid request.
   virtual RaftFields position() const = 0;
   /// Whether connections are to end with their present reply.
   virtual bool draining() const = 0;

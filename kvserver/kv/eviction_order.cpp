@@ -25,11 +25,12 @@ constexpr BytesView queue_prefix = "q";
 constexpr BytesView ghost_prefix = "g";
 constexpr BytesView sweep_key = "h";
 constexpr std::size_t place_bytes = 9;
-// Of a key that has entered its queue in version 2: about the least that one can have.
+// The cost that is assumed for a key which entered its queue in version 2. It is about the smallest
+// possible.
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
-// Of records of queued keys that one entry's sweep passes over.
+// The sweep of one entry passes over at most this many records of queued keys.
 constexpr std::size_t swept_max = 1024;
 
 // There are ghosts for three tenths of the keys. Both queues share a bucket, so that their ghosts
@@ -37,14 +38,15 @@ constexpr std::size_t swept_max = 1024;
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// From a half to 16; 1 is LRU. A ghost that returns changes it by up to 64 parts in the number of
-// keys.
+// The patience ranges from a half to 16, where 1 is LRU. A returning ghost changes it by a share of
+// up to 64 divided by the number of keys.
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
 
-// A scan is a run of new keys, an eighth of all, of which less than an eighth is used again. It
-// does not take more than a tenth of all from `proven`. These are shares of weight: weight_of().
+// A scan is a run of new keys that amounts to an eighth of all keys, and of which less than an
+// eighth is used again. A scan takes at most a tenth of all keys from `proven`. These shares are
+// measured by weight_of().
 constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;

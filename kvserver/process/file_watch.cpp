@@ -8,7 +8,7 @@
 namespace kv {
 namespace {
 
-// The time of the last change covers contents, mode and owner, and no program can set it back.
+// The inode's change time covers contents, mode and owner, and no program can set it back.
 std::string state_of_files(const std::vector<std::string>& files) {
   std::string state;
   for (const std::string& file : files) {

@@ -140,7 +140,8 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// Only its words tell this conflict from that of lists that differ, in all releases of libraft.
+// Only the error's text distinguishes this conflict from differing lists of members. That text is
+// the same in all releases of libraft.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
   const bool is_met = error.code == raft::Errc::conflict &&
@@ -149,8 +150,9 @@ bool Joining::joins_after(const raft::Error& error) {
   return is_met;
 }
 
-// The directory belongs to a cluster, or is on its way into one: what was begun goes on, whatever
-// the flags say. Only a founding that was interrupted still heeds --bootstrap: libraft knows.
+// The directory belongs to a cluster or is joining one, so the node continues with that, whatever
+// the flags say. Only an interrupted bootstrap still follows --bootstrap, and libraft detects that
+// case.
 raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   raft::Founding founding;
   founding.bootstrap = options_.bootstrap;
@@ -164,9 +166,10 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   return founding;
 }
 
-// The list need not follow the membership, so a lone member may be what is left of a cluster. But
-// if each listed node was first tried alone, each is a cluster. The listed nodes are asked only
-// now: of two such nodes the later one exits, and a node that serves is not ended by a mistake.
+// --members need not match the membership, so a lone member may be the rest of a larger cluster.
+// But if each listed node was first tried alone, each is a cluster of its own. The listed nodes are
+// asked only at this start. So of two such nodes the later one exits, and a mistake ends no node
+// that already serves.
 void Joining::attach(const raft::Group& group) {
   group_ = &group;
   if (is_founding_ || options_.members.empty()) return;
@@ -214,8 +217,9 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      // The other cluster may be the error: one that a member has founded whose disk is lost.
-      // That one ends as soon as this node calls it, and then the members here have a leader.
+      // The other cluster may be the mistake, if a member that has lost its disk has bootstrapped
+      // it. That cluster ends as soon as this node connects to it, and the members here then have a
+      // leader.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
         co_return refuse_other_cluster("--join", target->cluster);
       }
@@ -284,7 +288,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   founding.cluster = target->cluster;
   founding.wait_to_be_added = options_.joins_as_learner;
   if (!founding.wait_to_be_added) founding.join = target->raft;
-  // Some is left at least: 0 would mean for ever.
+  // The timeout stays above 0, which would mean no timeout.
   founding.join_timeout =
       std::max<raft::Duration>(options_.join_timeout - (std::chrono::steady_clock::now() - started),
                                std::chrono::milliseconds(100));

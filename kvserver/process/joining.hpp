@@ -73,8 +73,8 @@ class Joining {
   Shutdown& shutdown_;
   const raft::LogWriter& log_;
   const raft::Group* group_ = nullptr;
-  bool is_founding_ = false;      // With the other nodes of --members.
-  bool has_met_cluster_ = false;  // While founding.
+  bool is_founding_ = false;      // It is bootstrapping with the other nodes of --members.
+  bool has_met_cluster_ = false;  // It has met an existing cluster during that bootstrap.
 };
 
 }  // namespace kv

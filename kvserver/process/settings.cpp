@@ -20,7 +20,8 @@ constexpr const char* command_line = "command line";
 constexpr const char* environment_origin = "environment";
 constexpr std::size_t shown_bytes_max = 256;
 
-// A data directory that has come to be with quotes or a comment in its name stays in use.
+// If an earlier release has created the data directory with quotes or a comment in its name, that
+// directory stays in use.
 std::string clean_value(const std::string& name, std::string_view value, std::string_view literal) {
   std::error_code ignored;
   const bool is_in_use = name == "data" && std::filesystem::exists(literal, ignored);
@@ -153,7 +154,8 @@ std::string Settings::print() const {
   for (const auto& flag : flags_.options()) {
     const std::string& name = flag->long_name();
     const auto origin = origins_.find(name);
-    // The lines serve as a configuration file, which must not end its node by printing.
+    // The output serves as a configuration file, and a node with that file must run instead of
+    // printing it.
     const std::string value = name == "print-config" ? "false" : in_one_line(text(name));
     const char* const quote = value.find_first_of("#;") == std::string::npos ? "" : "\"";
     lines.append(name).append(" = ").append(quote).append(value).append(quote).append("  # ");

@@ -22,12 +22,12 @@ enum class Incident : std::uint8_t {
   join,
   transfer,
   burst,
-  raise_priority,  ///< Of a follower.
+  raise_priority,  ///< A follower gets a higher priority.
   drain,           ///< The leader gets priority 0.
   // A run has at most one of the following.
   stop,     ///< Of a follower or the leader, which waits for a long read.
-  crash,    ///< Of the leader.
-  failure,  ///< Of the leader's replica, whose node goes on answering.
+  crash,    ///< The leader crashes.
+  failure,  ///< The leader's replica fails, and its node keeps answering.
   restart,  ///< The same, and the group is started again at once.
   count_    ///< Not an incident.
 };

@@ -65,7 +65,7 @@ class Run {
   bool is_stuck() const {
     return drawn_.is_slow(Kind::hang) && (!hands_over() || drawn_.where == Where::everywhere);
   }
-  /// Of the callers that are no flood.
+  /// Returns the deadline of the callers that are not part of a flood.
   Duration deadline() const { return (drawn_.is_slow(Kind::links) ? 120 : 40) * timeout_; }
 
   World& world_;
@@ -79,7 +79,7 @@ class Run {
   NodeId outcast_;
   std::set<NodeId> impaired_;  ///< Their own callers need not be served.
   Load load_;
-  Load bulk_;  ///< Of another group, on slow links.
+  Load bulk_;  ///< The load of another group, on slow links.
 };
 
 Yield Run::play() {

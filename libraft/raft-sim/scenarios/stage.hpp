@@ -72,7 +72,8 @@ class Stage {
   std::vector<NodeId> followers();
   /// A voter that does not lead; 0: there is none.
   NodeId follower();
-  /// Such a voter that every group can do without, in a run whose leaders stay where they are.
+  /// Returns a follower that every group can do without, in a run whose leaders stay where they
+  /// are.
   NodeId spare();
   bool chance(std::uint64_t percent) { return random.between(0, 100) < percent; }
   /// For a call that may wait for workers.
@@ -84,7 +85,7 @@ class Stage {
   core::Random random;
   const GroupOptions& options;
   const Timing& timing;
-  const Duration timeout;  ///< For an election.
+  const Duration timeout;  ///< The election timeout.
 };
 
 }  // namespace raft::sim

@@ -10,10 +10,10 @@
 
 namespace raft::legacy {
 
-/// Opens the log of a locked directory that has its snapshots folder and on which settle_switch()
-/// has run, and converts the directory first if it is old. `converter` may be null. `boot`: of the
-/// node that starts; a directory on which it could not is not converted. Errors: those of the
-/// engine, of recovery and of the converter.
+/// Opens the log, and first converts the directory if it is old. The directory must be locked, have
+/// its snapshots folder, and have passed settle_switch(). `converter` may be null. `boot` is the
+/// boot number of the starting node; a directory on which that node could not start is not
+/// converted. Errors: those of the engine, of recovery and of the converter.
 Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& directory,
                                                              const storage::RocksOptions& options,
                                                              const Converter* converter,

@@ -27,7 +27,8 @@ class OldLog final : public storage::KvEngine {
   std::optional<Bytes> converted(BytesView key, BytesView value) const;
 
   const storage::KvEngine& engine_;
-  /// Not always all groups: c412ef1 opens those that have no entry, and goes on in its own format.
+  /// These need not be all groups, because c412ef1 opens a group without entries and continues it
+  /// in its own format.
   std::set<GroupId> old_groups_;
   bool has_entries_ = false;
 };

@@ -14,7 +14,7 @@
 namespace raft::sandbox {
 namespace {
 
-/// Only a question that spins on a lock takes so long.
+/// A call takes this long only if it spins on a lock.
 constexpr std::chrono::seconds answer_patience{1};
 
 /// The state follows the thread's name, which is in parentheses: see proc(5).

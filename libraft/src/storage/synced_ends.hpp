@@ -40,7 +40,8 @@ Result<SyncedEnds> read_synced_ends(const FileSystem& files);
 /// Any thread.
 class SyncedEndsWriter {
  public:
-  /// Before each attempt to open the database. Creates the file, and leaves its content.
+  /// This is called before each attempt to open the database. It creates the file if needed, and
+  /// keeps its content.
   Result<void> begin(const std::string& folder) RAFT_EXCLUDES(mutex_);
   /// The database is open: CURRENT names the new manifest, and tables hold all earlier batches.
   void opened() RAFT_EXCLUDES(mutex_);

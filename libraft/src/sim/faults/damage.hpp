@@ -25,8 +25,9 @@ struct Damage {
   bool has_peers_store = false;  ///< A restore has succeeded, and the healing has not ended yet.
   Index received{};  ///< The end of a peer's snapshot that the state has not reached yet.
   bool is_healed_wrongly = false;  ///< The last healing has ended with a wrong state.
-  bool has_struck = false;         ///< At any time in this data directory.
-  bool is_trusted = false;  ///< By the operator, whose word no later damage may turn into a lie.
+  bool has_struck = false;         ///< The state was damaged at some time in this data directory.
+  /// The operator has trusted this state, so the simulator must not damage it afterwards.
+  bool is_trusted = false;
 
   bool is_sound() const { return !is_unreadable && flaw == 0 && !is_healing; }
   std::optional<Error> error() const {
@@ -45,9 +46,10 @@ bool can_be_damaged(const World& world, NodeId id, GroupId group);
 void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
 /// Removes the store and the snapshots of a node that is down; its log stays.
 void lose_state(World& world, NodeId id, GroupId group);
-/// A wrong state was copied before any replica could know that it is wrong, and the replicas that
-/// are left cannot repair that. Or, without healing, a node has become a voter that a group needs,
-/// before anybody could know that its damage in another group costs its whole directory.
+/// Whether no correct implementation could repair the damage. That is so if a wrong state was
+/// copied before any replica could know that it is wrong, and the remaining replicas cannot outvote
+/// it. Without healing, it is also so if one group came to need a voter before the node's damage in
+/// another group was known to cost its whole directory.
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim

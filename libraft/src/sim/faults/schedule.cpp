@@ -178,9 +178,9 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
   return action;
 }
 
-/// With random numbers of their own, so that they do not change the other actions of a seed.
-/// Several may wait for one phase, and the phase that one of them causes may be the aim of the
-/// next.
+/// Adds the aimed actions. They have their own random numbers, so that they do not change the other
+/// actions of a seed. Several may wait for one phase, and one may cause the phase at which the next
+/// is aimed.
 void add_aimed(const Profile& profile, Schedule& schedule) {
   core::Random random(profile.seed * 16 + 15);
   const Urn urn(profile, random, true);

@@ -38,9 +38,9 @@ struct MachineFaults {
   Duration hung_until{0};  ///< No call on a worker returns before.
   Duration slow_until{0};  ///< Its work has `costs`.
   MachineCosts costs{};
-  std::optional<MachineCall> failing;  ///< The next call of this kind fails,
-  bool throws = false;                 ///< by an exception even if it could return an error.
-  bool has_failed = false;             ///< In the present process: a reason for a replica to stop.
+  std::optional<MachineCall> failing;  ///< The next call of this kind fails.
+  bool throws = false;                 ///< That call throws, even if it could return an error.
+  bool has_failed = false;  ///< A call has failed in the present process, so a replica may stop.
 
   bool is_calm(Duration now) const {
     return now >= full_until && now >= hung_until && now >= slow_until && !has_failed;

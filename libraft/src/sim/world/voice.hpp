@@ -19,7 +19,7 @@ class Voice {
 
   /// Must not be used after this object has ended.
   util::Log log();
-  /// Errors included.
+  /// Returns the number of warnings and errors.
   std::uint64_t warnings() const { return warnings_; }
   /// Whether a warning or an error has begun with these words.
   bool has_warned(std::string_view beginning) const;

@@ -20,8 +20,8 @@ void World::judge_failure(Node& node, GroupId group) {
   const bool has_other_id =
       why.code == Errc::id_taken && !checkers.was_member(node.id, node.instance);
   const std::optional<Fault> disk_error = node.process->disk_error();
-  // A founder's companion may hear of the cluster only after that has removed it: then it is told
-  // that it is no member.
+  // An initial member may first hear of the cluster after the cluster has removed it. It is then
+  // told that it is no member.
   const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
   const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
                           (is_out && is_told_so) || has_other_id || node.is_lost ||

@@ -7,7 +7,7 @@
 namespace raft::btree {
 namespace {
 
-// The functions that visit return false once the visitor has. `key` is their buffer.
+// Each visiting function returns false as soon as the visitor returns false. `key` is their buffer.
 
 bool visit_cell(const Page& leaf, std::size_t at, Bytes& key, const Visitor& visit) {
   constexpr std::size_t ahead = 4;

@@ -42,7 +42,7 @@ void Tree::erase() {
   apply(0, {.at = path_[0].at, .removed = 1});
 }
 
-// Both of these go from the root down. A page with one reference is still shared if its parent is,
+// Both functions go from the root down. A page with one reference is still shared if its parent is,
 // and a reader takes its references to the children before it releases their parent.
 
 bool Tree::owns_path() const {
