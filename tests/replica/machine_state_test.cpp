@@ -167,8 +167,9 @@ struct World {
     const auto* serving = std::get_if<Serving>(&state.condition());
     const auto* blocked = std::get_if<Blocked>(&state.condition());
     if (serving != nullptr || blocked != nullptr) {
-      const Wishes& wishes = serving != nullptr ? serving->wishes : blocked->wishes;
-      add((wishes.capture ? 2 : 0) + (wishes.flush ? 1 : 0));
+      const PendingWork& pending_work =
+          serving != nullptr ? serving->pending_work : blocked->pending_work;
+      add((pending_work.capture ? 2 : 0) + (pending_work.flush ? 1 : 0));
     } else if (const Healing* healing = state.healing()) {
       add(healing->step);
       add(healing->file.has_value());

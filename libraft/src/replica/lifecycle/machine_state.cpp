@@ -50,7 +50,7 @@ std::vector<EntryPtr> take_run(std::deque<EntryPtr>& entries) {
 // --- events ---
 
 std::optional<Job> MachineState::handle(Event event, const Circumstances& circumstances) {
-  Wishes* const open = wishes();
+  PendingWork* const open = pending_work();
   if (const auto* end = std::get_if<JobEnded>(&event)) {
     RAFT_ASSERT(job_.has_value());
     std::optional<Job> job = std::exchange(job_, std::nullopt);
@@ -85,7 +85,7 @@ void MachineState::arrived(SnapshotInfo file) {
     restoring->file = std::move(file);
     end_pause(restoring->shortage);
   } else {
-    Restoring next{std::move(file), std::move(wishes()->reads)};
+    Restoring next{std::move(file), std::move(pending_work()->reads)};
     if (const Shortage* const blocked = shortage())
       next.shortage = Shortage{blocked->error, {}, {}};
     condition_ = std::move(next);
@@ -141,7 +141,7 @@ bool MachineState::commit_ended(Job& job, const Result<void>& result, Instant no
   std::vector<EntryPtr> executed;
   if (blocked != nullptr) executed = std::move(blocked->staged);
   std::ranges::move(job.entries, std::back_inserter(executed));
-  Wishes open = std::move(*wishes());
+  PendingWork open = std::move(*pending_work());
   if (result) {
     job.entries = std::move(executed);
     condition_ = Serving{std::move(open)};
@@ -200,7 +200,7 @@ void MachineState::step_ended(Healing& lost, const Job& job, const Result<void>&
 
 const Job* MachineState::begin_job(const Circumstances& circumstances) {
   if (job_) return nullptr;
-  if (Wishes* const open = wishes()) {
+  if (PendingWork* const open = pending_work()) {
     job_ = choose(*open, circumstances);
   } else if (auto* restoring = std::get_if<Restoring>(&condition_)) {
     job_ = choose(*restoring, circumstances.now);
@@ -212,7 +212,7 @@ const Job* MachineState::begin_job(const Circumstances& circumstances) {
   return &*job_;
 }
 
-std::optional<Job> MachineState::choose(Wishes& open, const Circumstances& circumstances) {
+std::optional<Job> MachineState::choose(PendingWork& open, const Circumstances& circumstances) {
   const auto* const blocked = std::get_if<Blocked>(&condition_);
   const bool applies = !open.entries.empty() && circumstances.takes_replies;
   const bool commits = blocked != nullptr && circumstances.now >= blocked->shortage.until;
@@ -248,16 +248,16 @@ std::optional<Job> MachineState::choose(const Healing& lost, Instant now) const 
 
 // --- what follows from the state ---
 
-Wishes* MachineState::wishes() {
-  if (auto* serving = std::get_if<Serving>(&condition_)) return &serving->wishes;
+PendingWork* MachineState::pending_work() {
+  if (auto* serving = std::get_if<Serving>(&condition_)) return &serving->pending_work;
   auto* const blocked = std::get_if<Blocked>(&condition_);
-  return blocked != nullptr ? &blocked->wishes : nullptr;
+  return blocked != nullptr ? &blocked->pending_work : nullptr;
 }
 
-const Wishes* MachineState::wishes() const {
-  if (const auto* serving = std::get_if<Serving>(&condition_)) return &serving->wishes;
+const PendingWork* MachineState::pending_work() const {
+  if (const auto* serving = std::get_if<Serving>(&condition_)) return &serving->pending_work;
   const auto* const blocked = std::get_if<Blocked>(&condition_);
-  return blocked != nullptr ? &blocked->wishes : nullptr;
+  return blocked != nullptr ? &blocked->pending_work : nullptr;
 }
 
 bool MachineState::needs_snapshot() const {
@@ -277,7 +277,7 @@ const Shortage* MachineState::shortage() const {
 bool MachineState::is_idle() const {
   const auto* const serving = std::get_if<Serving>(&condition_);
   if (job_ || serving == nullptr) return false;
-  const Wishes& open = serving->wishes;
+  const PendingWork& open = serving->pending_work;
   return open.entries.empty() && open.reads.empty() && !open.capture && !open.flush;
 }
 

@@ -41,7 +41,7 @@ struct Shortage {
   Instant until;
 };
 
-struct Wishes {
+struct PendingWork {
   std::deque<EntryPtr> entries{};
   Tickets reads{};
   bool capture = false;
@@ -49,12 +49,12 @@ struct Wishes {
 };
 
 struct Serving {
-  Wishes wishes{};
+  PendingWork pending_work{};
 };
 
 /// Entries are executed, but there is no space to commit them.
 struct Blocked {
-  Wishes wishes;
+  PendingWork pending_work;
   std::vector<EntryPtr> staged;
   Shortage shortage;
 };
@@ -163,24 +163,24 @@ class MachineState {
   const Healing* healing() const { return std::get_if<Healing>(&condition_); }
   const Failed* failed() const { return std::get_if<Failed>(&condition_); }
   /// The machine has a state that follows the log.
-  bool follows_log() const { return wishes() != nullptr; }
+  bool follows_log() const { return pending_work() != nullptr; }
   /// Whether the replica is healing and has done every step that needs no snapshot.
   bool needs_snapshot() const;
   const Shortage* shortage() const;
-  bool has_entries() const { return follows_log() && !wishes()->entries.empty(); }
+  bool has_entries() const { return follows_log() && !pending_work()->entries.empty(); }
   bool is_running(Job::Kind kind) const { return job_ && job_->kind == kind; }
   bool is_idle() const;
 
  private:
-  Wishes* wishes();
-  const Wishes* wishes() const;
+  PendingWork* pending_work();
+  const PendingWork* pending_work() const;
   void arrived(SnapshotInfo file);
   void troubled(TroubleFound trouble, bool may_heal);
   bool ended(Job& job, const Result<void>& result, const Circumstances& circumstances);
   bool commit_ended(Job& job, const Result<void>& result, Instant now);
   bool restore_ended(const Job& job, const Result<void>& result, Instant now);
   void step_ended(Healing& healing, const Job& job, const Result<void>& result, Instant now);
-  std::optional<Job> choose(Wishes& wishes, const Circumstances& circumstances);
+  std::optional<Job> choose(PendingWork& pending_work, const Circumstances& circumstances);
   std::optional<Job> choose(Restoring& restoring, Instant now);
   std::optional<Job> choose(const Healing& healing, Instant now) const;
 
