@@ -42,9 +42,9 @@ void Comparisons::begin(Capture capture, NodeId trusted) {
              context_.ports.driver);
   Round& round =
       round_.emplace(Round{index, std::move(members), std::move(own), context_.ports.driver.now()});
-  round.testimony.trusted = trusted;
-  round.testimony.is_split = is_split(standing_);
-  if (is_copy(standing_)) round.testimony.copies.insert(core_.id());
+  round.collected.trusted = trusted;
+  round.collected.is_split = is_split(standing_);
+  if (is_copy(standing_)) round.collected.copies.insert(core_.id());
 }
 
 void Comparisons::abandon() {
@@ -112,7 +112,7 @@ void Comparisons::plan_confirmation(const Round& round, const StateComparison& r
 
 // A replica that has passed a Compare entry without a digest needs a later one.
 void Comparisons::want(Index after, NodeId trusted) {
-  if (round_ && round_->index > after && (!trusted || trusted == round_->testimony.trusted)) return;
+  if (round_ && round_->index > after && (!trusted || trusted == round_->collected.trusted)) return;
   const CompareRequest request{std::max(after, core_.applied_index()), trusted};
   if (core_.is_leader()) return received(request);
   if (const NodeId leader = core_.leader_at_hand()) send(leader, request);
@@ -179,13 +179,13 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
   if (!round_) return std::nullopt;
   Round& round = *round_;
   const NodeId self = core_.id();
-  if (!round.testimony.digests.contains(self)) {
+  if (!round.collected.digests.contains(self)) {
     round.own.resume();
     if (!round.own.result()) return std::nullopt;
     if (std::optional<Finding> unreadable = finish_own(round, now)) return unreadable;
   }
   const bool awaits_others = ask_others(round, now);
-  StateComparison result = judge(round.testimony, *round.members);
+  StateComparison result = judge(round.collected, *round.members);
   const bool differs =
       result.verdict == Verdict::outvoted && std::ranges::count(result.differing, self) > 0;
   if (awaits_others && !differs) return std::nullopt;
@@ -202,13 +202,13 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
   // The operator may have judged the state that this replica had before it was replaced.
-  if (own && round.testimony.trusted == core_.id() && standing_ == StateStanding::replaced) {
+  if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
   round.progress_at = now;
-  round.testimony.digests[core_.id()] = own ? std::optional(*own) : std::nullopt;
+  round.collected.digests[core_.id()] = own ? std::optional(*own) : std::nullopt;
   if (own) {
-    own_digests_[round.index] = {*own, round.testimony.copies.contains(core_.id())};
+    own_digests_[round.index] = {*own, round.collected.copies.contains(core_.id())};
     if (own_digests_.size() > own_digests_max) own_digests_.erase(own_digests_.begin());
   } else if (lifecycle::is_damage(own.error())) {
     return Finding{own.error()};
@@ -224,7 +224,7 @@ bool Comparisons::ask_others(Round& round, Instant now) {
   if (asks) round.ask_at = now + context_.options.timing.heartbeat;
   bool awaits = false;
   for (const Member& member : round.members->members) {
-    if (round.testimony.digests.contains(member.id) || !context_.connected.contains(member.id))
+    if (round.collected.digests.contains(member.id) || !context_.connected.contains(member.id))
       continue;
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
@@ -247,7 +247,7 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
         !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
   } else if (round_ && round_->index == request.index &&
-             !round_->testimony.digests.contains(core_.id())) {
+             !round_->collected.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
   } else if (core_.lacks_machine()) {
     answer(State::healing, 0);
@@ -266,41 +266,41 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
     if (is_further) round_->progress_at = context_.ports.driver.now();
     return;
   }
-  Testimony& testimony = round_->testimony;
+  CollectedDigests& collected = round_->collected;
   const auto digest = state == State::known ? std::optional(reply.value) : std::nullopt;
-  if (!testimony.digests.emplace(from, digest).second) return;
-  if (state == State::healing) testimony.healing.insert(from);
+  if (!collected.digests.emplace(from, digest).second) return;
+  if (state == State::healing) collected.healing.insert(from);
   if (state == State::absent && reply.value == 1) round_->stuck.insert(from);
-  if (reply.is_copy) testimony.copies.insert(from);
-  testimony.is_split = testimony.is_split || reply.is_split;
-  testimony.is_void = testimony.is_void || reply.is_void;
+  if (reply.is_copy) collected.copies.insert(from);
+  collected.is_split = collected.is_split || reply.is_split;
+  collected.is_void = collected.is_void || reply.is_void;
 }
 
 // --- results ---
 
 /// Records the losers of a comparison that this state has won. A member that gave no digest counts
 /// as one, since it may have the losing state.
-void Comparisons::note_losers(const Testimony& testimony, const StateComparison& result) {
+void Comparisons::note_losers(const CollectedDigests& collected, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());
   std::erase_if(others, [&](NodeId member) {
-    return testimony.healing.contains(member) || !(is_split(standing_) || losers_.contains(member));
+    return collected.healing.contains(member) || !(is_split(standing_) || losers_.contains(member));
   });
   losers_ = std::move(others);
 }
 
 /// A split lasts until it is settled. It does not end because one side is absent.
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
-  const Testimony& testimony = round.testimony;
-  const std::optional<std::uint64_t> settled = settled_digest(testimony, *round.members);
-  const bool has_ruled = testimony.trusted && testimony.trusted_digest(*round.members);
+  const CollectedDigests& collected = round.collected;
+  const std::optional<std::uint64_t> settled = settled_digest(collected, *round.members);
+  const bool has_ruled = collected.trusted && collected.trusted_digest(*round.members);
   const bool is_kept = !is_receiving && !core_.is_restoring();
-  const bool is_right = settled && settled == testimony.digest_of(core_.id());
-  if (is_right) note_losers(testimony, result);
+  const bool is_right = settled && settled == collected.digest_of(core_.id());
+  if (is_right) note_losers(collected, result);
   if (settled && !is_right) losers_.clear();
 
   if (is_right && is_kept) {
-    handle(has_ruled && testimony.trusted == core_.id() ? StandingEvent::trusted
+    handle(has_ruled && collected.trusted == core_.id() ? StandingEvent::trusted
                                                         : StandingEvent::confirmed);
   } else if ((is_right && losers_.contains(source_)) || result.verdict == Verdict::split) {
     handle(StandingEvent::split);
@@ -311,10 +311,10 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
     result.verdict = Verdict::split;
     if (last_) result.differing = last_->differing;
   }
-  has_open_copies_ = !settled && !testimony.copies.empty();
-  if (!testimony.trusted) return;
-  const NodeId trusted = testimony.trusted;
-  const bool is_declined = testimony.digests.contains(trusted) && !testimony.digest_of(trusted) &&
+  has_open_copies_ = !settled && !collected.copies.empty();
+  if (!collected.trusted) return;
+  const NodeId trusted = collected.trusted;
+  const bool is_declined = collected.digests.contains(trusted) && !collected.digest_of(trusted) &&
                            !round.stuck.contains(trusted);
   ruling_ = {round.index, trusted, has_ruled, is_declined};
   const auto own = own_digests_.find(round.index);
@@ -330,10 +330,10 @@ bool Comparisons::is_open() const {
 const char* Comparisons::doubt_after(const Round& round, const StateComparison& result) const {
   const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";
-  if (!round.testimony.digest_of(self)) return "it cannot hash its state";
+  if (!round.collected.digest_of(self)) return "it cannot hash its state";
   if (std::ranges::count(result.differing, self) > 0) return "its state differs";
   const auto may_object = [&](NodeId member) {
-    return round.members->is_voter(member) && !round.testimony.healing.contains(member);
+    return round.members->is_voter(member) && !round.collected.healing.contains(member);
   };
   const bool is_open = result.verdict == Verdict::incomplete &&
                        standing_ != StateStanding::trusted &&

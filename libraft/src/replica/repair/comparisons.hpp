@@ -81,7 +81,7 @@ class Comparisons {
     MembershipPtr members;
     Digest own;
     Instant begun;
-    Testimony testimony{};
+    CollectedDigests collected{};
     /// The bytes hashed so far by each member that is not done.
     std::map<NodeId, std::uint64_t> hashed{};
     /// These members gave no digest here, but may still give one to others.
@@ -118,7 +118,7 @@ class Comparisons {
   /// Whether this replica has an unconfirmed copy, or keeps its log for a peer's copy. Other
   /// members may have received digests that this replica has missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
-  void note_losers(const Testimony& testimony, const StateComparison& result);
+  void note_losers(const CollectedDigests& collected, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
   void plan_confirmation(const Round& round, const StateComparison& result, Instant now);
   void end(const Round& round, StateComparison result, Instant now);

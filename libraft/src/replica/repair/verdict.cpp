@@ -12,12 +12,12 @@ using Verdict = StateComparison::Verdict;
 
 /// Returns the digest that outvotes all others, if there is one. A voter that is a majority by
 /// itself needs a second member to agree.
-std::optional<std::uint64_t> ruling_digest(const Testimony& testimony,
+std::optional<std::uint64_t> ruling_digest(const CollectedDigests& collected,
                                            const Membership& membership) {
-  if (testimony.trusted) return testimony.trusted_digest(membership);
-  for (const auto& answer : testimony.digests) {
+  if (collected.trusted) return collected.trusted_digest(membership);
+  for (const auto& answer : collected.digests) {
     const auto attests = [&](NodeId member) {
-      return testimony.digest_of(member) == answer.second && !testimony.copies.contains(member);
+      return collected.digest_of(member) == answer.second && !collected.copies.contains(member);
     };
     if (answer.second && core::has_quorum(membership, attests) &&
         std::ranges::count_if(membership.members, attests, &Member::id) > 1) {
@@ -35,51 +35,51 @@ std::string nodes_in_words(const std::vector<NodeId>& nodes) {
 
 }  // namespace
 
-std::optional<std::uint64_t> Testimony::digest_of(NodeId member) const {
+std::optional<std::uint64_t> CollectedDigests::digest_of(NodeId member) const {
   const auto found = digests.find(member);
   return found == digests.end() ? std::nullopt : found->second;
 }
 
-std::optional<std::uint64_t> Testimony::trusted_digest(const Membership& membership) const {
+std::optional<std::uint64_t> CollectedDigests::trusted_digest(const Membership& membership) const {
   const auto takes_part = [&](NodeId voter) { return digest_of(voter) || healing.contains(voter); };
   if (is_void || !core::has_quorum(membership, takes_part)) return std::nullopt;
   return digest_of(trusted);
 }
 
-StateComparison judge(const Testimony& testimony, const Membership& membership) {
-  const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership);
+StateComparison judge(const CollectedDigests& collected, const Membership& membership) {
+  const std::optional<std::uint64_t> ruling = ruling_digest(collected, membership);
   StateComparison result;
   std::set<std::uint64_t> distinct;
   for (const Member& member : membership.members) {
-    const std::optional<std::uint64_t> digest = testimony.digest_of(member.id);
+    const std::optional<std::uint64_t> digest = collected.digest_of(member.id);
     if (!digest) {
       result.absent.push_back(member.id);
       continue;
     }
     distinct.insert(*digest);
     if (digest != ruling) result.differing.push_back(member.id);
-    if (testimony.copies.contains(member.id)) result.copies.push_back(member.id);
+    if (collected.copies.contains(member.id)) result.copies.push_back(member.id);
   }
   if (distinct.size() > 1) {
     result.verdict = ruling ? Verdict::outvoted : Verdict::split;
     return result;
   }
-  const auto has_digest = [&](NodeId voter) { return testimony.digest_of(voter).has_value(); };
+  const auto has_digest = [&](NodeId voter) { return collected.digest_of(voter).has_value(); };
   result.verdict = core::has_quorum(membership, has_digest) ? Verdict::equal : Verdict::incomplete;
   result.differing.clear();
   return result;
 }
 
-std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
+std::optional<std::uint64_t> settled_digest(const CollectedDigests& collected,
                                             const Membership& membership) {
-  if (const std::optional<std::uint64_t> ruling = ruling_digest(testimony, membership)) {
+  if (const std::optional<std::uint64_t> ruling = ruling_digest(collected, membership)) {
     return ruling;
   }
-  if (testimony.is_split && !testimony.copies.empty()) return std::nullopt;
+  if (collected.is_split && !collected.copies.empty()) return std::nullopt;
   std::optional<std::uint64_t> only;
   for (const Member& member : membership.members) {
-    if (testimony.healing.contains(member.id)) continue;
-    const std::optional<std::uint64_t> digest = testimony.digest_of(member.id);
+    if (collected.healing.contains(member.id)) continue;
+    const std::optional<std::uint64_t> digest = collected.digest_of(member.id);
     if (!digest || digest != only.value_or(*digest)) return std::nullopt;
     only = digest;
   }

@@ -15,7 +15,7 @@ namespace raft::replica {
 /// The members that have answered, each with its digest if it has one.
 using Digests = std::map<NodeId, std::optional<std::uint64_t>>;
 
-struct Testimony {
+struct CollectedDigests {
   Digests digests{};
   std::set<NodeId>
       copies{};  ///< Their states may all be the same wrong one: they are no witnesses.
@@ -32,12 +32,12 @@ struct Testimony {
 };
 
 /// Fills verdict, differing, absent and copies.
-StateComparison judge(const Testimony& testimony, const Membership& membership);
+StateComparison judge(const CollectedDigests& collected, const Membership& membership);
 
 /// Returns the digest that is known to be right: the trusted member's, that of a majority without
 /// copies, or the only one among all members. Copies that agree settle no split, because they may
 /// have replaced the right state.
-std::optional<std::uint64_t> settled_digest(const Testimony& testimony,
+std::optional<std::uint64_t> settled_digest(const CollectedDigests& collected,
                                             const Membership& membership);
 
 /// One line for the log.
