@@ -122,8 +122,8 @@ void Comparisons::received(const CompareRequest& request) {
   if (!core_.is_leader() || !integrity_.compare) return;
   if (request.trusted && !has(core_.membership().membership->version, Feature::trust)) return;
   const bool has_ruling = led_.term == core_.term() &&
-                          led_.appended_ruling.trusted == request.trusted &&
-                          led_.appended_ruling.index > request.after;
+                          led_.appended_trust.trusted == request.trusted &&
+                          led_.appended_trust.index > request.after;
   if (request.trusted && has_ruling) return;
   if (!wanted_) wanted_ = request;
   wanted_->after = std::max(wanted_->after, request.after);
@@ -155,14 +155,14 @@ void Comparisons::lead(Instant now) {
   const bool is_under_way = round_ || led_.appended > core_.commit();
   // A new comparison would replace the operator's decision on members that have not acted on it
   // yet.
-  const bool has_just_ruled = ruling_.trusted && ruling_.index == ended() &&
-                              now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
-  if (is_under_way || has_just_ruled || leader.transfer) return;
+  const bool has_just_trusted = trust_result_.trusted && trust_result_.index == ended() &&
+                                now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
+  if (is_under_way || has_just_trusted || leader.transfer) return;
   if (!has(core_.membership().membership->version, Feature::comparisons)) return;
   const NodeId trusted = wanted_ ? wanted_->trusted : NodeId{};
   core_.begin_comparison(now, trusted);
   led_.appended = core_.log().last_index();
-  if (trusted) led_.appended_ruling = {led_.appended, trusted};
+  if (trusted) led_.appended_trust = {led_.appended, trusted};
   led_.period = period;
   wanted_.reset();
 }
@@ -293,15 +293,15 @@ void Comparisons::note_losers(const CollectedDigests& collected, const StateComp
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const CollectedDigests& collected = round.collected;
   const std::optional<std::uint64_t> settled = settled_digest(collected, *round.members);
-  const bool has_ruled = collected.trusted && collected.trusted_digest(*round.members);
+  const bool is_trust_accepted = collected.trusted && collected.trusted_digest(*round.members);
   const bool is_kept = !is_receiving && !core_.is_restoring();
   const bool is_right = settled && settled == collected.digest_of(core_.id());
   if (is_right) note_losers(collected, result);
   if (settled && !is_right) losers_.clear();
 
   if (is_right && is_kept) {
-    handle(has_ruled && collected.trusted == core_.id() ? StandingEvent::trusted
-                                                        : StandingEvent::confirmed);
+    handle(is_trust_accepted && collected.trusted == core_.id() ? StandingEvent::trusted
+                                                                : StandingEvent::confirmed);
   } else if ((is_right && losers_.contains(source_)) || result.verdict == Verdict::split) {
     handle(StandingEvent::split);
   } else if (settled) {
@@ -316,9 +316,9 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const NodeId trusted = collected.trusted;
   const bool is_declined = collected.digests.contains(trusted) && !collected.digest_of(trusted) &&
                            !round.stuck.contains(trusted);
-  ruling_ = {round.index, trusted, has_ruled, is_declined};
+  trust_result_ = {round.index, trusted, is_trust_accepted, is_declined};
   const auto own = own_digests_.find(round.index);
-  if (own != own_digests_.end()) own->second.is_void = !has_ruled;
+  if (own != own_digests_.end()) own->second.is_void = !is_trust_accepted;
 }
 
 bool Comparisons::is_open() const {

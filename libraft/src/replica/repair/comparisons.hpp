@@ -23,7 +23,7 @@ class Comparisons {
     bool differs = false;
   };
   /// The end of a comparison in which the operator has named a member to trust.
-  struct Ruling {
+  struct TrustResult {
     Index index;
     NodeId trusted;
     bool has_digest = false;
@@ -69,7 +69,7 @@ class Comparisons {
   bool is_idle(Instant now) const;
   /// Returns the index of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
-  const Ruling& last_ruling() const { return ruling_; }
+  const TrustResult& last_trust_result() const { return trust_result_; }
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
@@ -94,7 +94,7 @@ class Comparisons {
     Term term{};
     std::int64_t period = 0;  ///< The log's time at the last Compare entry, in compare_every.
     Index appended{};
-    Ruling appended_ruling{};
+    TrustResult appended_trust{};
   };
   /// The comparison that is to confirm a copy.
   struct Confirmation {
@@ -139,7 +139,7 @@ class Comparisons {
   /// A split is settled in this state's favour, but these members may not know that yet.
   std::set<NodeId> losers_;
   NodeId source_;  ///< The sender of the last snapshot.
-  Ruling ruling_{};
+  TrustResult trust_result_{};
   Doubt doubt_{};
 
   Leading led_{};

@@ -61,17 +61,17 @@ void Repair::ask_for_comparison() {
 
 /// Answers the callers of trust_state() before the comparison can take this replica's state away.
 void Repair::tell_rulings() {
-  const Comparisons::Ruling& ruling = comparisons_.last_ruling();
+  const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
-             requests_.callers().waiting_up_to({Awaited::ruling, ruling.index.value})) {
-    const std::string node = "node " + to_string(ruling.trusted);
-    if (std::get<Wait>(requests_.callers().at(*ticket).request).trusted != ruling.trusted) {
+             requests_.callers().waiting_up_to({Awaited::ruling, trust_result.index.value})) {
+    const std::string node = "node " + to_string(trust_result.trusted);
+    if (std::get<Wait>(requests_.callers().at(*ticket).request).trusted != trust_result.trusted) {
       requests_.answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
-    } else if (ruling.is_declined) {
+    } else if (trust_result.is_declined) {
       requests_.answer(*ticket,
                        Error{Errc::conflict, node + " gave no digest: it has no state, or one that "
                                                     "was replaced during the dispute"});
-    } else if (!ruling.has_digest) {
+    } else if (!trust_result.has_digest) {
       requests_.answer(*ticket,
                        Error{Errc::unknown_outcome, "this node has no digest of " + node +
                                                         " or of a majority, but others may have"});
