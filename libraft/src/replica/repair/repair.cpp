@@ -60,7 +60,7 @@ void Repair::ask_for_comparison() {
 }
 
 /// Answers the callers of trust_state() before the comparison can take this replica's state away.
-void Repair::tell_rulings() {
+void Repair::answer_trust_requests() {
   const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
              requests_.callers().waiting_up_to({Awaited::ruling, trust_result.index.value})) {
@@ -151,7 +151,7 @@ void Repair::state_replaced() {
 void Repair::tick(Instant now) {
   const Index ended = comparisons_.ended();
   const auto finding = comparisons_.tick(!snapshots_.receiver().is_idle(), now);
-  tell_rulings();
+  answer_trust_requests();
   // A restore that is about to begin replaces the state that was judged.
   if (finding && !core_.is_restoring()) {
     context_.machine.handle(lifecycle::TroubleFound{finding->why, finding->differs});

@@ -49,7 +49,7 @@ class Repair {
   const Comparisons& comparisons() const { return comparisons_; }
 
  private:
-  void tell_rulings();
+  void answer_trust_requests();
   void accept_received();
   void withdraw_if_disputed();
 
