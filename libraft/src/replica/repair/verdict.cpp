@@ -12,8 +12,8 @@ using Verdict = StateComparison::Verdict;
 
 /// Returns the digest that outvotes all others, if there is one. A voter that is a majority by
 /// itself needs a second member to agree.
-std::optional<std::uint64_t> ruling_digest(const CollectedDigests& collected,
-                                           const Membership& membership) {
+std::optional<std::uint64_t> winning_digest(const CollectedDigests& collected,
+                                            const Membership& membership) {
   if (collected.trusted) return collected.trusted_digest(membership);
   for (const auto& answer : collected.digests) {
     const auto attests = [&](NodeId member) {
@@ -47,7 +47,7 @@ std::optional<std::uint64_t> CollectedDigests::trusted_digest(const Membership& 
 }
 
 StateComparison judge(const CollectedDigests& collected, const Membership& membership) {
-  const std::optional<std::uint64_t> ruling = ruling_digest(collected, membership);
+  const std::optional<std::uint64_t> winning = winning_digest(collected, membership);
   StateComparison result;
   std::set<std::uint64_t> distinct;
   for (const Member& member : membership.members) {
@@ -57,11 +57,11 @@ StateComparison judge(const CollectedDigests& collected, const Membership& membe
       continue;
     }
     distinct.insert(*digest);
-    if (digest != ruling) result.differing.push_back(member.id);
+    if (digest != winning) result.differing.push_back(member.id);
     if (collected.copies.contains(member.id)) result.copies.push_back(member.id);
   }
   if (distinct.size() > 1) {
-    result.verdict = ruling ? Verdict::outvoted : Verdict::split;
+    result.verdict = winning ? Verdict::outvoted : Verdict::split;
     return result;
   }
   const auto has_digest = [&](NodeId voter) { return collected.digest_of(voter).has_value(); };
@@ -72,8 +72,8 @@ StateComparison judge(const CollectedDigests& collected, const Membership& membe
 
 std::optional<std::uint64_t> settled_digest(const CollectedDigests& collected,
                                             const Membership& membership) {
-  if (const std::optional<std::uint64_t> ruling = ruling_digest(collected, membership)) {
-    return ruling;
+  if (const std::optional<std::uint64_t> winning = winning_digest(collected, membership)) {
+    return winning;
   }
   if (collected.is_split && !collected.copies.empty()) return std::nullopt;
   std::optional<std::uint64_t> only;
