@@ -16,7 +16,7 @@ using State = DigestReply::State;
 using Verdict = StateComparison::Verdict;
 
 constexpr std::size_t own_digests_max = 8;
-constexpr int doubts_counted_max = 10;
+constexpr int unconfirmed_counted_max = 10;
 
 }  // namespace
 
@@ -327,7 +327,7 @@ bool Comparisons::is_open() const {
 
 /// Without a majority, a state is confirmed only if no voter can have another one, or if a person
 /// has named it as right.
-const char* Comparisons::doubt_after(const Round& round, const StateComparison& result) const {
+const char* Comparisons::why_unconfirmed(const Round& round, const StateComparison& result) const {
   const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";
   if (!round.collected.digest_of(self)) return "it cannot hash its state";
@@ -344,10 +344,13 @@ const char* Comparisons::doubt_after(const Round& round, const StateComparison& 
 void Comparisons::end(const Round& round, StateComparison result, Instant now) {
   result.index = round.index;
   result.bytes = round.own.bytes();
-  doubt_.why = doubt_after(round, result);
-  doubt_.in_a_row = doubt_.why == nullptr ? 0 : std::min(doubt_.in_a_row + 1, doubts_counted_max);
-  doubt_.rests_until =
-      now + doubt_.in_a_row * (now - round.begun + 4 * context_.options.timing.election_timeout);
+  unconfirmed_.why = why_unconfirmed(round, result);
+  unconfirmed_.in_a_row = unconfirmed_.why == nullptr
+                              ? 0
+                              : std::min(unconfirmed_.in_a_row + 1, unconfirmed_counted_max);
+  unconfirmed_.rests_until =
+      now +
+      unconfirmed_.in_a_row * (now - round.begun + 4 * context_.options.timing.election_timeout);
   if (result.differing.empty() && !is_split(standing_)) {
     RAFT_LOG(context_.ports.log, info, in_words(result));
   } else {

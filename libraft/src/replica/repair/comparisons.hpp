@@ -31,7 +31,7 @@ class Comparisons {
     bool is_declined = false;
   };
   /// Why the last comparison has not confirmed this replica's state.
-  struct Doubt {
+  struct Unconfirmed {
     const char* why = nullptr;  ///< Null: the state is confirmed.
     int in_a_row = 0;
     Instant rests_until{};  ///< No comparison is repeated for this reason before then.
@@ -73,7 +73,7 @@ class Comparisons {
   /// A split lasts, or there is a copy that no comparison could confirm yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
-  const Doubt& doubt() const { return doubt_; }
+  const Unconfirmed& unconfirmed() const { return unconfirmed_; }
 
  private:
   struct Round {
@@ -114,7 +114,7 @@ class Comparisons {
   void lead(Instant now);
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
-  const char* doubt_after(const Round& round, const StateComparison& result) const;
+  const char* why_unconfirmed(const Round& round, const StateComparison& result) const;
   /// Whether this replica has an unconfirmed copy, or keeps its log for a peer's copy. Other
   /// members may have received digests that this replica has missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
@@ -140,7 +140,7 @@ class Comparisons {
   std::set<NodeId> losers_;
   NodeId source_;  ///< The sender of the last snapshot.
   TrustResult trust_result_{};
-  Doubt doubt_{};
+  Unconfirmed unconfirmed_{};
 
   Leading led_{};
   std::optional<CompareRequest> wanted_;

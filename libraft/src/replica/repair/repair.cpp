@@ -234,9 +234,10 @@ HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
     if (compares) comparisons_.want(confirmed_after);
     return {};
   }
-  if (const char* const doubt = comparisons_.doubt().why) {
-    if (sleep_.now() >= comparisons_.doubt().rests_until) comparisons_.want(comparisons_.ended());
-    return refuse(doubt);
+  if (const char* const unconfirmed = comparisons_.unconfirmed().why) {
+    if (sleep_.now() >= comparisons_.unconfirmed().rests_until)
+      comparisons_.want(comparisons_.ended());
+    return refuse(unconfirmed);
   }
   std::optional<SnapshotInfo> file = snapshots_.sender().lend(peer, request.minimum);
   if (file) return {{}, std::move(file)};
