@@ -224,7 +224,7 @@ HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   if (health.sync_time >= stuck) return refuse("its disk is stuck");
   const Index last = core_.log().last_index();
   auto& [asked_with, after] =
-      borrowers_.try_emplace(peer, request.confirmed_after, last).first->second;
+      healing_peers_.try_emplace(peer, request.confirmed_after, last).first->second;
   if (std::exchange(asked_with, request.confirmed_after) != request.confirmed_after) after = last;
   after = std::min(after, last);
   const Index confirmed_after = std::max(after, request.confirmed_after);
@@ -248,7 +248,7 @@ HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
 
 void Repair::peer_connected(NodeId peer) {
   comparisons_.seek_confirmation();
-  borrowers_.erase(peer);
+  healing_peers_.erase(peer);
 }
 
 }  // namespace raft::replica

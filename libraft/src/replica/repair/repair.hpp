@@ -66,7 +66,7 @@ class Repair {
   bool restores_peers_file_ = false;
   /// For each healing peer: its HealRequest::confirmed_after, and the end of this log when the peer
   /// first sent that value.
-  std::map<NodeId, std::pair<Index, Index>> borrowers_;
+  std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 
 }  // namespace raft::replica
