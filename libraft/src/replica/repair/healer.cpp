@@ -75,7 +75,7 @@ void Healer::pass_over(const std::string& why, Instant now) {
   search_.ask_at = now + search_.pause;
 }
 
-std::string Healer::obstacle() const {
+std::string Healer::waiting_reason() const {
   std::string text = "waiting for the snapshot of a sound member";
   for (const Member& member : core_.membership().membership->members) {
     const auto refusal = search_.refusals.find(member.id);

@@ -25,7 +25,7 @@ class Healer {
   void transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now);
 
   /// Says what the healer waits for, for Status::damage.
-  std::string obstacle() const;
+  std::string waiting_reason() const;
 
  private:
   struct Search {

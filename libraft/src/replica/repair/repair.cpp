@@ -190,11 +190,11 @@ void Repair::state_lost() {
 std::optional<Error> Repair::damage() const {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   if (healing == nullptr || healing->is_final) return std::nullopt;
-  const std::string obstacle = healing->shortage
-                                   ? "waiting for space: " + healing->shortage->error.detail
-                               : healing->file ? "restoring the snapshot of a sound member"
-                                               : healer_.obstacle();
-  return Error{healing->why.code, healing->why.detail + "; " + obstacle};
+  const std::string waiting_reason = healing->shortage
+                                         ? "waiting for space: " + healing->shortage->error.detail
+                                     : healing->file ? "restoring the snapshot of a sound member"
+                                                     : healer_.waiting_reason();
+  return Error{healing->why.code, healing->why.detail + "; " + waiting_reason};
 }
 
 std::optional<Error> Repair::refusal_without_state() const {
