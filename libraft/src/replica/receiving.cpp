@@ -106,7 +106,7 @@ void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
   } else if (auto* chunk = std::get_if<Chunk>(&body)) {
     snapshots_.receiver().received(from, std::move(*chunk));
   } else if (std::holds_alternative<VersionRequest>(body)) {
-    upkeep_.tell_versions(from);
+    upkeep_.send_versions(from);
   } else if (const auto* versions = std::get_if<VersionReply>(&body)) {
     versions_.answered(from, *versions);
   } else if (const auto* compare = std::get_if<CompareRequest>(&body)) {

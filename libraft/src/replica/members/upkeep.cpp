@@ -86,7 +86,7 @@ void Upkeep::follow_preference() {
   }
 }
 
-void Upkeep::tell_versions(NodeId peer) {
+void Upkeep::send_versions(NodeId peer) {
   versions_.answer(peer, core_.health(), context_.shortage().has_value());
 }
 
@@ -97,7 +97,7 @@ void Upkeep::set_priority(std::uint32_t priority) {
   core_.set_campaign_delay(campaign_delay(priority, context_.options.timing));
   for (const NodeId peer : context_.connected) {
     if (core_.knows(peer) && has(context_.ports.transport.version_with(peer), Feature::versions))
-      tell_versions(peer);
+      send_versions(peer);
   }
   context_.wake();
 }

@@ -22,7 +22,7 @@ class Upkeep {
 
   /// False while this node is stopping, or follows a leader and hears no majority.
   bool may_lead() const;
-  void tell_versions(NodeId peer);
+  void send_versions(NodeId peer);
   void set_priority(std::uint32_t priority);
   bool is_idle() const {
     return (is_address_told_ || context_.self.address.empty()) && !preference_.outranks_leader();
