@@ -68,7 +68,7 @@ int Preference::voters_preferred() const {
   return count;
 }
 
-std::vector<NodeId> Preference::reluctant() const {
+std::vector<NodeId> Preference::zero_priority_voters() const {
   std::vector<NodeId> voters;
   for (const Member& member : core_.membership().membership->members) {
     if (versions_.priority_of(member.id) == 0u) voters.push_back(member.id);

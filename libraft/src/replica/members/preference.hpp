@@ -26,7 +26,7 @@ class Preference {
   /// The read or the transfer of the last step has ended.
   void step_ended(bool has_succeeded);
   /// The connected voters of priority 0.
-  std::vector<NodeId> reluctant() const;
+  std::vector<NodeId> zero_priority_voters() const;
   bool outranks_leader() const;
 
  private:

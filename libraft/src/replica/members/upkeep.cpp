@@ -68,7 +68,7 @@ bool Upkeep::may_lead() const {
 }
 
 void Upkeep::follow_preference() {
-  if (core_.is_leader()) core_.avoid_as_successors(preference_.reluctant());
+  if (core_.is_leader()) core_.avoid_as_successors(preference_.zero_priority_voters());
   const auto ended = [this](const Result<void>& result) {
     preference_.step_ended(result.has_value());
   };
