@@ -38,12 +38,12 @@ void Preference::step_ended(bool has_succeeded) {
 
 /// Gives a voter its place among those of equal priority, by rendezvous hashing. So when a node
 /// leaves, only the groups that it led get another leader.
-std::uint64_t Preference::lot_of(NodeId voter) const {
+std::uint64_t Preference::rendezvous_hash(NodeId voter) const {
   return core::Random(core::Random(options_.group.value).next() ^ voter.value).next();
 }
 
 Preference::Rank Preference::rank_of(NodeId voter, std::uint32_t priority) const {
-  return {priority, options_.spread_leaders && priority > 0 ? lot_of(voter) : 0};
+  return {priority, options_.spread_leaders && priority > 0 ? rendezvous_hash(voter) : 0};
 }
 
 bool Preference::outranks_leader() const {
@@ -57,13 +57,13 @@ bool Preference::outranks_leader() const {
 }
 
 /// Counts the voters that go before this one. Voters of equal rank would split the votes if they
-/// asked together, so lot_of() orders them.
+/// asked together, so rendezvous_hash() orders them.
 int Preference::voters_preferred() const {
-  const Rank own{versions_.priority(), lot_of(core_.id())};
+  const Rank own{versions_.priority(), rendezvous_hash(core_.id())};
   int count = 0;
   for (const NodeId voter : core_.membership().membership->voters()) {
     const std::optional<std::uint32_t> priority = versions_.priority_of(voter);
-    if (voter != core_.id() && priority && Rank{*priority, lot_of(voter)} > own) ++count;
+    if (voter != core_.id() && priority && Rank{*priority, rendezvous_hash(voter)} > own) ++count;
   }
   return count;
 }

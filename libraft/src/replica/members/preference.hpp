@@ -32,7 +32,7 @@ class Preference {
  private:
   using Rank = std::pair<std::uint32_t, std::uint64_t>;
 
-  std::uint64_t lot_of(NodeId voter) const;
+  std::uint64_t rendezvous_hash(NodeId voter) const;
   Rank rank_of(NodeId voter, std::uint32_t priority) const;
   int voters_preferred() const;
 
