@@ -16,12 +16,12 @@ std::size_t NodeHeartbeats::ticks_per_period() const {
 }
 
 void NodeHeartbeats::received(NodeId from, Duration clock, Instant now) {
-  discount_standstill(now);
+  discount_suspension(now);
   heard_[from] = {clock, now, now};
 }
 
 std::optional<LastHeartbeat> NodeHeartbeats::last(NodeId peer, Instant now) {
-  discount_standstill(now);
+  discount_suspension(now);
   const auto found = heard_.find(peer);
   return found == heard_.end() ? std::nullopt : std::optional(found->second);
 }
@@ -45,7 +45,7 @@ void NodeHeartbeats::bytes_arrived(NodeId from, Instant at) {
 }
 
 bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
-  discount_standstill(now);
+  discount_suspension(now);
   bool has_fallen = false;
   for (auto& [peer, heard] : heard_) {
     if (now - heard.silent_since >= timeout_ && !std::exchange(heard.is_silent, true))
@@ -56,7 +56,7 @@ bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
 
 /// A suspension of this process does not count as silence, because what the peers sent meanwhile is
 /// still unread.
-void NodeHeartbeats::discount_standstill(Instant now) {
+void NodeHeartbeats::discount_suspension(Instant now) {
   const Duration gap = now - std::exchange(looked_, now).value_or(now);
   if (gap / 2 <= period_) return;
   for (auto& [peer, heard] : heard_) heard.silent_since += gap - 2 * period_;

@@ -33,7 +33,7 @@ class NodeHeartbeats {
   bool has_peer_fallen_silent(Instant now);
 
  private:
-  void discount_standstill(Instant now);
+  void discount_suspension(Instant now);
 
   Duration period_ = Duration::max();
   Duration tick_ = Duration::max();
