@@ -56,7 +56,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
 
   // One timer for all connections: setting one per request costs more than answering a read.
   void sweep() {
-    tell_time();
+    refresh_time();
     for (const auto& session : sessions_) session->check_deadline();
     std::erase_if(sessions_, [](const auto& session) { return session->is_closed(); });
     sweep_timer_.expires_after(shared_->setup->limits.sweep);
@@ -91,7 +91,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
     return true;
   }
 
-  void tell_time() {
+  void refresh_time() {
     shared_->now = HttpShared::Clock::now();
     const std::time_t second = std::time(nullptr);
     if (second == second_) return;
