@@ -110,9 +110,9 @@ bool can_be_aimed(ActionKind kind) {
 }
 
 /// The choices of one run, each with a weight of that run.
-class Urn {
+class WeightedChoices {
  public:
-  Urn(const Profile& profile, core::Random& random, bool is_aimed) {
+  WeightedChoices(const Profile& profile, core::Random& random, bool is_aimed) {
     for (Choice choice : choices) {
       choice.weight <<= random.between(0, 4);
       if (!profile.has(choice.fault) || (is_aimed && !can_be_aimed(choice.kind))) continue;
@@ -183,12 +183,12 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
 /// is aimed.
 void add_aimed(const Profile& profile, Schedule& schedule) {
   core::Random random(profile.seed * 16 + 15);
-  const Urn urn(profile, random, true);
-  if (!profile.has(Fault::aimed) || urn.empty()) return;
+  const WeightedChoices weighted(profile, random, true);
+  if (!profile.has(Fault::aimed) || weighted.empty()) return;
   const std::uint64_t gap = random.between(200'000, 1'500'000);
   const auto pause = [&] { return microseconds(random.between(0, gap)); };
   for (Duration at = pause() / 4; at < profile.length(); at += pause()) {
-    Action action = draw_action(urn.draw(random), profile.nodes, random);
+    Action action = draw_action(weighted.draw(random), profile.nodes, random);
     action.at = at;
     action.node = NodeId{};
     action.when = static_cast<Phase>(random.between(0, phase_count));
@@ -226,14 +226,14 @@ bool is_of_the_network(ActionKind kind) { return kind <= ActionKind::slow_link; 
 
 Schedule draw_schedule(const Profile& profile) {
   core::Random random(profile.seed * 16 + 7);
-  const Urn urn(profile, random, false);
+  const WeightedChoices weighted(profile, random, false);
   const Duration end = profile.length();
   Schedule schedule = profile.has(Fault::upgrade) ? draw_upgrades(profile, end) : Schedule();
   std::uint64_t gap = 2 * std::chrono::duration_cast<microseconds>(time_between_actions).count();
   if (random.between(0, 3) == 0) gap *= slow_pace;
   Duration at = microseconds(random.between(0, gap));
-  while (at < end && !urn.empty()) {
-    Action action = draw_action(urn.draw(random), profile.nodes, random);
+  while (at < end && !weighted.empty()) {
+    Action action = draw_action(weighted.draw(random), profile.nodes, random);
     action.at = at;
     schedule.push_back(action);
     if (is_of_the_network(action.kind) && action.kind != ActionKind::set_rate) {
