@@ -171,7 +171,9 @@ TEST_CASE("a map whose files vanish while it is open is damaged, and can begin a
   const TemporaryFolder folder;
   make_map(folder / "map");
   const auto map = value_of(open_disk_map(folder / "map"));
-  fs::remove_all(folder / "map");
+  // RocksDB may be deleting a file too, which would make remove_all() fail in the same folder.
+  fs::rename(folder / "map", folder / "gone");
+  fs::remove_all(folder / "gone");
   if (GENERATE(false, true)) fs::create_directory(folder / "map");
   for (std::uint64_t index = 2; !map->damage(); ++index) {
     const Result<void> committed = commit_keys(*map, index);
