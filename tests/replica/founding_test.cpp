@@ -444,6 +444,29 @@ TEST_CASE(
   CHECK(nodes.one.beginning->take_founded());
 }
 
+// An operator who sees no warning believes that the backup is restored.
+TEST_CASE("a node that does not read its backup says so", "[replica][founding]") {
+  const auto has_warned = [](const Life& life, const std::string& reason) {
+    return std::ranges::count(life.lines, "the backup file is not restored: " + reason) == 1;
+  };
+  Three nodes;
+  nodes.begin_on_backup();
+  CHECK(has_warned(nodes.two, "only the member with the smallest id reads a backup"));
+  for (const std::string& line : nodes.one.lines)
+    CHECK_THAT(line, !Catch::Contains("not restored"));
+
+  sim::Disk used;
+  REQUIRE(Life(used).begin(true));
+  Life again(used);
+  REQUIRE(again.begin({.founding = {.bootstrap = true, .backup = "file"}}));
+  CHECK(has_warned(again, "the data directory holds a member already"));
+
+  sim::Disk empty;
+  Life joining(empty);
+  REQUIRE(joining.begin({.founding = {.join = {"n2"}, .backup = "file"}}));
+  CHECK(has_warned(joining, "this node bootstraps no cluster"));
+}
+
 // Two clusters that both believe to be the one: {1, 3} and {2}, say.
 TEST_CASE("lists that differ are refused on both sides, and both are shown",
           "[replica][gathering]") {

@@ -34,6 +34,11 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
   });
 }
 
+void warn_of_unused_backup(const GroupOptions& options, const util::Log& log, const char* reason) {
+  if (options.founding.backup.empty()) return;
+  RAFT_LOG(log, warning, "the backup " + options.founding.backup + " is not restored: " + reason);
+}
+
 /// Whether a node agrees to a founder, but was given a backup: only then an agreement has a detail.
 bool expects_backup(const Result<Introduction>& introduction) {
   return introduction && introduction->reply && introduction->reply->error == 0 &&
@@ -119,6 +124,7 @@ Result<std::optional<RecoveredLog>> Beginning::open() {
     RAFT_LOG(ports_.log, info,
              "the data directory holds a member: founding and joining are ignored");
   }
+  warn_of_unused_backup(options_, ports_.log, "the data directory holds a member already");
   is_outside_ = still_joins;
   return std::optional(*std::move(recovered));
 }
@@ -152,6 +158,9 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     seeds = {waits_to_be_added};
   }
   if (const auto fits = check_machine(nothing, false); !fits) return fits.error();
+  warn_of_unused_backup(options_, ports_.log,
+                        gathering_ ? "only the member with the smallest id reads a backup"
+                                   : "this node bootstraps no cluster");
   // The mark lets the node adopt the founder's cluster. One for each of thousands of groups would
   // take two writes of the whole identity.
   const auto own = ports_.identity.identity();
