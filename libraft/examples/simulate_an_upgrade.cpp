@@ -1,7 +1,7 @@
 // Two releases of a state machine, upgraded node by node in the simulator. The second one changes
 // what a command does and adds another.
 //
-//   simulate_an_upgrade            two hundred seeds, with a table at the end
+//   simulate_an_upgrade            two hundred seeds
 #include <libraft/sim.hpp>
 #include <string>
 

@@ -1,4 +1,5 @@
 // The simulator itself: it must find what is planted, repeat what it found, and say how.
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <set>
 #include <sstream>
@@ -8,6 +9,8 @@
 
 namespace raft::sim::simulation_cases {
 namespace {
+
+using Catch::Contains;
 
 Options small() {
   Options options;
@@ -81,11 +84,36 @@ class Leases final : public MemoryMachine {
   std::uint64_t returned_ = 0;
 };
 
+/// Counts its commands, and how often its state has passed through a snapshot.
+struct Tally final : MemoryMachine {
+  Bytes apply(const AppliedEntry&) override { return {'\0', static_cast<char>(++commands)}; }
+  Bytes save() const override { return std::to_string(commands) + " " + std::to_string(loads); }
+  void load(const Bytes& saved) override {
+    std::istringstream(saved) >> commands >> loads;
+    ++loads;
+  }
+
+  int commands = 0;
+  int loads = 0;
+};
+
 template <class Machine>
 Subject subject_of() {
   Subject subject;
   subject.machine = [] { return std::make_unique<Machine>(); };
   subject.command = [](const Draw&, std::uint64_t number) { return std::to_string(number); };
+  return subject;
+}
+
+Subject tally_that_fails_if(const std::function<bool(const Tally&)>& is_wrong) {
+  Subject subject = subject_of<Tally>();
+  subject.digest = [](const StateMachine& machine) {
+    return std::to_string(static_cast<const Tally&>(machine).commands);
+  };
+  subject.check = [is_wrong](const StateMachine& machine) -> std::optional<std::string> {
+    if (is_wrong(static_cast<const Tally&>(machine))) return "the tally is wrong";
+    return std::nullopt;
+  };
   return subject;
 }
 
@@ -135,6 +163,10 @@ TEST_CASE("printing does not change what happens", "[sim]") {
   const Summary printed = run(5, options, register_subject());
   CHECK(silent.trace_hash == printed.trace_hash);
   CHECK(text.str().find(" starts ") != std::string::npos);
+  CHECK_THAT(text.str(), !Contains("machine applies"));
+  options.shows_commands = true;
+  CHECK(run(5, options, register_subject()).trace_hash == silent.trace_hash);
+  CHECK_THAT(text.str(), Contains("machine applies"));
 }
 
 // Users' machines are wrong in ways that no test of theirs shows: this is what the simulator is
@@ -148,9 +180,10 @@ TEST_CASE("what machines do differently is shown word for word", "[sim]") {
   const Summary::Violation found = first_violation(subject_of<Queue>());
   CHECK(found.invariant == "D8");
   INFO(found.explanation);
-  CHECK(found.explanation.find("  in a second run of the seed:\n  the command \"") == 0);
-  CHECK(found.explanation.find(" replies \"number 1\"\n") != std::string::npos);
-  CHECK(found.explanation.find("before it both saved the same") != std::string::npos);
+  CHECK(found.has_example);
+  CHECK_THAT(found.explanation, Contains("Smallest example: 2 of") && Contains(" -> number 2\n") &&
+                                    Contains("loads that snapshot") &&
+                                    Contains("leaves out a field"));
 }
 
 TEST_CASE("a read that changes the machine is found out", "[sim]") {
@@ -162,8 +195,8 @@ TEST_CASE("a read that changes the machine is found out", "[sim]") {
   CHECK(found.invariant == "D8");
   CHECK(found.what.find("a read changes the machine") == 0);
   INFO(found.explanation);
-  CHECK(found.explanation.find("  before it: \"job-") != std::string::npos);
-  CHECK(found.explanation.find("  after it: \"\"\n") != std::string::npos);
+  CHECK_THAT(found.explanation, Contains("Smallest example: 1 of") && Contains("before: job-") &&
+                                    Contains("after : (empty)\n"));
 }
 
 TEST_CASE("a read that draws the same finds the same everywhere", "[sim]") {
@@ -180,7 +213,7 @@ TEST_CASE("a machine whose state is another one after a restart is found out", "
   const Summary::Violation found = first_violation(subject_of<Drifting>());
   CHECK((found.invariant == "D8" || found.invariant == "P3"));
   INFO(found.explanation);
-  CHECK(found.explanation.find("what is saved differs from byte ") != std::string::npos);
+  CHECK_THAT(found.explanation, Contains("A and B now have different states:\n    A: "));
 }
 
 TEST_CASE("a user's own check is asked", "[sim]") {
@@ -189,6 +222,60 @@ TEST_CASE("a user's own check is asked", "[sim]") {
   const Summary summary = run(1, small(), subject);
   REQUIRE(summary.violations.size() == 1);
   CHECK(summary.violations.front().what == "never right");
+}
+
+// Catches a check that is sampled: the next command makes the machine right again.
+TEST_CASE("a check that fails for one command is found in every seed", "[sim]") {
+  const Subject subject = tally_that_fails_if([](const Tally& one) { return one.commands == 3; });
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    const Summary summary = run(seed, small(), subject);
+    REQUIRE(summary.violations.size() == 1);
+    CHECK_THAT(summary.violations.front().explanation, Contains("Smallest example: 3 of"));
+  }
+}
+
+TEST_CASE("a report shows bytes as the subject describes them, unless that throws", "[sim]") {
+  Subject subject = tally_that_fails_if([](const Tally& one) { return one.commands == 2; });
+  CHECK_THAT(first_violation(subject).explanation, Contains(" -> \\x00\\x02\n"));
+  subject.describe.command = [](BytesView) { return "count\nit"; };
+  subject.describe.reply = [](BytesView, BytesView reply) {
+    return reply[1] == 1 ? "first" : throw std::runtime_error("cannot decode it");
+  };
+  CHECK_THAT(first_violation(subject).explanation,
+             Contains("count\\x0ait -> first\n") && Contains("count\\x0ait -> \\x00\\x02\n"));
+}
+
+TEST_CASE("the report of a long example leaves out its middle", "[sim]") {
+  const Subject subject = tally_that_fails_if([](const Tally& one) { return one.commands == 25; });
+  const Summary::Violation found = first_violation(subject);
+  const std::string report = report_of(found, small(), subject);
+  CHECK(std::ranges::count(found.explanation, '\n') > 30);
+  CHECK(std::ranges::count(report, '\n') == 27);
+  CHECK_THAT(report, Contains("25 of the run's") && Contains(" more lines") &&
+                         Contains("The check fails") && Contains("Likely cause"));
+}
+
+// An example has one snapshot at most.
+TEST_CASE("a bug that needs the cluster is reported with its faults", "[sim]") {
+  const Subject subject = tally_that_fails_if([](const Tally& one) { return one.loads >= 3; });
+  Options options = small();
+  options.faults = {Fault::crash};
+  Summary summary;
+  for (std::uint64_t seed = 1; seed <= 100 && summary.violations.empty(); ++seed) {
+    summary = run(seed, options, subject);
+  }
+  REQUIRE(summary.violations.size() == 1);
+  CHECK_FALSE(summary.violations.front().has_example);
+  const std::string report = report_of(summary.violations.front(), options, subject);
+  INFO(report);
+  CHECK_THAT(report, Contains("This bug needs the cluster") && Contains("these faults: crash"));
+}
+
+TEST_CASE("a violation that does not come again is reported as such", "[sim]") {
+  int checks = 0;
+  const Subject subject = tally_that_fails_if([&](const Tally&) { return ++checks == 10; });
+  CHECK_THAT(report_of(first_violation(subject), small(), subject),
+             Contains("This seed fails only sometimes"));
 }
 
 // What a client sees is the last word: a machine that answers reads with what it held before is

@@ -4,6 +4,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <catch2/catch.hpp>
 #include <chrono>
@@ -12,6 +13,7 @@
 #include <fstream>
 #include <map>
 #include <mutex>
+#include <set>
 #include <sstream>
 
 #include <libraft/bytes.hpp>
@@ -302,6 +304,45 @@ class Relapsing final : public Journal {
   const std::string folder_;
 };
 
+/// Counts its commands in memory, in one of two ways, and replies with the count.
+class Counting final : public Journal {
+ public:
+  Counting(std::string folder, bool forgets_at_commit)
+      : Journal(std::move(folder), Bug::none), forgets_at_commit_(forgets_at_commit) {}
+
+  Bytes apply(const AppliedEntry& entry) override {
+    Journal::apply(entry);
+    return std::to_string(++count_);
+  }
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
+    if (forgets_at_commit_) count_ = 0;
+    return Journal::commit(applied, meta);
+  }
+
+ private:
+  const bool forgets_at_commit_;
+  int count_ = 0;
+};
+
+/// Shows its last command, and whether it has committed that.
+class Batching final : public Journal {
+ public:
+  explicit Batching(std::string folder) : Journal(std::move(folder), Bug::none) {}
+
+  Bytes apply(const AppliedEntry& entry) override {
+    ++staged;
+    last = entry.index;
+    return Journal::apply(entry);
+  }
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
+    staged = 0;
+    return Journal::commit(applied, meta);
+  }
+
+  int staged = 0;
+  Index last;
+};
+
 Bytes some_command(const Draw& draw, std::uint64_t) {
   const Bytes sign = draw(0, 3) == 0 ? "-" : "+";
   return sign + "key" + std::to_string(draw(0, 8));
@@ -440,8 +481,54 @@ TEST_CASE("a store may find a commit again that a power cut had taken", "[sim][s
 
 TEST_CASE("a restore that keeps old keys is found", "[sim][stores]") {
   CHECK_THAT(report_of(journal(Bug::restore_keeps_keys, GENERATE(true, false))),
-             Contains("violates P3") && Contains("the snapshot: ") && Contains("key") &&
+             Contains("violates P3") && Contains("Smallest example: 2 of") && Contains("-key") &&
                  Contains("keeps something of the old state"));
+}
+
+// In the cluster one commit often covers several commands.
+TEST_CASE("a store is checked after every command, but never before its commit", "[sim][stores]") {
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [](const std::string& in) { return std::make_unique<Batching>(in); };
+  std::set<Index> checked;
+  subject.check = [&](const StateMachine& machine) -> std::optional<std::string> {
+    const auto& store = dynamic_cast<const Batching&>(machine);
+    checked.insert(store.last);
+    return store.staged == 0 ? std::nullopt : std::optional("it has staged changes");
+  };
+  std::set<Index> applied;
+  std::ostringstream trace;
+  Options options = small();
+  options.faults = {Fault::overload, Fault::slow_disk};
+  options.trace = &trace;
+  options.shows_commands = true;
+  options.shows_packets = false;
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    checked.clear();
+    trace.str("");
+    CHECK(run(seed, options, subject).violations.empty());
+    std::istringstream words(trace.str());
+    for (std::string word; words >> word;) {
+      if (Index index; word == "applies" && words >> index.value) applied.insert(index);
+    }
+    CHECK(applied.size() > 10);
+    CHECK(std::ranges::includes(checked, std::exchange(applied, {})));
+  }
+}
+
+TEST_CASE("a store whose replies depend on its commits or its restarts gets an example",
+          "[sim][stores]") {
+  const bool forgets_at_commit = GENERATE(true, false);
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [=](const std::string& folder) {
+    return std::make_unique<Counting>(folder, forgets_at_commit);
+  };
+  const std::string report = report_of(subject);
+  CHECK_THAT(report, Contains("Smallest example: 2 of"));
+  if (forgets_at_commit) {
+    CHECK_THAT(report, Contains("have staged since the last commit()"));
+  } else {
+    CHECK_THAT(report, Contains("opens it again") || Contains("loads that snapshot"));
+  }
 }
 
 TEST_CASE("a restore that a power cut can tear or undo is found", "[sim][stores]") {
@@ -497,7 +584,7 @@ TEST_CASE("an apply that reads the date is found at the first seed", "[sim][stor
   for (const Subject& subject : {stamp(year), stamp(day_by_chrono), stamp(day_by_gettimeofday),
                                  journal(Bug::stores_the_date)}) {
     CHECK_THAT(report_of(subject), Contains("seed 1 violates D8") &&
-                                       Contains("apply() has read the wall clock, last for the ") &&
+                                       Contains("apply() reads the wall clock") &&
                                        Contains("put the time into the command"));
   }
 }

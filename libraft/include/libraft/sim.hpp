@@ -108,6 +108,13 @@ struct Registers {
   std::vector<Bytes> keys{};
 };
 
+/// How reports, traces and timelines show commands and replies. Without a function they show the
+/// bytes, with escapes for those that are no text.
+struct Describe {
+  std::function<std::string(BytesView command)> command{};
+  std::function<std::string(BytesView command, BytesView reply)> reply{};
+};
+
 /// What is simulated.
 struct Subject {
   /// Makes a machine as at the start of a process. It must be volatile; else give
@@ -119,7 +126,9 @@ struct Subject {
   /// Optional: a client's read. It is called on every node after the same commands and with the
   /// same draws: it must return the same result everywhere, and not change the machine.
   std::function<Bytes(StateMachine& machine, const Draw& draw)> read{};
-  /// Optional: checks a machine between two applies. A returned text is reported as a violation.
+  /// Optional: checks a machine after every command. A returned text is reported as a violation.
+  /// A durable machine may hide its changes until commit(). So it is checked after every commit,
+  /// and after the run a fresh one gets all commands again, each with a commit and a check.
   std::function<std::optional<std::string>(const StateMachine&)> check{};
   /// Optional.
   std::optional<Registers> registers{};
@@ -156,6 +165,8 @@ struct Subject {
   /// For StateMachine::applies_again(): if `reply` refuses `command` for now, the other bytes with
   /// which a client tries again under the same session number. No other request may run twice.
   std::function<std::optional<Bytes>(BytesView command, BytesView reply)> next_attempt{};
+  /// Optional, for commands and replies that are no text.
+  Describe describe{};
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.
@@ -172,6 +183,10 @@ struct LIBRAFT_STD_ABI Options {
   bool draws_nodes = false;
   /// Receives a picture of the run as SVG: a lane for each node, with its roles and its faults.
   std::ostream* timeline = nullptr;
+  /// The trace and the timeline also show the machine's commands and replies.
+  bool shows_commands = false;
+  /// Off: the trace leaves out packets, disk writes and libraft's log, and keeps the faults.
+  bool shows_packets = true;
 
   static std::set<Fault> every_fault();
 };
@@ -199,9 +214,11 @@ struct Summary {
     std::uint64_t seed = 0;
     std::string invariant{};  ///< As in docs/internals/invariants.md: "C2".
     std::string what{};
-    /// Where machines differ (D8, P3): the command, the replies, and how what they save differs, in
-    /// some lines. For a store that breaks its contract (S1, S2): what it held, and the remedy.
+    /// Some lines for the author of the machine. If a check fails, the machine throws, or replicas
+    /// differ (D8, P3): the smallest example that fails without a cluster, and the likely cause.
+    /// For a store that breaks its contract (S1, S2): what it held, and the remedy.
     std::string explanation{};
+    bool has_example = false;  ///< The explanation has such an example.
   };
   std::vector<Violation> violations;
   /// Of the whole trace of the last run: equal for equal seeds, on every machine and compiler.
@@ -219,10 +236,16 @@ std::ostream& operator<<(std::ostream& out, const Summary& summary);
 /// the cluster must agree and work again. Uses one thread; the result is the same on every machine.
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject);
 
+/// What simulate() prints for a violation that run() has found with these options, in less than 30
+/// lines. If the violation has no example, this shrinks the run for some seconds, and names the
+/// faults that it needs.
+std::string report_of(const Summary::Violation& violation, const Options& options,
+                      const Subject& subject);
+
 /// The same run as a script for replay() and shrink().
 std::string script_of(std::uint64_t seed, const Options& options);
 
-/// Runs a script. Of the options it takes the trace and the timeline only. Errors:
+/// Runs a script. Of the options it takes only those of the trace and the timeline. Errors:
 /// invalid_argument names the line.
 Result<Summary> replay(std::string_view script, const Options& options, const Subject& subject);
 
@@ -237,10 +260,13 @@ Result<std::string> shrink(std::string_view script, const Trial& trial,
 std::string shrink(std::uint64_t seed, const Options& options, const Subject& subject);
 
 /// The body of main() for a simulation of your own. `PROGRAM` runs two hundred seeds,
-/// `PROGRAM 1..5000` these, and `PROGRAM 42` one, event by event. Prints a table. Stops at a
-/// violation and prints the last events before it and, as the last line, the command that shows
-/// them all. `PROGRAM 42 --timeline FILE` draws that seed, and with a range the seed that fails.
-/// Returns the exit code.
+/// `PROGRAM 1..5000` these, and `PROGRAM 42` one, with its commands and faults. Before each run it
+/// names the seed on stderr, in case the machine ends the process. It stops at a violation, and
+/// prints a report whose last line is the command that replays the seed.
+///
+/// `--packets` adds all events of the replayed seed, or the last ones of the seed that fails.
+/// `--counters` adds a table. `--timeline FILE` draws the seed, or with a range the seed that
+/// fails. Returns the exit code: 0, 1 after a violation, or 64 for wrong arguments.
 int simulate(const Subject& subject, int argc, char** argv, Options options = {});
 
 }  // namespace raft::sim

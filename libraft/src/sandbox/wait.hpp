@@ -1,4 +1,4 @@
-// Waits in real time for a thread of the user's state machine.
+// Real time: waits for a thread of the user's state machine, and limits the search for a report.
 #pragma once
 
 #include <chrono>
@@ -8,5 +8,15 @@ namespace raft::sandbox {
 
 /// Polls until `is_so` returns true. False: it has not within about that time.
 bool wait_until(const std::function<bool()>& is_so, std::chrono::seconds at_most);
+
+/// Counts the processor time of this process, so that a busy machine does not shorten a search.
+class TimeLimit {
+ public:
+  explicit TimeLimit(std::chrono::seconds length);
+  bool is_over() const;
+
+ private:
+  std::chrono::duration<double> end_;
+};
 
 }  // namespace raft::sandbox

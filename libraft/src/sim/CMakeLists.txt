@@ -11,10 +11,12 @@ raft_layer(sim TOGETHER SOURCES
   clients/outstanding_changes.cpp clients/register_search.cpp
   disk/disk.cpp disk/disk_faults.cpp disk/simulated_engine.cpp disk/simulated_files.cpp
   disk/simulated_storage.cpp
+  explain/example_text.cpp explain/explanation.cpp explain/reducer.cpp explain/trial.cpp
   faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp
   faults/releases.cpp faults/schedule.cpp faults/slowness.cpp
   machine/comparison.cpp machine/faulty_machine.cpp machine/flushed_machine.cpp
   machine/observed_machine.cpp machine/register_machine.cpp machine/stored_machine.cpp
+  machine/transcript.cpp
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
   network/simulated_transport.cpp network/stream.cpp
   report/summary.cpp report/timeline.cpp
@@ -25,9 +27,12 @@ raft_layer(sim TOGETHER SOURCES
 libraft_precompile(raft_sim ${libraft_first_less_optimised})
 target_compile_options(raft_sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
 
-# Two units, so that two cores share the work.
+# Three units, so that several cores share the work.
 set_target_properties(raft_sim PROPERTIES UNITY_BUILD_MODE GROUP)
 get_target_property(sources raft_sim SOURCES)
 set_source_files_properties(${sources} PROPERTIES UNITY_GROUP world)
+set(front ${sources})
+list(FILTER front INCLUDE REGEX "^(explain/|sim\\.cpp|simulate\\.cpp)")
+set_source_files_properties(${front} PROPERTIES UNITY_GROUP front)
 list(FILTER sources INCLUDE REGEX "^(checkers|disk|network|report)/")
 set_source_files_properties(${sources} PROPERTIES UNITY_GROUP parts)

@@ -27,13 +27,15 @@ int main(int argc, char** argv) try {
   std::string program = argv[0];  // With the flags, for the command that repeats a failure.
   std::vector<char*> arguments{nullptr};
   for (int at = 1; at < argc; ++at) {
-    if (!std::string_view(argv[at]).starts_with('-')) {
+    const std::string_view word = argv[at];
+    if (!word.starts_with('-') || word == "--packets" || word == "--counters") {
       arguments.push_back(argv[at]);
     } else if (take_flag(argv[at], setup)) {
       program.append(" ").append(argv[at]);
     } else {
       std::cerr
           << "usage: kv-sim [--store=memory|rocksdb] [--machine-version=N] [SEED | FIRST..LAST]\n"
+          << "              [--packets] [--counters]\n"
           << "N is from 1 to " << kv::machine_version << ".\n";
       return 2;
     }

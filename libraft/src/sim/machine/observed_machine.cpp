@@ -36,7 +36,8 @@ class HeadedReader final : public SnapshotReader {
 /// States are compared at every so many entries, at the same ones on all nodes.
 constexpr std::uint64_t compared_every = 8;
 
-/// From 2001 to 2024. Two nodes differ in every field, from the year to the millisecond.
+}  // namespace
+
 std::chrono::milliseconds date_on(NodeId node, Index index) {
   using namespace std::chrono_literals;
   const auto apart = 400 * 24h + 1h + 1min + 1s + 1ms;
@@ -44,16 +45,15 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
          1s * static_cast<std::int64_t>(index.value);
 }
 
-}  // namespace
-
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
                                  const Subject& subject, Checkers& checkers, Executions& executions,
-                                 Comparison* comparison, bool may_block)
+                                 Comparison* comparison, Recorder recorder, bool may_block)
     : node_(node),
       subject_(subject),
       checkers_(checkers),
       executions_(executions),
       comparison_(comparison),
+      recorder_(recorder),
       may_block_(may_block),
       machine_(std::move(machine)) {
   if (comparison_ != nullptr) comparison_->started(node_);
@@ -84,10 +84,12 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   if (is_own) {
     reply = to_string(entry.index);
   } else {
+    recorder_.applies(entry);
     const sandbox::Date date(date_on(node_, entry.index));
     reply = machine_->apply(entry);
     read_clock = date.was_read();
   }
+  if (!is_own) recorder_.replied(entry, reply);
   applied_ = entry.index;
   executions_.emplace(command, entry.index);
   checkers_.applied(node_, entry.index, command, digest_of(reply));
@@ -98,12 +100,15 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
     const auto shown = is_staged_ ? std::nullopt : std::optional(state());
     comparison_->executed(node_, entry, reply, shown, read_clock);
   }
-  if (entry.index.value % compared_every == 0) compare();
+  if (is_staged_) return reply;
+  if (!is_own) check();
+  if (entry.index.value % compared_every == 0) compare_state();
   return reply;
 }
 
 void ObservedMachine::reopened(Index command) {
   applied_ = command;
+  recorder_.reopened(command);
   if (comparison_ == nullptr) return;
   comparison_->reopened(node_, command);
   comparison_->committed(node_, applied_, state());
@@ -152,9 +157,19 @@ void ObservedMachine::read_something() {
 
 void ObservedMachine::compare() {
   if (is_staged_) return;
-  if (subject_.check) {
-    if (const auto wrong = subject_.check(*machine_)) checkers_.violated("check", *wrong);
-  }
+  check();
+  compare_state();
+}
+
+void ObservedMachine::check() {
+  if (!subject_.check) return;
+  const auto wrong = subject_.check(*machine_);
+  if (!wrong) return;
+  recorder_.check_failed(applied_);
+  checkers_.violated("check", *wrong);
+}
+
+void ObservedMachine::compare_state() {
   if (subject_.read) read_something();
   checkers_.state(node_, applied_, digest_of(state()));
 }
@@ -187,6 +202,7 @@ Result<void> ObservedMachine::restore_by(
   const std::uint64_t captured = in.u64();
   const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
+  recorder_.loads(applied_, applied);
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;

@@ -10,11 +10,16 @@
 #include "sim/checkers/checkers.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/machine/comparison.hpp"
+#include "sim/machine/transcript.hpp"
 
 namespace raft::sim {
 
 /// By digest, every command, and where it was first executed.
 using Executions = std::map<std::uint64_t, Index>;
+
+/// What the wall clock shows during apply(): from 2001 to 2024. Two nodes differ in every field,
+/// from the year to the millisecond.
+std::chrono::milliseconds date_on(NodeId node, Index index);
 
 /// Its captures begin with the last command in them, a digest of the state and the state's flaw, so
 /// that a restored state can be judged whatever the user's machine is.
@@ -24,7 +29,7 @@ class ObservedMachine final : public StateMachine {
   /// nothing but applied() may be called.
   ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine, const Subject& subject,
                   Checkers& checkers, Executions& executions, Comparison* comparison,
-                  bool may_block);
+                  Recorder recorder, bool may_block);
 
   StateMachine& inner() { return *machine_; }
   const StateMachine& inner() const { return *machine_; }
@@ -67,13 +72,16 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
+  void check();
   void read_something();
+  void compare_state();
 
   const NodeId node_;
   const Subject& subject_;
   Checkers& checkers_;
   Executions& executions_;
   Comparison* const comparison_;
+  Recorder recorder_;
   const bool may_block_;
   Damage* damage_ = nullptr;
   Index applied_;

@@ -22,6 +22,8 @@ constexpr Pixels label_height = 11;
 constexpr std::size_t label_rows = 3;
 constexpr Pixels bar_offset = 40;
 constexpr Pixels letter_width = 6;
+constexpr Pixels command_height = 14;
+constexpr std::size_t listed_commands_max = 8;
 
 struct Paint {
   const char* name;
@@ -153,6 +155,19 @@ class Canvas {
     }
   }
 
+  /// Each command gets a tick with a tooltip, and the last `listed` ones a line of text below.
+  void commands(Pixels top, const std::vector<Timeline::Mark>& all, std::size_t listed) {
+    text(8, top + 10, "commands");
+    for (const Timeline::Mark& one : all) {
+      if (one.at >= begin_) box(x_of(one.at), top, 2, 12, leader_paint.colour, one.text);
+    }
+    top += command_height;
+    for (std::size_t at = all.size() - listed; at < all.size(); ++at) {
+      top += command_height;
+      text(lanes_right, top, all[at].text, "text-anchor='end' font-family='monospace'");
+    }
+  }
+
   void legend(Pixels y) {
     Pixels x = lanes_left;
     const auto entry = [&](const std::string& name, const char* colour, Pixels height) {
@@ -184,9 +199,17 @@ void Timeline::mark(Duration now, NodeId node, std::string text) {
   lanes_[node].marks.push_back({now, std::move(text)});
 }
 
+void Timeline::command(Duration now, GroupId group, std::string text) {
+  commands_[group].push_back({now, std::move(text)});
+}
+
 void Timeline::draw(std::ostream& out, const Picture& picture) const {
   const Pixels bottom = lanes_top + static_cast<Pixels>(lanes_.size()) * lane_height;
-  const Pixels height = bottom + 48;
+  const auto commands = commands_.find(picture.group);
+  const std::size_t listed =
+      commands == commands_.end() ? 0 : std::min(commands->second.size(), listed_commands_max);
+  const Pixels height =
+      bottom + 48 + (listed == 0 ? 0 : static_cast<Pixels>(listed + 2) * command_height);
   out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << picture_width << "' height='"
       << height << "' viewBox='0 0 " << picture_width << ' ' << height
       << "' font-family='sans-serif' font-size='10' fill='#222222'>\n";
@@ -211,6 +234,7 @@ void Timeline::draw(std::ostream& out, const Picture& picture) const {
     canvas.text(lanes_right, lanes_top - 16, violation->invariant + ": " + violation->what,
                 std::string("text-anchor='end' font-size='13' fill='") + violation_colour + "'");
   }
+  if (listed > 0) canvas.commands(bottom + 22, commands->second, listed);
   canvas.legend(height - 12);
   out << "</svg>\n";
 }

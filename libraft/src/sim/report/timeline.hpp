@@ -44,6 +44,8 @@ class Timeline {
   void saw(Duration now, NodeId node, GroupId group, const Look& look);
   /// Node 0: the whole cluster.
   void mark(Duration now, NodeId node, std::string text);
+  /// A command with its reply, when the first node has applied it.
+  void command(Duration now, GroupId group, std::string text);
   /// As SVG. Of a long run with a violation it shows the last seconds.
   void draw(std::ostream& out, const Picture& picture) const;
 
@@ -54,6 +56,7 @@ class Timeline {
   };
 
   std::map<NodeId, Lane> lanes_;
+  std::map<GroupId, std::vector<Mark>> commands_;
 };
 
 }  // namespace raft::sim

@@ -1,6 +1,7 @@
 #include "sim/run/simulation.hpp"
 
 #include <algorithm>
+#include <array>
 #include <iomanip>
 #include <ostream>
 
@@ -31,20 +32,31 @@ char letter_of(RoleNow role) {
   }
 }
 
+/// Whether a line of the trace tells of the state machine, a fault, or a node's start or end.
+bool is_for_author(std::string_view line) {
+  constexpr std::array beginnings = {"machine ", "nemesis ",     "starts ",     "crashes ",
+                                     "stops ",   "cannot start", "is upgraded", "is downgraded"};
+  if (line.starts_with("nemesis ") && line.find(" set-rate ") != std::string_view::npos)
+    return false;
+  return std::ranges::any_of(beginnings, [&](const char* word) { return line.starts_with(word); });
+}
+
 }  // namespace
 
 Simulation::Simulation(const Profile& profile, const Options& options, const Subject& subject,
                        Comparison* comparison)
     : profile_(profile),
       picture_(options.timeline),
-      cluster_(profile, subject, printer(options.trace), comparison) {
+      cluster_(profile, subject, printer(options.trace, options.shows_packets), comparison) {
+  world_.shows_commands = options.shows_commands;
   if (picture_ != nullptr) world_.timeline = &timeline_;
 }
 
 /// time node role term commit/applied event
-Trace::Sink Simulation::printer(std::ostream* out) {
+Trace::Sink Simulation::printer(std::ostream* out, bool shows_packets) {
   if (out == nullptr) return {};
-  return [this, out](NodeId node, const std::string& text) {
+  return [this, out, shows_packets](NodeId node, const std::string& text) {
+    if (!shows_packets && !is_for_author(text)) return;
     const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(world_.now()).count();
     *out << std::setw(10) << micros << " n" << to_string(node) << ' ';
     const replica::Replica* replica = world_.replica(node);
@@ -57,6 +69,8 @@ Trace::Sink Simulation::printer(std::ostream* out) {
            << std::right;
     }
     *out << ' ' << text << '\n';
+    // The user's code runs next, and may end the process.
+    if (text.starts_with("machine ")) out->flush();
   };
 }
 
@@ -66,12 +80,17 @@ Summary Simulation::run(const Schedule& schedule, const Epilogue& epilogue) {
   return summary();
 }
 
-/// Shows the group of the violation, or else the first.
-void Simulation::draw_picture() const {
-  GroupId shown;
+/// The group of the violation, or else the first.
+GroupId Simulation::failed_group() const {
+  GroupId failed;
   for (const GroupId group : world_.groups()) {
-    if (world_.checkers(group).violation()) shown = group;
+    if (world_.checkers(group).violation()) failed = group;
   }
+  return failed;
+}
+
+void Simulation::draw_picture() const {
+  const GroupId shown = failed_group();
   std::string title = "seed " + std::to_string(profile_.seed);
   if (profile_.groups > 1)
     title += ", group " + to_string(shown) + " of " + std::to_string(profile_.groups);

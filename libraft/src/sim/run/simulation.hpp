@@ -9,7 +9,7 @@
 
 namespace raft::sim {
 
-/// As the public replay().
+/// As the public replay(), but violations get no explanation.
 Result<Summary> replay(std::string_view script, const Options& options, const Subject& subject,
                        const Epilogue& epilogue);
 
@@ -19,6 +19,10 @@ class Simulation {
              Comparison* comparison = nullptr);
 
   Summary run(const Schedule& schedule, const Epilogue& epilogue = {});
+  /// Ends the run as `endless` after so many events.
+  void limit_steps(std::uint64_t steps) { world_.steps_max = steps; }
+  /// After the run: that of the group of the violation, or else of the first.
+  Transcript take_transcript() { return std::move(world_.transcript(failed_group())); }
 
  private:
   void run_phases(const Schedule& schedule, const Epilogue& epilogue);
@@ -29,9 +33,10 @@ class Simulation {
   void check_history();
   void check_history(const History& history);
   void require(bool is_so, const char* invariant, const std::string& what);
+  GroupId failed_group() const;
   void draw_picture() const;
   Summary summary() const;
-  Trace::Sink printer(std::ostream* out);
+  Trace::Sink printer(std::ostream* out, bool shows_packets);
 
   const Profile profile_;
   std::ostream* const picture_;

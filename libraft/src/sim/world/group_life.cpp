@@ -33,7 +33,8 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       checkers_(world_.checkers(id_)),
       worker_(parts.worker),
       observed_(node_.id, open_machine(), world_.subject(), checkers_, world_.executions(id_),
-                world_.comparison(id_), world_.profile().machine_blocks),
+                world_.comparison(id_), Recorder(world_, node_, id_),
+                world_.profile().machine_blocks),
       stored_(stored_machine()),
       flushed_(!world_.profile().is_durable || world_.subject().durable_machine
                    ? nullptr

@@ -16,9 +16,6 @@ using std::chrono::microseconds;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// Many times what the longest runs need: a run with more steps is endless.
-constexpr std::uint64_t steps_max = 20'000'000;
-
 }  // namespace
 
 Node::Node(NodeId node, InstanceId fresh_instance, Clock own_clock)

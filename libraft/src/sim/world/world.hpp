@@ -14,6 +14,7 @@
 #include <libraft/sim.hpp>
 #include "core/random.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "sim/machine/transcript.hpp"
 #include "sim/network/network.hpp"
 #include "sim/report/timeline.hpp"
 #include "sim/run/profile.hpp"
@@ -52,6 +53,8 @@ class World {
   void run_for(Duration duration);
   bool run_until(const std::function<bool()>& is_so, Duration at_most);
   std::uint64_t steps() const { return steps_; }
+  /// A run with more steps is endless. The default is many times what the longest runs need.
+  std::uint64_t steps_max = 20'000'000;
   /// Counters over all processes so far.
   struct Totals {
     std::uint64_t elections = 0;
@@ -127,6 +130,8 @@ class World {
   void mark(NodeId id, const char* text);
   /// Null unless a picture is wanted.
   Timeline* timeline = nullptr;
+  /// As Options::shows_commands.
+  bool shows_commands = false;
   /// Listeners are called in the middle of a node's turn, so they act in events of their own.
   using PhaseListener = std::function<void(NodeId, GroupId, Phase)>;
   void on_entry(PhaseListener listener) { phase_listeners_.push_back(std::move(listener)); }
@@ -152,6 +157,7 @@ class World {
   Checkers& checkers(GroupId group = {}) { return judged_.at(group).checkers; }
   const Checkers& checkers(GroupId group = {}) const { return judged_.at(group).checkers; }
   Executions& executions(GroupId group) { return judged_.at(group).executions; }
+  Transcript& transcript(GroupId group) { return judged_.at(group).transcript; }
   /// Where a command was executed, if it was.
   std::optional<Index> executed_at(BytesView command, GroupId group) const;
   /// A replica was seen with a wrong state; `is_copy`: that it has from another one.
@@ -172,6 +178,7 @@ class World {
   struct Judged {
     Checkers checkers;
     Executions executions;
+    Transcript transcript;
     bool has_had_flaw = false;
     bool has_copied_flaw = false;
   };

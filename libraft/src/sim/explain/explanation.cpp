@@ -1,0 +1,171 @@
+#include "sim/explain/explanation.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+#include <sstream>
+#include <string_view>
+#include <vector>
+
+#include "sim/explain/example_text.hpp"
+#include "sim/explain/reducer.hpp"
+#include "util/printable.hpp"
+
+namespace raft::sim {
+namespace {
+
+/// A report also has two lines of headline, and three for the command that replays it.
+constexpr std::size_t detail_lines_max = 25;
+constexpr std::size_t lines_before_gap = 10;
+constexpr std::size_t what_bytes_max = 400;
+/// A longer list of the faults that a run may draw was not shrunk, and says nothing.
+constexpr std::size_t listed_faults_max = 6;
+
+/// An invariant that a state machine can violate.
+struct Rule {
+  std::string_view invariant;
+  const char* words;
+  std::optional<Symptom> symptom;  ///< Absent: no example can show it.
+};
+
+constexpr std::array<Rule, 10> rules = {{
+    {"check", "your invariant must hold after every command", Symptom::failed_check},
+    {"D8", "all replicas must give the same replies and have the same state", Symptom::difference},
+    {"P3", "a machine that loads a snapshot must have the state that was saved",
+     Symptom::difference},
+    {"fail-stop", "a replica must keep running, so its machine must not throw", Symptom::exception},
+    {"recovery", "a node must be able to start again", Symptom::exception},
+    {"D6", "a request must be executed once, and its retries must get the same reply", {}},
+    {"D9", "what clients read and write must be linearizable", {}},
+    {"S1", "a store must open with the data and the meta records of one commit", {}},
+    {"S2", "a store must keep all that durable_index() has reported", {}},
+    {"S3", "durable_index() must follow the store's commits and syncs", {}},
+}};
+
+Rule rule_of(const Summary::Violation& violation) {
+  const auto* const found = std::ranges::find(rules, violation.invariant, &Rule::invariant);
+  if (found != rules.end()) return *found;
+  return {{}, "a rule of libraft itself, which docs/internals/invariants.md states", {}};
+}
+
+std::string joined(const std::vector<std::string>& words) {
+  std::string text;
+  for (const std::string& word : words) text.append(text.empty() ? "" : ", ").append(word);
+  return text;
+}
+
+std::string line_at(const Transcript::Place& place, const std::string& text) {
+  const std::string who = place.node ? "node " + to_string(place.node) : "a fresh machine";
+  return "  " + who + ", index " + to_string(place.index) + ": " + text + '\n';
+}
+
+/// The command at which the check has failed or the replies have differed, on the nodes concerned.
+std::string place_in_cluster(const Transcript& transcript, const Subject& subject) {
+  if (const auto& other = transcript.other_replier) {
+    const RecordedCommand& command = transcript.commands.at(other->index);
+    return line_at({command.replier, command.index},
+                   exchange_text(subject, command.bytes, command.reply)) +
+           line_at(*other, exchange_text(subject, command.bytes, transcript.other_reply));
+  }
+  if (!transcript.failed_check) return {};
+  const auto found = transcript.commands.find(transcript.failed_check->index);
+  return line_at(*transcript.failed_check,
+                 found == transcript.commands.end()
+                     ? "the check fails"
+                     : exchange_text(subject, found->second.bytes, found->second.reply));
+}
+
+std::string releases_in_cluster(const Transcript& transcript, const Subject& subject) {
+  if (subject.machine_version == 1) return {};
+  std::vector<std::string> parts;
+  for (const bool is_earlier : {true, false}) {
+    std::string nodes;
+    for (const auto& [node, runs_earlier] : transcript.runs_earlier) {
+      if (runs_earlier == is_earlier) nodes.append(" ").append(to_string(node));
+    }
+    if (nodes.empty()) continue;
+    const bool is_one = std::ranges::count(nodes, ' ') == 1;
+    parts.push_back((is_one ? "node" : "nodes") + nodes + (is_one ? " runs" : " run") +
+                    (is_earlier ? " the earlier release (version " : " the new release (version ") +
+                    std::to_string(subject.machine_version - (is_earlier ? 1 : 0)) + ")");
+  }
+  return parts.empty() ? "" : "  " + joined(parts) + '\n';
+}
+
+/// "crash (2 times)" for each kind of action, and the faults that the run draws without an action.
+std::vector<std::string> faults_of(const Script& script) {
+  std::map<std::string, std::size_t> counts;
+  for (const Action& action : script.schedule.value_or(Schedule{})) {
+    if (action.kind != ActionKind::set_rate) {
+      ++counts[to_string(action.kind)];
+    } else if (action.amount > 0) {
+      counts.emplace(to_string(static_cast<Fault>(action.other.value)), 1);
+    }
+  }
+  if (script.faults.size() <= listed_faults_max) {
+    for (const Fault fault : script.faults) counts.emplace(to_string(fault), 1);
+  }
+  std::vector<std::string> names;
+  names.reserve(counts.size());
+  for (const auto& [name, count] : counts) {
+    names.push_back(count == 1 ? name : name + " (" + std::to_string(count) + " times)");
+  }
+  return names;
+}
+
+}  // namespace
+
+std::string headline_of(const Summary::Violation& violation) {
+  return "seed " + std::to_string(violation.seed) + " violates " + violation.invariant + ": " +
+         rule_of(violation).words + "\n  " + util::printable(violation.what, what_bytes_max) + '\n';
+}
+
+void explain(Summary::Violation& violation, const Transcript& transcript, const Subject& subject) {
+  violation.explanation =
+      place_in_cluster(transcript, subject) + releases_in_cluster(transcript, subject);
+  const std::optional<Symptom> symptom = rule_of(violation).symptom;
+  if (!symptom) return;
+  const std::optional<Reduced> reduced = reduce(transcript, *symptom, subject);
+  if (!reduced) return;
+  violation.has_example = true;
+  violation.explanation += '\n' + text_of(*reduced, transcript.commands.size(), subject);
+}
+
+std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,
+                           bool is_cut_short) {
+  std::string text = "\nThis bug needs the cluster";
+  text += rule_of(violation).symptom
+              ? ": no example on fresh machines, with at most one snapshot, was found.\n"
+              : ".\n";
+  const std::vector<std::string> faults = faults_of(shrunk);
+  text += "  It still occurs with " + std::to_string(shrunk.nodes) +
+          (shrunk.nodes == 1 ? " node, " : " nodes, ") + std::to_string(shrunk.operations) +
+          " operations and " +
+          (faults.empty() ? "no scheduled fault" : "these faults: " + joined(faults)) + ".\n";
+  if (!is_cut_short) return text;
+  return text +
+         "  The search was cut short, so it may need less. raft::sim::shrink() goes further.\n";
+}
+
+std::string text_of_unrepeatable_run() {
+  return "\nThis seed fails only sometimes: a second run of it does not show this violation.\n"
+         "Likely cause: the machine or the Subject uses something that is not in the log, such as\n"
+         "  a random number, a clock, an address or a static variable.\n";
+}
+
+std::string shortened(const std::string& details) {
+  std::vector<std::string> lines;
+  std::istringstream in(details);
+  for (std::string line; std::getline(in, line);) lines.push_back(line + '\n');
+  if (lines.size() <= detail_lines_max) return details;
+  const std::size_t gap = lines.size() - detail_lines_max + 1;
+  std::string text;
+  for (std::size_t at = 0; at < lines_before_gap; ++at) text += lines[at];
+  text += "  ... " + std::to_string(gap) + " more lines, which the replay of the seed prints ...\n";
+  for (std::size_t at = lines_before_gap + gap; at < lines.size(); ++at) text += lines[at];
+  return text;
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,244 @@
+#include "sim/explain/reducer.hpp"
+
+#include <algorithm>
+#include <set>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "core/random.hpp"
+#include "sandbox/wait.hpp"
+
+namespace raft::sim {
+namespace {
+
+/// How often the final example is run again, and each trial of a failure that is not certain.
+constexpr std::size_t reruns_max = 20;
+/// The search for a still smaller example ends after so many rounds, or after so much work.
+constexpr std::size_t rounds_max = 24;
+constexpr std::size_t work_max = 30'000;
+/// A command is one unit of work, and a durable machine's new folder counts as many.
+constexpr std::size_t work_of_store = 300;
+
+class Reducer {
+ public:
+  Reducer(const Transcript& transcript, Symptom symptom, const Subject& subject)
+      : transcript_(transcript), symptom_(symptom), subject_(subject) {}
+
+  std::optional<Reduced> reduce() {
+    const std::optional<Example> start = first_failing();
+    if (!start) return std::nullopt;
+    Reduced reduced{*start, failure_};
+    minimise(reduced, *start);
+    if (reduced.failed_reruns < reduced.reruns && attempts_ == 1) {
+      // A command that is not needed may have stayed because a trial without it was lucky.
+      attempts_ = reruns_max;
+      work_ = 0;
+      minimise(reduced, *start);
+    }
+    diagnose(reduced);
+    return reduced;
+  }
+
+ private:
+  using Route = Example::Route;
+  using Commands = std::vector<const RecordedCommand*>;
+
+  /// Tries the plain routes, and then each restore of the run, from the last one backwards.
+  std::optional<Example> first_failing() {
+    std::vector<Example> routes{{.route = Route::applies}};
+    if (subject_.durable_machine) routes.push_back({.route = Route::commits_once});
+    for (auto at = transcript_.restores.rbegin(); at != transcript_.restores.rend(); ++at) {
+      const Example restoring{.route = at->is_reopening ? Route::reopens : Route::loads,
+                              .b_stops_at = std::min(at->before, at->after),
+                              .step_at = at->after};
+      if (std::ranges::find(routes, restoring) == routes.end()) routes.push_back(restoring);
+    }
+    const bool has_two_releases = subject_.machine_version > 1 &&
+                                  !transcript_.runs_earlier.empty() &&
+                                  (subject_.earlier_machine || subject_.earlier_durable_machine);
+    // A failure that depends on chance may need several attempts.
+    for (const std::size_t attempts : {std::size_t{1}, reruns_max}) {
+      attempts_ = attempts;
+      for (Example example : routes) {
+        for (unsigned releases = 0; releases < (has_two_releases ? 4U : 1U); ++releases) {
+          example.commands = all_;
+          example.a_is_earlier = (releases & 1U) != 0;
+          example.b_is_earlier = (releases & 2U) != 0;
+          if (fails(example)) return example;
+        }
+        if (attempts > 1) break;
+      }
+    }
+    return std::nullopt;
+  }
+
+  /// An example from which no command can be removed may still be larger than another one. So
+  /// further rounds begin at `start` again, and remove commands in other orders.
+  void minimise(Reduced& reduced, const Example& start) {
+    failure_ = reduced.result;
+    shrink(reduced.example, false);
+    reduced.result = failure_;
+    reduced.is_cut_short = is_out_of_time_;
+    work_ = 0;
+    for (std::size_t round = 0; round < rounds_max && may_improve(reduced.example); ++round) {
+      Example other = reduced.example;
+      if (round % 4 != 0 || !exchange(other)) other = start;
+      shrink(other, true);
+      if (is_out_of_time_ || other.commands.size() >= reduced.example.commands.size()) continue;
+      reduced.example = other;
+      reduced.result = failure_;
+    }
+    rerun(reduced);
+  }
+
+  bool may_improve(const Example& example) const {
+    return example.commands.size() > 2 && work_ < work_max && !is_out_of_time_;
+  }
+
+  void shrink(Example& example, bool shuffles) {
+    for (Example before; example != before;) {
+      before = example;
+      simplify(example);
+      remove_commands(example, shuffles);
+    }
+  }
+
+  /// Leaves out B, its step, what it applies before it loads, and the earlier release.
+  void simplify(Example& example) {
+    const auto try_with = [&](const auto& change) {
+      Example simpler = example;
+      change(simpler);
+      if (simpler != example && fails(simpler)) example = simpler;
+    };
+    try_with([](Example& one) { one.a_is_earlier = one.b_is_earlier = false; });
+    try_with([](Example& one) { one = {.commands = one.commands}; });
+    if (example.route == Route::absent) return;
+    try_with([](Example& one) {
+      one = {.commands = one.commands, .a_is_earlier = one.a_is_earlier || one.b_is_earlier};
+    });
+    if (example.route == Route::absent) return;
+    try_with([](Example& one) {
+      one.route = Route::applies;
+      one.b_stops_at = one.step_at = {};
+    });
+    try_with([](Example& one) { one.b_stops_at = {}; });
+    try_with([](Example& one) { one.a_is_earlier = false; });
+    try_with([](Example& one) { one.b_is_earlier = false; });
+  }
+
+  /// Removes halves, quarters and so on, down to single commands (delta debugging, Zeller 1999).
+  void remove_commands(Example& example, bool shuffles) {
+    for (std::size_t size = std::max<std::size_t>(example.commands.size() / 2, 1); size > 0;
+         size /= 2) {
+      Commands order = example.commands;
+      for (std::size_t at = order.size(); shuffles && at > 1; --at) {
+        std::swap(order[at - 1], order[random_.between(0, at)]);
+      }
+      for (std::size_t from = 0; from < order.size() && !is_out_of_time_; from += size) {
+        const auto part = std::span(order).subspan(from, std::min(size, order.size() - from));
+        const std::set<const RecordedCommand*> removed(part.begin(), part.end());
+        Example smaller = example;
+        const auto is_removed = [&](const auto* command) { return removed.contains(command); };
+        if (std::erase_if(smaller.commands, is_removed) > 0 && fails(smaller)) example = smaller;
+      }
+    }
+  }
+
+  /// Replaces two commands by one of the run, such as two small deposits by a large one.
+  bool exchange(Example& example) {
+    const std::size_t work_end = work_ + work_max / 3;
+    for (std::size_t second = 1; second < example.commands.size(); ++second) {
+      for (std::size_t first = 0; first < second; ++first) {
+        Example rest = example;
+        std::erase(rest.commands, example.commands[first]);
+        std::erase(rest.commands, example.commands[second]);
+        for (const RecordedCommand* command : all_) {
+          if (work_ > work_end || is_out_of_time_) return false;
+          Example other = rest;
+          const auto place =
+              std::ranges::lower_bound(other.commands, command->index, {}, &RecordedCommand::index);
+          if (place == other.commands.end() || *place != command) {
+            other.commands.insert(place, command);
+          }
+          if (!fails(other)) continue;
+          example = other;
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+
+  /// If the example fails, it loses the commands after the failure.
+  bool fails(Example& example) {
+    for (std::size_t attempt = 0; attempt < attempts_; ++attempt) {
+      is_out_of_time_ = is_out_of_time_ || limit_.is_over();
+      if (is_out_of_time_) return false;
+      TrialResult result = run_trial(example, symptom_, subject_);
+      work_ += result.commands_used + (subject_.durable_machine ? work_of_store : 1);
+      if (!result.has_failed()) continue;
+      example.commands.resize(result.commands_used);
+      failure_ = std::move(result);
+      return true;
+    }
+    return false;
+  }
+
+  /// Runs the example at least once, also when the time is over.
+  void rerun(Reduced& reduced) const {
+    const sandbox::TimeLimit limit(std::chrono::seconds(1));
+    reduced.reruns = reduced.failed_reruns = 0;
+    do {
+      TrialResult result = run_trial(reduced.example, symptom_, subject_);
+      ++reduced.reruns;
+      if (!result.has_failed()) continue;
+      ++reduced.failed_reruns;
+      if (result.commands_used == reduced.example.commands.size()) {
+        reduced.result = std::move(result);
+      }
+    } while (reduced.reruns < reruns_max && !limit.is_over());
+  }
+
+  /// Changes one circumstance at a time, to learn whether the failure needs it.
+  void diagnose(Reduced& reduced) const {
+    if (reduced.failed_reruns < reduced.reruns) return;
+    const auto passes = [&](const Example& example) {
+      return !run_trial(example, symptom_, subject_).has_failed();
+    };
+    Example other = reduced.example;
+    other.shares_date = true;
+    reduced.needs_two_dates = reduced.result.has_read_clock && passes(other);
+
+    other = reduced.example;
+    if (subject_.machine_version == 1 || other.a_is_earlier || other.b_is_earlier) return;
+    std::vector<RecordedCommand> raised;
+    raised.reserve(other.commands.size());
+    for (const RecordedCommand*& command : other.commands) {
+      raised.push_back(*command);
+      raised.back().version.machine = subject_.machine_version;
+      command = &raised.back();
+    }
+    reduced.needs_earlier_version = passes(other);
+  }
+
+  const Transcript& transcript_;
+  const Symptom symptom_;
+  const Subject& subject_;
+  const Commands all_ = example_of_all(transcript_).commands;
+  const sandbox::TimeLimit limit_{reducing_time_max};
+  core::Random random_{1};
+  TrialResult failure_;       ///< Of the last trial that has failed.
+  std::size_t attempts_ = 1;  ///< An example passes only if so many runs of it pass.
+  std::size_t work_ = 0;
+  bool is_out_of_time_ = false;
+};
+
+}  // namespace
+
+std::optional<Reduced> reduce(const Transcript& transcript, Symptom symptom,
+                              const Subject& subject) {
+  return Reducer(transcript, symptom, subject).reduce();
+}
+
+}  // namespace raft::sim

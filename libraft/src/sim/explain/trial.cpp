@@ -1,0 +1,293 @@
+#include "sim/explain/trial.hpp"
+
+#include <chrono>
+#include <exception>
+#include <memory>
+#include <span>
+#include <utility>
+
+#include "core/random.hpp"
+#include "sandbox/date.hpp"
+#include "sandbox/folder.hpp"
+#include "sandbox/wait.hpp"
+#include "sim/machine/observed_machine.hpp"
+
+namespace raft::sim {
+namespace {
+
+constexpr std::chrono::seconds closing_patience{30};
+
+/// One machine of a trial. Errors of the user's code leave its functions as exceptions, and
+/// TrialResult::call names the call.
+class FreshMachine {
+ public:
+  FreshMachine(char name, bool is_earlier, const Subject& subject, TrialResult& result)
+      : name_(name), is_earlier_(is_earlier), subject_(subject), result_(result) {}
+
+  char name() const { return name_; }
+  bool is_earlier() const { return is_earlier_; }
+  bool can_run(const RecordedCommand& command) const {
+    return !is_earlier_ || command.version.machine < subject_.machine_version;
+  }
+
+  void open() {
+    begin("the constructor");
+    if (!subject_.durable_machine) {
+      const bool has_own = is_earlier_ && subject_.earlier_machine;
+      machine_ = has_own ? subject_.earlier_machine() : subject_.machine();
+      return;
+    }
+    if (!folder_) folder_ = std::make_unique<sandbox::Folder>(sandbox::Image{}, false, 0);
+    const bool has_own = is_earlier_ && subject_.earlier_durable_machine;
+    auto opened =
+        (has_own ? subject_.earlier_durable_machine : subject_.durable_machine)(folder_->path());
+    store_ = opened.get();
+    machine_ = std::move(opened);
+    begin("load_meta()");
+    store_->load_meta().value();
+  }
+
+  void reopen() {
+    begin("request_durable()");
+    store_->request_durable(applied_);
+    sandbox::wait_until([this] { return store_->durable_index() >= applied_; }, closing_patience);
+    machine_.reset();
+    open();
+  }
+
+  /// Returns what a session would remember of the reply.
+  Bytes apply(const RecordedCommand& command, NodeId date_of) {
+    result_.steps.push_back({name_, &command});
+    applied_ = command.index;
+    begin("apply()");
+    const sandbox::Date date(date_on(date_of, command.index));
+    const Bytes& reply = result_.steps.back().reply.emplace(machine_->apply(command.entry()));
+    result_.has_read_clock = result_.has_read_clock || date.was_read();
+    begin("reply_to_remember()");
+    return machine_->reply_to_remember(command.entry(), reply);
+  }
+
+  void commit() {
+    if (store_ == nullptr || applied_ == Index{}) return;
+    begin("commit()");
+    store_->commit(applied_, {}).value();
+  }
+
+  Bytes save() {
+    begin(is_memory_machine() ? "save()" : "capture()");
+    return read_all(*machine_->capture()).value();
+  }
+
+  void load(const Bytes& saved, Index last) {
+    applied_ = last;
+    begin(is_memory_machine() ? "load()" : "restore()");
+    const auto snapshot = snapshot_of(saved);
+    (store_ != nullptr ? store_->restore(*snapshot, last, {}) : machine_->restore(*snapshot))
+        .value();
+    begin("on_restored()");
+    machine_->on_restored(last);
+  }
+
+  /// What the cluster compares.
+  Bytes state() {
+    if (subject_.digest) {
+      begin("Subject::digest");
+      return subject_.digest(*machine_);
+    }
+    begin(is_memory_machine() ? "save()" : "capture_for_digest()");
+    return read_all(*machine_->capture_for_digest()).value();
+  }
+
+  std::optional<std::string> check() {
+    begin("Subject::check");
+    return subject_.check(*machine_);
+  }
+
+  /// The read that the cluster makes after the command at this index.
+  Bytes read(Index at) {
+    begin("Subject::read");
+    core::Random random(at.value);
+    return subject_.read(*machine_, [&](std::uint64_t low, std::uint64_t high) {
+      return random.between(low, high);
+    });
+  }
+
+ private:
+  void begin(const char* call) {
+    result_.machine = name_;
+    result_.call = call;
+  }
+  bool is_memory_machine() const { return dynamic_cast<MemoryMachine*>(machine_.get()) != nullptr; }
+
+  const char name_;
+  const bool is_earlier_;
+  const Subject& subject_;
+  TrialResult& result_;
+  std::unique_ptr<sandbox::Folder> folder_;
+  std::unique_ptr<StateMachine> machine_;
+  DurableStateMachine* store_ = nullptr;  ///< The same machine, if it is durable.
+  Index applied_;
+};
+
+class ExampleRun {
+ public:
+  ExampleRun(const Example& example, Symptom symptom, const Subject& subject)
+      : example_(example), symptom_(symptom), subject_(subject) {}
+
+  TrialResult run() && {
+    try {
+      play();
+    } catch (const NewerFormat& error) {
+      // An earlier release rightly stops at what it does not know.
+      result_.is_newer_format = true;
+      if (!(result_.machine == 'A' ? a_ : b_)->is_earlier()) threw(error.what());
+    } catch (const std::exception& error) {
+      threw(error.what());
+    } catch (...) {
+      threw("something that is no std::exception");
+    }
+    return std::move(result_);
+  }
+
+ private:
+  using Kind = TrialResult::Kind;
+  using Route = Example::Route;
+
+  void play() {
+    a_.emplace('A', example_.a_is_earlier, subject_, result_).open();
+    if (example_.route != Route::absent) {
+      b_.emplace('B', example_.b_is_earlier, subject_, result_).open();
+    }
+    inspect(b_.has_value());
+    for (const RecordedCommand* command : example_.commands) {
+      if (!result_.has_failed() && command->index > example_.step_at) take_step();
+      if (result_.has_failed() || (b_ && !b_->can_run(*command))) return;
+      if (!a_->can_run(*command)) upgrade_a();
+      apply(*command);
+    }
+    if (!result_.has_failed()) take_step();
+    if (result_.has_failed() || example_.route != Route::commits_once) return;
+    note('B', "commits for the first time");
+    b_->commit();
+    inspect(true);
+  }
+
+  void apply(const RecordedCommand& command) {
+    ++result_.commands_used;
+    last_ = command.index;
+    const Bytes remembered_by_a = a_->apply(command, NodeId{1});
+    a_->commit();
+    const bool b_waits =
+        example_.route == Route::loads && !has_stepped_ && command.index > example_.b_stops_at;
+    if (!b_ || b_waits) return inspect(false);
+
+    const Bytes reply_of_a = result_.steps.back().reply.value_or(Bytes());
+    const Bytes remembered_by_b = b_->apply(command, NodeId{example_.shares_date ? 1U : 2U});
+    compare(Kind::replies_differ, reply_of_a, result_.steps.back().reply.value_or(Bytes()));
+    compare(Kind::remembered_replies_differ, remembered_by_a, remembered_by_b);
+    const bool b_commits = example_.route != Route::commits_once;
+    if (b_commits) b_->commit();
+    inspect(b_commits);
+  }
+
+  /// Lets B load or reopen, once.
+  void take_step() {
+    if (std::exchange(has_stepped_, true)) return;
+    if (example_.route == Route::loads) {
+      const Bytes saved = a_->save();
+      note('A', "saves " + (subject_.durable_machine ? "a snapshot" : one_line(saved)));
+      note('B', "loads that snapshot");
+      b_->load(saved, example_.step_at);
+    } else if (example_.route == Route::reopens) {
+      note('B', "closes its store, and opens it again");
+      b_->reopen();
+    } else {
+      return;
+    }
+    inspect(true);
+  }
+
+  void upgrade_a() {
+    const std::size_t steps = result_.steps.size();
+    a_.emplace('A', false, subject_, result_).open();
+    for (const auto* command : std::span(example_.commands).first(result_.commands_used)) {
+      a_->apply(*command, NodeId{1});
+      a_->commit();
+    }
+    result_.steps.resize(steps);
+    note('A', "starts anew with the new release, and applies the commands above again");
+  }
+
+  /// `with_b`: B is at the same command as A, and has committed.
+  void inspect(bool with_b) {
+    if (symptom_ != Symptom::difference && subject_.check) {
+      check(*a_);
+      if (with_b) check(*b_);
+    }
+    if (symptom_ == Symptom::failed_check || result_.has_failed()) return;
+    if (!with_b && !subject_.read && symptom_ == Symptom::difference) return;
+    const Bytes state = a_->state();
+    if (with_b) compare(Kind::states_differ, state, b_->state());
+    if (!subject_.read || result_.has_failed()) return;
+    const Bytes answer = a_->read(last_);
+    compare(Kind::read_changes_state, state, a_->state());
+    if (with_b) compare(Kind::reads_differ, answer, b_->read(last_));
+  }
+
+  void check(FreshMachine& machine) {
+    if (result_.has_failed()) return;
+    std::optional<std::string> wrong = machine.check();
+    if (!wrong || symptom_ != Symptom::failed_check) return;
+    result_.kind = Kind::failed_check;
+    result_.text = *std::move(wrong);
+  }
+
+  void compare(Kind kind, const Bytes& first, const Bytes& second) {
+    if (symptom_ != Symptom::difference || result_.has_failed() || first == second) return;
+    result_.kind = kind;
+    result_.first = first;
+    result_.second = second;
+  }
+
+  void threw(const char* what) {
+    if (symptom_ != Symptom::exception) return;
+    result_.kind = Kind::exception;
+    result_.text = what;
+  }
+
+  void note(char machine, std::string text) {
+    result_.steps.push_back({.machine = machine, .note = std::move(text)});
+  }
+
+  const Example& example_;
+  const Symptom symptom_;
+  const Subject& subject_;
+  TrialResult result_;
+  std::optional<FreshMachine> a_;
+  std::optional<FreshMachine> b_;
+  Index last_;  ///< Of the last command.
+  bool has_stepped_ = false;
+};
+
+}  // namespace
+
+TrialResult run_trial(const Example& example, Symptom symptom, const Subject& subject) {
+  return ExampleRun(example, symptom, subject).run();
+}
+
+Example example_of_all(const Transcript& transcript) {
+  Example example;
+  for (const auto& [index, command] : transcript.commands) example.commands.push_back(&command);
+  return example;
+}
+
+std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject) {
+  const Example all = example_of_all(transcript);
+  const TrialResult result = run_trial(all, Symptom::failed_check, subject);
+  if (!result.has_failed()) return std::nullopt;
+  const Index at = result.steps.empty() ? Index{} : result.steps.back().command->index;
+  transcript.failed_check = {NodeId{}, at};
+  return result.text;
+}
+
+}  // namespace raft::sim
