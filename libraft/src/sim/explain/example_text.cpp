@@ -107,7 +107,7 @@ class ExampleText {
   }
 
   std::string advice() const {
-    const std::string text = "Likely cause: " + cause() + '\n';
+    std::string text = "Likely cause: " + cause() + '\n';
     if (!reduced_.needs_earlier_version) return text;
     return text + "  The example passes if all commands have version " +
            std::to_string(subject_.machine_version) +

@@ -74,18 +74,21 @@ class Reducer {
   }
 
   /// An example from which no command can be removed may still be larger than another one. So
-  /// further rounds begin at `start` again, and remove commands in other orders.
+  /// further rounds change it a little, or begin at `start` again and remove in another order.
   void minimise(Reduced& reduced, const Example& start) {
     failure_ = reduced.result;
     shrink(reduced.example, false);
     reduced.result = failure_;
     reduced.is_cut_short = is_out_of_time_;
     work_ = 0;
+    bool is_new = true;
     for (std::size_t round = 0; round < rounds_max && may_improve(reduced.example); ++round) {
       Example other = reduced.example;
-      if (round % 4 != 0 || !exchange(other)) other = start;
+      const bool is_changed = std::exchange(is_new, false) && (move_step(other) || exchange(other));
+      if (!is_changed) other = start;
       shrink(other, true);
       if (is_out_of_time_ || other.commands.size() >= reduced.example.commands.size()) continue;
+      is_new = true;
       reduced.example = other;
       reduced.result = failure_;
     }
@@ -143,6 +146,25 @@ class Reducer {
         if (std::erase_if(smaller.commands, is_removed) > 0 && fails(smaller)) example = smaller;
       }
     }
+  }
+
+  /// Removes a command, and lets B load or reopen after another command than in the run.
+  bool move_step(Example& example) {
+    if (example.route != Route::loads && example.route != Route::reopens) return false;
+    const std::size_t work_end = work_ + work_max / 3;
+    for (const RecordedCommand* last_before : example.commands) {
+      for (const RecordedCommand* removed : example.commands) {
+        if (work_ > work_end || is_out_of_time_) return false;
+        Example other = example;
+        other.step_at = last_before->index;
+        other.b_stops_at = std::min(other.b_stops_at, other.step_at);
+        std::erase(other.commands, removed);
+        if (!fails(other)) continue;
+        example = other;
+        return true;
+      }
+    }
+    return false;
   }
 
   /// Replaces two commands by one of the run, such as two small deposits by a large one.
