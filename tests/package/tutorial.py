@@ -27,8 +27,9 @@ def blocks_of(document: Path) -> list[tuple[str, str]]:
 def without_chance(text: str) -> str:
     """Masks what an election or a release of the simulator may change."""
     if " violates " in text:
-        # The report tells the past of whichever of the two nodes applies the command later.
-        return re.sub(r"\b\d+\b|was restored from .*|has executed everything itself", "N", text)
+        return " ".join(re.sub(r"group \d+: |\b\d+\b", "", text).split())
+    if " seeds passed" in text:
+        return re.sub(r"\d+(?! seeds)\b", "N", text)
     return re.sub(r"leader [1-9]", "leader N", text)
 
 
@@ -57,7 +58,8 @@ class Reader:
         command = re.sub(r"^g\+\+", f"{self.compiler} -Wall -Wextra -Werror", command)
         done = subprocess.run(["bash", "-c", command], cwd=self.folder, text=True,
                               stdout=subprocess.PIPE, timeout=PATIENCE)
-        expect(done.returncode == 0, f"{command} exits with {done.returncode}")
+        code = 1 if " violates " in done.stdout else 0
+        expect(done.returncode == code, f"{command} exits with {done.returncode}")
         return done.stdout
 
     def act(self, terminal: str, prompt: str, line: str) -> str:
