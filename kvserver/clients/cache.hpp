@@ -47,6 +47,10 @@ using Json = boost::property_tree::ptree;  // Boost.JSON would need a library.
 
 // So many calls of one Cache are in flight at most, each with a connection and a name.
 inline constexpr std::size_t calls_max = 64;
+// A larger body may need longer than a short attempt lasts.
+inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
+// For so long after a slow attempt, no attempt is short.
+inline constexpr std::chrono::minutes slow_for{1};
 
 inline std::string to_base64(const std::string& bytes) {
   std::string text(base64::encoded_size(bytes.size()), '\0');
@@ -389,7 +393,7 @@ struct Shared {
     in_flight = 0;
     waiting.clear();
     outage.reset();
-    is_slow = false;
+    slow_until = Clock::time_point::min();
   }
 
   template <class Item>
@@ -404,7 +408,7 @@ struct Shared {
   template <class Item>
   void keep(std::vector<Item>& idle, Item item) {
     const std::lock_guard lock(mutex);
-    if (idle.size() < calls_max) idle.push_back(std::move(item));
+    idle.push_back(std::move(item));
   }
 
   std::mutex mutex;  // Also guards Cache::nodes.
@@ -415,7 +419,8 @@ struct Shared {
   std::size_t in_flight = 0;
   std::list<Admission*> waiting;
   std::optional<std::string> outage;  // Why the last finished call found no serving node.
-  std::atomic<bool> is_slow = false;  // Whether the last attempt took too long for a short one.
+  // Until then, no attempt is short.
+  std::atomic<Clock::time_point> slow_until{Clock::time_point::min()};
 };
 
 // One call's place among those in flight, or else in the queue for such a place.
@@ -833,6 +838,7 @@ class Cache {
     bool is_keyed = false;              // It is a write with an Idempotency-Key.
     std::optional<Duration> timeout{};  // The call's own.
     std::optional<Duration> wait{};     // That of a long poll.
+    bool has_large_body = false;
   };
 
   // The server's deadline for one attempt, and how long the node may be silent.
@@ -1028,12 +1034,12 @@ class Cache {
   Limits limits_of(const Kind& kind, Duration patience, Duration left) const {
     const Duration timeout = kind.timeout.value_or(options.timeout);
     const Duration margin = std::min(Duration(1000), std::max(timeout / 2, left));
-    Limits limits{patience > short_silence() && !shared_.is_slow, timeout,
+    Limits limits{patience > short_silence() && Clock::now() > shared_.slow_until.load(), timeout,
                   std::min(timeout, options.timeout) + margin,
                   timeout + margin + kind.wait.value_or(Duration(0))};
     if (!limits.is_short) return limits;
     limits.connecting = short_silence() / 2;
-    if ((kind.is_keyed || !kind.is_write) && !kind.timeout && !kind.wait) {
+    if ((kind.is_keyed || !kind.is_write) && !kind.timeout && !kind.wait && !kind.has_large_body) {
       limits.timeout = std::min(Duration(800), timeout);
       limits.answering = short_silence();
     }
@@ -1066,7 +1072,9 @@ class Cache {
       if (outcome.stage == Stage::streaming) failure.status = 200;
     }
     const auto answered = outcome.stage == Stage::streaming ? outcome.streamed : Clock::now();
-    if (!kind.wait) shared_.is_slow = answered - begun > short_silence() / 2;
+    if (!kind.wait && answered - begun > short_silence() / 2) {
+      shared_.slow_until = answered + cache_detail::slow_for;
+    }
     return outcome;
   }
 
@@ -1118,6 +1126,7 @@ class Cache {
     if (!is_write && is_on_key && parameter_in(call.query, "index")) {
       kind.wait = parse_duration(parameter_in(call.query, "wait").value_or("30s"));
     }
+    kind.has_large_body = call.body.size() > cache_detail::short_body_max;
     return kind;
   }
 

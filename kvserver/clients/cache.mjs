@@ -15,7 +15,9 @@ const CALLS_MAX = 64;  // So many calls are in flight at most, each with a conne
 const READ_KEYS_MAX = 127;  // A query has up to 128 parameters, and one is the timeout.
 const READ_QUERY_MAX = 7000;  // A proxy may limit the request line to 8 KiB.
 const BATCH_MAX = 128;
-const BODY_PART = 64 * 1024;
+const BODY_PART = 64 * 1024;  // A larger body may need longer than a short attempt lasts.
+const SHARED_VALUE_MAX = 16 * 1024;  // A larger value costs more in JSON than its own request does.
+const SLOW_FOR = 60_000;  // For so many milliseconds after a slow attempt, no attempt is short.
 
 // The message is the server's error document, or else names the node and the cause.
 export class CacheError extends Error {
@@ -324,15 +326,17 @@ function exchange(request, isTls, { body, signal, isWatch }, limits) {
 export class Cache {
   // Reads share requests only while `send` is this function, since an override must see each call.
   static #ownSend = this.prototype.send;
+  static #ownSet = this.prototype.set;
 
   #admission = new Admission();
   #agents;
-  #isSlow = false;  // Whether the last attempt took too long for a short one.
+  #hasLargeValues = false;  // Whether the values of the last read were large on average.
   #locking = new Map();  // For each key of `fill_once`, the running attempt to take its lock.
   #outage = null;  // The error of the last finished call, if it found no serving node.
   #patience;  // It is undefined until the caller sets it.
   #reads = [];  // The reads of this turn of the event loop.
   #scheme;
+  #slowUntil = -Infinity;  // Until then, no attempt is short.
   #timeout;  // In milliseconds.
   #token;
   #tokenFile;
@@ -369,9 +373,8 @@ export class Cache {
     } catch (cause) {
       throw new TypeError(`cannot load ${what}: ${cause.message}`, { cause });
     }
-    const pool = { keepAlive: true, maxFreeSockets: CALLS_MAX };
-    this.#agents = { "http:": new http.Agent(pool),
-                     "https:": new https.Agent({ ...pool, ...tls }) };
+    this.#agents = { "http:": new http.Agent({ keepAlive: true }),
+                     "https:": new https.Agent({ keepAlive: true, ...tls }) };
     for (const node of this.nodes) this.#url(node);
     this.#headers();
   }
@@ -558,10 +561,7 @@ export class Cache {
       // The previous holder of the lock may have just set the value.
       const present = await this.get(key, { signal });
       if (present !== null) return present;
-      const value = await toBytes(await compute());
-      const response = await this.send("PUT", key, { cas: 0, ttl }, value, { signal });
-      // A value that another client has written meanwhile is newer than the computed one.
-      return response.status === 412 ? await this.get(key, { signal }) ?? value : value;
+      return await this.#setIfAbsent(key, await toBytes(await compute()), ttl, signal);
     } finally {
       await this.#unlock(lock).catch(() => {});  // The lock expires in any case.
     }
@@ -604,8 +604,13 @@ export class Cache {
   }
 
   #share(key) {
-    if (!this.#reads.length) setImmediate(() => this.#readAll(this.#reads.splice(0)));
+    if (!this.#reads.length) setImmediate(() => this.#readTurn(this.#reads.splice(0)));
     return new Promise((resolve, reject) => this.#reads.push({ key, resolve, reject }));
+  }
+
+  #readTurn(reads) {
+    if (!this.#hasLargeValues) return this.#readAll(reads);
+    for (const read of reads) this.#readPart([read]);
   }
 
   // Settles reads with as few requests as the limits allow. Their keys are percent-encoded.
@@ -629,12 +634,14 @@ export class Cache {
       const keys = reads.map(({ key }) => key);
       if (keys.length === 1) {
         const { status, value } = await this.#request("GET", `/v1/kv/${keys[0]}?`, { signal });
+        this.#hasLargeValues = value.length > SHARED_VALUE_MAX;
         return reads[0].resolve(status === 200 ? value : null);
       }
       // Many keys take several places, since a node builds only a few large responses at a time.
       const options = { signal, places: Math.ceil(keys.length / 8) };
       const response = await this.#request("GET", `/v1/kv?key=${keys.join("&key=")}`, options);
       const { items } = JSON.parse(succeeded(response).value);
+      this.#hasLargeValues = response.value.length > keys.length * SHARED_VALUE_MAX;
       reads.forEach(({ resolve }, at) => resolve(items[at] === null ? null : valueOf(items[at])));
     } catch (error) {
       if (reads.length === 1 || RETRYABLE.includes(error.status)) {
@@ -706,6 +713,18 @@ export class Cache {
       await this.send("GET", name, { index: response.index, wait: "2s" }, undefined, { signal });
     }
     return null;
+  }
+
+  // Resolves to the value, or to a newer one that another client has set.
+  async #setIfAbsent(key, value, ttl, signal) {
+    if (this.set !== Cache.#ownSet) {
+      // The override may change the key or the value, and takes no condition.
+      const newer = await this.get(key, { signal });
+      if (newer === null) await this.set(key, value, signal ? { ttl, signal } : ttl);
+      return newer ?? value;
+    }
+    const response = await this.send("PUT", key, { cas: 0, ttl }, value, { signal });
+    return response.status === 412 ? await this.get(key, { signal }) ?? value : value;
   }
 
   // Leaves the lock alone if it has expired and another client has taken it.
@@ -799,14 +818,15 @@ export class Cache {
 
   // Returns the server's deadline, and how long the node may be silent while the client connects
   // and while it waits. An attempt is short only if `patience` leaves room for another one.
-  #limits({ timeout: given, wait }, patience, deadline) {
+  #limits({ timeout: given, wait, body }, patience, deadline) {
     const timeout = given ?? this.#timeout;
     const short = Math.min(1000, 1.5 * this.#timeout);
-    const margin = Math.min(1000, Math.max(timeout / 2, deadline - performance.now()));
-    const isShort = this.nodes.length > 1 && patience > short && !this.#isSlow;
+    const now = performance.now();
+    const margin = Math.min(1000, Math.max(timeout / 2, deadline - now));
+    const isShort = this.nodes.length > 1 && patience > short && now > this.#slowUntil;
     const connecting = isShort ? short / 2 : Math.min(timeout, this.#timeout) + margin;
     const limits = { isShort, connecting, slow: short / 2 };
-    if (isShort && given === undefined && wait === undefined) {
+    if (isShort && given === undefined && wait === undefined && !(body?.length > BODY_PART)) {
       return { ...limits, timeout: Math.min(800, timeout), answering: short };
     }
     return { ...limits, timeout, answering: timeout + margin + (wait ?? 0) };
@@ -830,7 +850,8 @@ export class Cache {
     const request = transport.request({ hostname, port, method, path, headers, agent });
     const begun = performance.now();
     const response = await exchange(request, isTls, call, limits);
-    if (call.wait === undefined) this.#isSlow = performance.now() - begun > limits.slow;
+    const now = performance.now();
+    if (call.wait === undefined && now - begun > limits.slow) this.#slowUntil = now + SLOW_FOR;
     return { node, ...response };
   }
 

@@ -33,6 +33,8 @@ _CALLS_MAX = 64  # In flight for one Cache, apart from watches and long polls.
 _BATCH_OPERATIONS_MAX = 128
 _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is the timeout.
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
+_SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attempt lasts.
+_SLOW_SECONDS = 60  # For so long after a slow attempt, no attempt is short.
 _CONNECT_TIMEOUT = 3  # The default of Cache.connect.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 
@@ -219,14 +221,19 @@ def _parse_url(node: str, scheme: str) -> SplitResult:
 class _LazyHeaders(http.client.HTTPMessage):
     """Splits its lines only when a header is asked for, which most calls never do."""
 
+    _headers: list[tuple[str, str]]
+
     def __init__(self, lines: str) -> None:
         super().__init__()
-        del self._headers  # The list of names and values, which the property below replaces.
+        del self._headers  # The list of names and values, which __getattr__ makes.
         self._lines = lines
 
-    @functools.cached_property
-    def _headers(self) -> list[tuple[str, ...]]:
-        return [line.partition(": ")[::2] for line in self._lines.split("\r\n")]
+    def __getattr__(self, name: str) -> list[tuple[str, str]]:
+        """Before Python 3.12, a cached_property has a lock, which a fork could copy while held."""
+        if name != "_headers":
+            raise AttributeError(name)
+        self._headers = [line.partition(": ")[::2] for line in self._lines.split("\r\n")]
+        return self._headers
 
 
 class _QuickResponse(http.client.HTTPResponse):
@@ -373,7 +380,7 @@ class _Pool:
         self.idle: list[_Session] = []
         self.turns: list[_Turn] = []  # The first _CALLS_MAX are in flight.
         self.turns_lock = threading.RLock()  # A signal handler may call during a call.
-        self.is_slow = False  # The last attempt took so long that a short one might fail.
+        self.slow_until = -math.inf  # Until then, no attempt is short.
         self.is_failing = False  # The last call ran out of patience.
 
     def in_use(self) -> _Session | None:
@@ -405,9 +412,6 @@ class _Pool:
                 _session_in_use.reset(outer)
                 session.limits = _USUAL_LIMITS
                 self.idle.append(session)
-                if len(self.idle) > _CALLS_MAX:
-                    with contextlib.suppress(IndexError):
-                        self.idle.pop(0).disconnect()
         finally:
             if turn:
                 self._end(turn)
@@ -617,12 +621,7 @@ class Cache:
         try:
             value = self.get(key)  # The previous holder of the lock may have just set it.
             if value is None:
-                value = as_bytes(compute())
-                response = self.send("PUT", "kv/" + key, value, cas=0, ttl=ttl)
-                if response.status != 412:
-                    self._check(response)
-                elif (newer := self.get(key)) is not None:
-                    return newer
+                value = self._set_if_absent(key, as_bytes(compute()), ttl)
             return value
         finally:
             self._release_fill_lock(lock, taken_at)
@@ -637,7 +636,7 @@ class Cache:
         needs_timeout = is_data and not query.get("timeout")
         if needs_timeout:
             query.pop("timeout", None)
-        call = self._plan(method, path, query)
+        call = self._plan(method, path, query, len(content))
         target = f"/v1/{quote(_key_bytes(path))}?{urlencode(query, doseq=True) if query else ''}"
         if needs_timeout:
             target += "&timeout=" if query else "timeout="
@@ -750,6 +749,19 @@ class Cache:
             if not (after := page.get("next")):
                 return
 
+    def _set_if_absent(self, key: str, value: bytes, ttl: Ttl) -> bytes:
+        """Returns the value, or a newer one that another client has set."""
+        if getattr(self.set, "__func__", None) is not _OWN_SET:
+            # The override may change the key or the value, and takes no condition.
+            if (newer := self.get(key)) is None:
+                self.set(key, value, ttl)
+        elif (response := self.send("PUT", "kv/" + key, value, cas=0, ttl=ttl)).status == 412:
+            newer = self.get(key)
+        else:
+            self._check(response)
+            return value
+        return value if newer is None else newer
+
     def _release_fill_lock(self, lock: str, taken_at: int) -> None:
         """Spares a lock that has expired and is another client's. After an error, it expires."""
         index = taken_at
@@ -761,11 +773,12 @@ class Cache:
                     return
                 index = _change_index(response)
 
-    def _plan(self, method: str, path: str, query: Mapping[str, object]) -> _Call:
+    def _plan(self, method: str, path: str, query: Mapping[str, object], size: int) -> _Call:
         call = _Call(self._attempt_timeout, self.patience, is_write=method not in ("GET", "HEAD"))
         if call.is_write:
             call.may_repeat = (method, path) != ("DELETE", "kv")  # It takes no Idempotency-Key.
-            call.may_shorten = path.startswith("kv/") or path == "batch"
+            is_data = path.startswith("kv/") or path == "batch"
+            call.may_shorten = is_data and size <= _SHORT_BODY_MAX
         elif "index" in query:
             call.wait, call.may_shorten = _seconds(query.get("wait", 30)), False
         if "timeout" in query:
@@ -788,7 +801,7 @@ class Cache:
         pool, first_begun = session.pool, time.monotonic()
         deadline = first_begun + call.patience + (call.wait or 0)
         short = min(1, 1.5 * self._attempt_timeout)
-        is_short = len(self.nodes) > 1 and call.patience > short and not pool.is_slow
+        is_short = len(self.nodes) > 1 and call.patience > short and first_begun > pool.slow_until
         untrusted = set()
         while True:
             node, begun = self.nodes[0], time.monotonic()
@@ -798,8 +811,8 @@ class Cache:
             session.limits = call.limits(deadline - begun, short if is_short else None)
             outcome = self._outcome_of(attempt, session, call)
             now = time.monotonic()
-            if call.wait is None:
-                pool.is_slow = now - begun > short / 2
+            if call.wait is None and now - begun > short / 2:
+                pool.slow_until = now + _SLOW_SECONDS
             if isinstance(outcome, Response) and (outcome.status < 300
                                                   or outcome.status in ANSWERS):
                 pool.is_failing = False
@@ -887,7 +900,7 @@ class Cache:
         return {"Authorization": bearer, **self.headers}
 
 
-_OWN_CONNECT = Cache.connect
+_OWN_CONNECT, _OWN_SET = Cache.connect, Cache.set
 
 
 class _Stream:

@@ -15,10 +15,11 @@ cache_node=
 
 # send METHOD KEY QUERY [CURL OPTION...] sets the variables status, value, index and applied.
 # The helpers below it read and set its local variables. All times are in milliseconds.
+# A leading underscore keeps a variable from clashing with a read-only one of the script.
 send() {
-  local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() curlrc=''
+  local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() _curlrc=''
   local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key
-  local patience timeout wait=0 short now deadline output code exit_code outcome hopeless
+  local _patience _timeout _wait=0 _short _now deadline output code exit_code outcome hopeless
   local reported=''
   shift 3
   status=000 value='' index='' applied=no
@@ -33,19 +34,19 @@ send() {
   for at in "${!order[@]}"; do
     [ "${order[at]}" = "$last" ] || continue
     order=("${order[@]:at}" "${order[@]:0:at}")
-    short=0  # This node has answered before, and may merely be slow.
+    _short=0  # This node has answered before, and may merely be slow.
     break
   done
 
   read -r idempotency_key </proc/sys/kernel/random/uuid
-  read -r now _ </proc/uptime
-  deadline=$((10#${now/./}0 + patience + wait))
+  read -r _now _ </proc/uptime
+  deadline=$((10#${_now/./}0 + _patience + _wait))
   while true; do
     hopeless=0
     for node in "${order[@]}"; do
       cache_attempt "$@"
-      short=0
-      read -r now _ </proc/uptime
+      _short=0
+      read -r _now _ </proc/uptime
       if [[ $method != GET && $outcome != no && $applied != yes ]]; then
         applied=${outcome:-unknown}
       fi
@@ -66,7 +67,7 @@ send() {
       esac
     done
     # Waiting mends neither a URL, nor a certificate, nor a missing curl.
-    ((hopeless < ${#order[@]} && 10#${now/./}0 < deadline)) || break
+    ((hopeless < ${#order[@]} && 10#${_now/./}0 < deadline)) || break
     sleep 0.1
   done
   echo "$reported: $status ${value%$'\n'} (applied: $applied)" >&2
@@ -75,7 +76,7 @@ send() {
 
 # Leaves the reason in `value` if a setting is unusable.
 cache_read_settings() {
-  local file
+  local _file
   token=${KV_TOKEN:-}
   read -r -d '' -a order <<<"${nodes//,/ }" || true
   if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
@@ -87,9 +88,9 @@ cache_read_settings() {
     value=${value:-a token is one word, and a token file holds only that word}
   fi
   # The token replaces one in curl's own settings, since the server refuses two.
-  for file in "${CURL_HOME:-}/.curlrc" "${XDG_CONFIG_HOME:-}/.curlrc" "${HOME:-}/.curlrc"; do
-    [ -f "$file" ] || continue
-    if [ -n "$token" ] && grep -qsi authorization: "$file"; then curlrc=$file; fi
+  for _file in "${CURL_HOME:-}/.curlrc" "${XDG_CONFIG_HOME:-}/.curlrc" "${HOME:-}/.curlrc"; do
+    [ -f "$_file" ] || continue
+    if [ -n "$token" ] && grep -qsi authorization: "$_file"; then _curlrc=$_file; fi
     break
   done
   [ -z "${KV_CA:-}" ] || scheme=https tls+=(--cacert "$KV_CA")
@@ -108,56 +109,59 @@ cache_read_settings() {
   done
 }
 
-# `short` is the silence that ends the first attempt, or 0 if that attempt gets the full time.
+# `_short` is the silence that ends the first attempt, or 0 if that attempt gets the full time.
 cache_read_durations() {
-  local LC_ALL=C name exponent
-  if ! { printf -v patience %.0f "${cache_patience:-10}e3" &&
-    printf -v timeout %.0f "${cache_timeout:-2}e3" && ((timeout > 0)); } 2>/dev/null; then
+  local LC_ALL=C _name _exponent
+  if ! { printf -v _patience %.0f "${cache_patience:-10}e3" &&
+    printf -v _timeout %.0f "${cache_timeout:-2}e3" && ((_timeout > 0)); } 2>/dev/null; then
     value="cache_patience and cache_timeout are seconds, and cache_timeout is above 0"
     return
   fi
-  short=$((timeout * 3 / 2 < 1000 ? timeout * 3 / 2 : 1000))
-  ((${#order[@]} > 1 && patience > short)) || short=0
-  [[ "&$query" != *"&index="* ]] || wait=30000
-  for name in timeout wait; do
-    if [[ "&$query&" =~ \&$name=([0-9]+(\.[0-9]+)?)(ms|s)?\& ]]; then
-      if [ "${BASH_REMATCH[3]}" = ms ]; then exponent=0; else exponent=3; fi
-      printf -v "$name" %.0f "${BASH_REMATCH[1]}e$exponent"
-    elif [[ "&$query" == *"&$name="* ]]; then
-      printf -v "$name" 600000  # The server's limit stands in for a duration in another unit.
+  _short=$((_timeout * 3 / 2 < 1000 ? _timeout * 3 / 2 : 1000))
+  ((${#order[@]} > 1 && _patience > _short)) || _short=0
+  [[ "&$query" != *"&index="* ]] || _wait=30000
+  for _name in timeout wait; do
+    if [[ "&$query&" =~ \&$_name=([0-9]+(\.[0-9]+)?)(ms|s)?\& ]]; then
+      if [ "${BASH_REMATCH[3]}" = ms ]; then _exponent=0; else _exponent=3; fi
+      printf -v "_$_name" %.0f "${BASH_REMATCH[1]}e$_exponent"
+    elif [[ "&$query" == *"&$_name="* ]]; then
+      printf -v "_$_name" 600000  # The server's limit stands in for a duration in another unit.
     fi
   done
 }
 
 # cache_attempt [CURL OPTION...] asks `node` once, and sets code, exit_code, output and outcome.
 cache_attempt() {
-  local url=${node%/} target="$key?$query" asked=$timeout margin silence connecting sent cause
+  local url=${node%/} _target="$key?$query" _asked=$_timeout _margin _silence _connecting sent cause
+  local _body=${cache_input:-}
   local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
   facts+='%header{etag},%header{x-kv-create-index},%header{x-kv-applied},%{errormsg}'
   [[ $url == *://* ]] || url=$scheme://$url
-  margin=$((deadline - 10#${now/./}0))
-  margin=$((margin < timeout / 2 ? timeout / 2 : margin))
-  silence=$((timeout + (margin < 1000 ? margin : 1000)))
-  connecting=$((short ? short / 2 : silence))
+  _margin=$((deadline - 10#${_now/./}0))
+  _margin=$((_margin < _timeout / 2 ? _timeout / 2 : _margin))
+  _silence=$((_timeout + (_margin < 1000 ? _margin : 1000)))
+  _connecting=$((_short ? _short / 2 : _silence))
   # The server must give up before the client does, or its reason never arrives.
   if [[ "&$query" != *"&timeout="* ]]; then
-    if ((short && !wait)); then silence=$short asked=$((timeout < 800 ? timeout : 800)); fi
-    if ((asked % 1000)); then asked+=ms; else asked=$((asked / 1000))s; fi
-    target+="${query:+&}timeout=$asked"
+    if ((_short && !_wait && ${#_body} <= 65536)); then  # A larger body may need longer.
+      _silence=$_short _asked=$((_timeout < 800 ? _timeout : 800))
+    fi
+    if ((_asked % 1000)); then _asked+=ms; else _asked=$((_asked / 1000))s; fi
+    _target+="${query:+&}timeout=$_asked"
   fi
-  printf -v connecting %d.%03d $((connecting / 1000)) $((connecting % 1000))
-  printf -v silence %d.%03d $(((silence + wait) / 1000)) $(((silence + wait) % 1000))
+  printf -v _connecting %d.%03d $((_connecting / 1000)) $((_connecting % 1000))
+  printf -v _silence %d.%03d $(((_silence + _wait) / 1000)) $(((_silence + _wait) % 1000))
   # The output is the body and a line of facts. The token and the value of cache_set stay out of
   # the command line, which other users can read and whose size is limited.
   exit_code=0
   output=$(
     unset http_proxy https_proxy HTTPS_PROXY all_proxy ALL_PROXY  # No other client obeys them.
     if [ -n "${cache_input+set}" ]; then exec < <(printf %s "$cache_input"); fi
-    curl ${curlrc:+-q} -K <([ -z "$curlrc" ] || grep -vi authorization: "$curlrc") \
-      -s --globoff --path-as-is --connect-timeout "$connecting" -m "$silence" -X "$method" \
+    curl ${_curlrc:+-q} -K <([ -z "$_curlrc" ] || grep -vi authorization: "$_curlrc") \
+      -s --globoff --path-as-is --connect-timeout "$_connecting" -m "$_silence" -X "$method" \
       -H "Idempotency-Key: $idempotency_key:1" \
       -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
-      -w "$facts" "$url/v1/kv/$target"
+      -w "$facts" "$url/v1/kv/$_target"
   ) || exit_code=$?
   IFS=, read -r code sent cache_size index cache_etag cache_created outcome cause \
     <<<"${output##*$'\n'}"
@@ -202,11 +206,11 @@ cache_add_absent() {
 
 # cache_release_fill_lock KEY INDEX spares a lock that has expired and is another client's.
 cache_release_fill_lock() {
-  local status value index applied changed=$2
-  while send DELETE "$1" "cas=$changed" && [ "$status" = 412 ]; do
+  local status value index applied _changed=$2
+  while send DELETE "$1" "cas=$_changed" && [ "$status" = 412 ]; do
     # A waiting client of an earlier release increases the lock, which stays ours.
     send GET "$1" "" && [ "$cache_created" = "$2" ] || return 0
-    changed=${cache_etag//[^0-9]/}
+    _changed=${cache_etag//[^0-9]/}
   done
 }
 
@@ -275,10 +279,10 @@ cache_fill_once() {
 # A script may export only the public functions to a child shell, with `export -f`. So those that
 # need helpers begin by defining them.
 eval "$(
-  helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
+  _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
     cache_refused cache_output cache_add_absent cache_release_fill_lock)
-  for name in send cache_set cache_delete cache_incr cache_fill_once; do
-    definition=$(declare -f "$name")
-    printf '%s() {\n%s\n%s\n}\n' "$name" "$helpers" "${definition#*$'\n'}"
+  for _name in send cache_set cache_delete cache_incr cache_fill_once; do
+    _definition=$(declare -f "$_name")
+    printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"
   done
 )"

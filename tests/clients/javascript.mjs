@@ -161,6 +161,47 @@ test("an override of send sees each call", async () => {
   assert.deepEqual(seen, ["GET a", "GET b", "GET a", "GET b", "GET a", "DELETE a"]);
 });
 
+test("fill_once stores through an override of set", async () => {
+  class Tenant extends Cache {
+    get(key, ...rest) {
+      return super.get(`js/tenant/${key}`, ...rest);
+    }
+
+    set(key, ...rest) {
+      return super.set(`js/tenant/${key}`, ...rest);
+    }
+  }
+  const own = new Tenant(node, { patience: 240 });
+  const overtaken = () => own.set("raced", "newer").then(() => "older");
+  assert.equal(String(await own.fill_once("js/own", () => "private")), "private");
+  assert.equal(String(await own.fill_once("raced", overtaken)), "newer");
+  const stored = await cache.getMany(["js/own", "js/tenant/js/own", "js/tenant/raced"]);
+  assert.deepEqual(stored.map(String), ["null", "private", "newer"]);
+});
+
+test("reads share no request while the values are large", async (context) => {
+  await Promise.all([cache.set("js/page", Buffer.alloc(100_000, 255)), cache.set("js/word", "w")]);
+  const front = await proxy(context);
+  const requests = [];
+  for (const key of ["js/page", "js/page", "js/word", "js/word"]) {
+    await Promise.all(times(4, () => front.cache.get(key)));
+    requests.push(front.requests.splice(0).length);
+  }
+  assert.deepEqual(requests, [1, 4, 4, 1]);
+});
+
+test("many long polls keep their connections", async (context) => {
+  const held = [];
+  const front = await proxy(context, (request, response) => new Promise((resolve) => {
+    held.push(() => resolve(response.end()));
+    if (held.length === 100) held.splice(0).forEach((answer) => answer());
+  }));
+  for (let round = 0; round < 2; ++round) {
+    await Promise.all(times(100, () => front.cache.send("GET", "js/polled", { index: 1 })));
+  }
+  assert.equal(front.connections, 100);
+});
+
 test("new calls refuse what they would misread", async () => {
   for (const keys of ["ab", Buffer.from("ab"), null, 5, [{}]]) {
     await assert.rejects(cache.getMany(keys), TypeError);

@@ -330,6 +330,54 @@ def an_override_of_connect_keeps_its_effect(node: Node) -> None:
     same((cache.connection.sock.gettimeout(), cache.connection.request.called), (PATIENCE, True))
 
 
+def fill_once_stores_through_an_override_of_set(node: Node) -> None:
+    class Tenant(Cache):
+        def get(self, key):
+            return super().get("tenant/" + key)
+
+        def set(self, key, value, ttl=None):
+            super().set("tenant/" + key, value, ttl)
+
+    cache, tenant = Cache(node.http, patience=PATIENCE), Tenant(node.http, patience=PATIENCE)
+    same(tenant.fill_once("own", lambda: "private"), b"private")
+    same(tenant.fill_once("raced", lambda: tenant.set("raced", "newer") or "older"), b"newer")
+    same(cache.get_many(["own", "tenant/own", "tenant/raced"]), [None, b"private", b"newer"])
+
+
+def a_fork_may_happen_while_a_thread_reads_headers(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    index = cache.compare_and_swap("headers", "", 0)
+    headers = cache.send("GET", "kv/headers").headers
+    is_inside, may_go_on = threading.Event(), threading.Event()
+
+    def pause_in_the_client(frame, event, argument):
+        if frame.f_globals["__name__"] == "cache":
+            is_inside.set()
+            may_go_on.wait(PATIENCE)
+
+    with ThreadPoolExecutor(1, initializer=sys.setprofile, initargs=[pause_in_the_client]) as pool:
+        pool.submit(headers.get, "ETag")
+        expect(is_inside.wait(PATIENCE), "the headers are not split lazily")
+        result = in_child(lambda: cache.entry("headers").index)
+        may_go_on.set()
+    same(result(), index)
+
+
+def many_long_polls_keep_their_connections(node: Node) -> None:
+    """The waiters of a lock all wake together, and then poll again."""
+    together = threading.Barrier(100)
+
+    def serve(exchange: Exchange) -> None:
+        together.wait(PATIENCE)
+        exchange.answer(200, b"", keep_alive=True)
+
+    with Front(node, serve) as front, Cache(front.url, timeout=PATIENCE) as cache, \
+            ThreadPoolExecutor(together.parties) as pool:
+        for _ in range(2):
+            list(pool.map(lambda _: cache.send("GET", "kv/a", index=1), range(together.parties)))
+        same(len({each.client_address for each in front.requests}), together.parties)
+
+
 def asyncio_has_the_same_calls(node: Node) -> None:
     async def compute() -> str:
         await asyncio.sleep(0.05)
@@ -396,6 +444,9 @@ CASES = [
     a_prefix_that_is_deleted_in_part_says_so,
     unusual_replies_are_read_rightly,
     an_override_of_connect_keeps_its_effect,
+    fill_once_stores_through_an_override_of_set,
+    a_fork_may_happen_while_a_thread_reads_headers,
+    many_long_polls_keep_their_connections,
     asyncio_has_the_same_calls,
     javascript_keeps_its_rules,
     shell_keeps_its_rules,

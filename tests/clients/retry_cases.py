@@ -139,16 +139,27 @@ def a_silent_first_node_costs_little(client: Client) -> None:
 
 
 def a_slow_cluster_is_served(client: Client) -> None:
+    """Only its writes are slow, as with a slow disk."""
     def answer_slowly(exchange: Exchange) -> None:
-        time.sleep(1.2)
+        time.sleep(0 if exchange.command == "GET" else 1.2)
         answer_one(exchange)
 
     with Front(client.node, answer_slowly) as one, Front(client.node, answer_slowly) as other:
         client.open(one.url, other.url, patience=1.1, timeout=PATIENCE)
-        same([client("incr", b"n", 1, None) for _ in range(3)], [[1]] * 3)
-        paths = [each.path for each in one.requests + other.requests]
+        for _ in range(3):
+            same([client("incr", b"n", 1, None), client("get", b"n")], [[1], [b"1"]])
+        paths = [each.path for each in one.requests + other.requests if each.command == "POST"]
         short = sum("timeout=800ms" in path for path in paths)
         expect(len(paths) - short <= 3 and short <= (1 if client.has("memory") else 3), paths)
+
+
+def a_large_upload_is_not_cut_short(client: Client) -> None:
+    """On a slow link, the rest of an abandoned upload would also hold up the next attempt."""
+    with Front(client.node, answer_one) as one, Front(client.node, answer_one) as other:
+        client.open(one.url, other.url, timeout=120)
+        same(client("set", b"key", b"v" * (64 * 1024 + 1), None), [])
+        paths = [each.path for each in one.requests + other.requests]
+        same(["timeout=120s" in path for path in paths], [True])
 
 
 @needs("watch")
@@ -230,6 +241,6 @@ CASES: list[Case] = [
     a_bad_gateway_is_retried, an_error_of_the_caller_keeps_the_node,
     a_closed_idle_connection_keeps_the_node, a_forgotten_name_is_replaced,
     a_deadline_may_be_below_a_second, a_long_poll_outlasts_the_timeout,
-    a_silent_first_node_costs_little, a_slow_cluster_is_served, a_watch_outlasts_an_outage,
-    concurrent_calls_count_once, concurrent_calls_share_a_bound_that_watches_leave_alone,
-    only_an_unsent_call_is_not_applied]
+    a_silent_first_node_costs_little, a_slow_cluster_is_served, a_large_upload_is_not_cut_short,
+    a_watch_outlasts_an_outage, concurrent_calls_count_once,
+    concurrent_calls_share_a_bound_that_watches_leave_alone, only_an_unsent_call_is_not_applied]

@@ -52,6 +52,10 @@ same "$(cache_memory=$cache_memory nodes=$1/ bash -c 'cache_get sh/child')" made
 # A script may have a variable KV_KEY of its own.
 same "$(KV_KEY=sh/child cache_get sh/child)" made
 
+# It may also have read-only variables with everyday names.
+same "$(KV_URLS=$1 bash -eu -c 'readonly name file target body now timeout wait; source "$0"
+  cache_fill_once sh/fixed 60 echo made' "$(dirname "$0")/../../kvserver/clients/cache.sh")" made
+
 # A token replaces the one in curl's settings, and the other settings stay.
 mkdir curl
 printf '%s\n' 'header = "Authorization: Bearer old"' 'header = "X-KV-TTL: 0.001"' >curl/.curlrc
