@@ -194,8 +194,8 @@ class ExampleText {
   }
 
   std::string cause_outside_the_log() const {
-    return "the machine uses something that is not in the log: a random number, an address,\n"
-           "  a static or uninitialised variable, or the order of a hash map." +
+    return "the machine uses something that is not in the log: a random number, a clock,\n"
+           "  an address, a static or uninitialised variable, or the order of a hash map." +
            digest_hint();
   }
 
@@ -245,7 +245,8 @@ class ExampleText {
       return load_call() + " cannot read what " + save_call() + " writes.";
     }
     if (result_.kind == Kind::states_differ && !ends_with_command()) {
-      return load_call() + " does not restore all that " + save_call() + " writes." + digest_hint();
+      return load_call() + " does not restore all that " + save_call() + " writes, or " +
+             save_call() + " writes a wrong value." + digest_hint();
     }
     const std::string text = save_call() + " or " + load_call() + " leaves out a field";
     if (!ends_with_command() || result_.kind == Kind::reads_differ) return text + ".";
