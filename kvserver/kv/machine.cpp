@@ -211,9 +211,18 @@ bool Machine::has_room(std::uint64_t bytes_before, std::int64_t growth, const Co
          can_evict(bytes - bytes_before, command);
 }
 
+// Any keys that are enough give the same answer. So the search first goes on where the last one has
+// stopped: on a disk, the earliest deadlines come after the tombstones of all evicted keys.
+bool Machine::can_evict(std::uint64_t bytes, const Command& command) {
+  const Bytes first = deadline_key(first_evictable_deadline(), {});
+  const Bytes last = counted_last_;
+  return (last > first && can_evict_after(last, bytes, command)) ||
+         can_evict_after(first, bytes, command);
+}
+
 // Keys that are due count, and the command's keys do not. Values are read only if the keys alone
 // are not enough.
-bool Machine::can_evict(std::uint64_t bytes, const Command& command) {
+bool Machine::can_evict_after(BytesView after, std::uint64_t bytes, const Command& command) {
   std::uint64_t found = 0;
   std::vector<Bytes> keys;
   const auto count = [&](BytesView record, BytesView) {
@@ -227,8 +236,11 @@ bool Machine::can_evict(std::uint64_t bytes, const Command& command) {
       return state_.is_over(read_deadline(record).at) && count(record, value);
     });
   }
-  const Bytes first_evictable = deadline_key(first_evictable_deadline(), {});
-  if (found < bytes) map_.walk({deadline_prefix, first_evictable}, count);
+  if (found >= bytes) return true;
+  map_.walk({deadline_prefix, after}, [&](BytesView record, BytesView value) {
+    counted_last_ = record;
+    return count(record, value);
+  });
   for (auto key = keys.begin(); key != keys.end() && found < bytes; ++key) {
     found += find(*key).value_or(ItemView()).value.size();
   }

@@ -82,6 +82,7 @@ class Machine {
   bool is_short_of_room() const;
   bool has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command);
   bool can_evict(std::uint64_t bytes, const Command& command);
+  bool can_evict_after(BytesView after, std::uint64_t bytes, const Command& command);
   Reply check(const Operation& operation, const Found& item) const;
   Reply carry_out(const Operation& operation, const Found& item);
   Reply erase_prefix(BytesView prefix);
@@ -118,6 +119,8 @@ class Machine {
   std::uint64_t bytes_owed_ = 0;
   std::size_t removals_left_ = 0;
   std::uint64_t pinned_growth_ = 0;
+  Bytes counted_last_;  // The deadline's record at which can_evict() stopped. No answer depends on
+                        // it.
 
   mutable std::mutex mutex_;
   State published_;
