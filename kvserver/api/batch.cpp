@@ -118,7 +118,9 @@ Answer results_of(Job& job, const Replies& replies) {
     text.append("},");
   }
   text.back() = ']';
-  co_return json_response(200, std::move(text.append("}\n")));
+  Response response = json_response(200, std::move(text.append("}\n")));
+  response.charge = job.count_reply();
+  co_return response;
 }
 
 }  // namespace

@@ -103,6 +103,7 @@ Answer get_value(Service& service, Call& call, Job job) {
                           ? found_response(service, call.style, known, *std::move(lookup.item))
                           : absent_response(call.style);
   add_freshness(response, call.access);
+  response.charge = job.count_reply();
   co_return response;
 }
 
@@ -151,6 +152,7 @@ Answer update_value(Service& service, Call& call, Job job) {
   Response response =
       value_response(call.style, std::move(reply.value), reply.change_index, reply.ttl);
   if (counts) response.content_type = text_plain;
+  response.charge = job.count_reply();
   co_return response;
 }
 

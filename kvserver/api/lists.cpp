@@ -75,6 +75,7 @@ Answer show(Service& service, const Call& call, Job& job, const Listing& listing
   }
   Response response = json_response(200, std::move(body.append("}\n")));
   add_freshness(response, call.access);
+  response.charge = job.count_reply();
   co_return response;
 }
 

@@ -222,12 +222,15 @@ class Cache {
   raft::ReadLevel level_for(const Access& access) const;
   Awaitable<> read_key(Lookup& lookup, Job& job, raft::ReadLevel level, Purpose purpose);
   void count_lookup(const Bytes& key, const std::optional<Item>& item);
+  template <class Reader>
+  bool glance_at(Glance& glance, const Reader& read);
   Awaitable<> finish_read(Access& access, Job& job, Glance glance, bool is_long, const Read& read);
   Awaitable<> read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
                              const Read& read);
   Awaitable<> look_at_length(Access& access, Job& job, const Look& look);
-  Awaitable<> wait_for_key(Job& job, const Bytes& key, Index from, const Poll& poll);
+  Awaitable<> wait_for_key(const Bytes& key, Index from, const Poll& poll);
   void admit_watcher(const Access& access, Index from) const;
+  bool is_readable() const { return backend_.has_group() && !backend_.position().is_healing; }
   bool is_foreign(const Access& access, Index index) const;
   void refuse_if_draining() const;
   bool hears_of_changes() const;
@@ -241,6 +244,7 @@ class Cache {
   Awaitable<> read_values_again(Access& access, const Shape& shape, Replies& replies);
   void count_reads(const Shape& shape, const Replies& replies, Index entry);
   Awaitable<> mark_read_keys();
+  Awaitable<std::size_t> keys_to_erase(Job& job, BytesView prefix);
 
   // The limit on data: admission.cpp.
   bool is_admitted_at_once(BytesView command, const Shape& shape, const State& state);
@@ -263,6 +267,7 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
+  std::size_t glanced_bytes_ = 0;  // Of large values on disk, since the last turn of short work.
   ReadMarks read_marks_;
   // Evictable keys that entries up to `last_reader_` have read, until they are in `read_marks_`.
   std::vector<Bytes> unmarked_;

@@ -22,6 +22,7 @@ namespace asio = boost::asio;
 using boost::system::error_code;
 
 constexpr auto position_age_max = std::chrono::milliseconds(5);
+constexpr auto backlog_age = std::chrono::milliseconds(10);
 constexpr auto as_results = asio::as_tuple(asio::deferred);
 constexpr Attempt a_read{.is_write = false};
 
@@ -101,31 +102,50 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
   if (!looked) throw Refusal(looked.error(), a_read);
 }
 
+struct GroupBackend::Pending {
+  Pending(const Look& what, const asio::any_io_executor& executor, Clock::time_point until)
+      : look(what), timer(executor, until) {}
+
+  const Look& look;  // Valid for the thread that sets `is_taken`.
+  const Clock::time_point queued = Clock::now();
+  asio::steady_timer timer;
+  std::atomic_flag is_taken{};
+  bool is_done = false;
+  raft::Result<void> result{};
+  std::exception_ptr thrown{};
+};
+
+// Only a look tells whether its values are large. After a burst of large ones, every other look is
+// the newest, so that later small reads do not wait for the whole burst.
+std::shared_ptr<GroupBackend::Pending> GroupBackend::next_look() {
+  const std::lock_guard lock(looks_mutex_);
+  takes_newest_ = !takes_newest_ && Clock::now() - looks_.front()->queued > backlog_age;
+  const auto next = takes_newest_ ? looks_.end() - 1 : looks_.begin();
+  std::shared_ptr<Pending> pending = std::move(*next);
+  looks_.erase(next);
+  return pending;
+}
+
 /// Runs the look on a thread that may wait for the disk. A look that has not begun by the deadline
 /// is given up.
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
-  struct Pending {
-    Pending(const asio::any_io_executor& executor, Clock::time_point until)
-        : timer(executor, until) {}
-
-    asio::steady_timer timer;
-    std::atomic_flag is_taken{};
-    bool is_done = false;
-    raft::Result<void> result{};
-    std::exception_ptr thrown{};
-  };
-  const auto pending = std::make_shared<Pending>(executor_, until);
-  asio::post(readers_, [this, pending, &look] {
-    if (pending->is_taken.test_and_set()) return;
+  const auto pending = std::make_shared<Pending>(look, executor_, until);
+  {
+    const std::lock_guard lock(looks_mutex_);
+    looks_.push_back(pending);
+  }
+  asio::post(readers_, [this] {
+    const std::shared_ptr<Pending> next = next_look();
+    if (next->is_taken.test_and_set()) return;
     try {
-      pending->result = look(store_);
+      next->result = next->look(store_);
     } catch (...) {
-      pending->thrown = std::current_exception();
+      next->thrown = std::current_exception();
     }
-    asio::post(executor_, [pending] {
-      pending->is_done = true;
-      pending->timer.cancel();
+    asio::post(executor_, [next] {
+      next->is_done = true;
+      next->timer.cancel();
     });
   });
   while (!pending->is_done) {

@@ -3,6 +3,9 @@
 #pragma once
 
 #include <chrono>
+#include <deque>
+#include <memory>
+#include <mutex>
 #include <string>
 
 #include "kvserver/cache/backend.hpp"
@@ -41,10 +44,12 @@ class GroupBackend final : public Backend {
 
  private:
   using Clock = std::chrono::steady_clock;
+  struct Pending;
 
   boost::asio::awaitable<raft::Duration> wait_for_group(raft::Duration limit);
   boost::asio::awaitable<raft::Result<void>> look_elsewhere(const Look& look,
                                                             Clock::time_point until);
+  std::shared_ptr<Pending> next_look();
 
   raft::Node& node_;
   raft::Group* group_ = nullptr;  // Null until attach().
@@ -54,6 +59,9 @@ class GroupBackend final : public Backend {
   Store& store_;
   const boost::asio::any_io_executor executor_;
 
+  std::mutex looks_mutex_;                      // For the next two.
+  std::deque<std::shared_ptr<Pending>> looks_;  // Each has a task in `readers_`. Oldest first.
+  bool takes_newest_ = false;
   boost::asio::thread_pool readers_{2};
   // A whole Status is several kilobytes: too much to copy for the four numbers in a reply's head.
   mutable Position position_;

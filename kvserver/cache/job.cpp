@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <utility>
 
 #include "kvserver/cache/refusal.hpp"
 #include "kvserver/kv/command.hpp"
@@ -11,8 +12,6 @@ namespace kv {
 namespace {
 
 namespace asio = boost::asio;
-
-constexpr std::size_t step_bytes = std::size_t{256} << 10;  // They take about a millisecond.
 
 }  // namespace
 
@@ -35,9 +34,18 @@ bool Job::try_reserve(std::size_t wanted, Use use) {
   return reservation_ != nullptr;
 }
 
+void Job::shrink(std::size_t wanted) {
+  if (wanted <= small_bytes) return release();
+  if (wanted >= bytes()) return;
+  if (Scheduler::Reservation smaller = scheduler_.try_reserve(wanted, use_)) {
+    reservation_ = std::move(smaller);
+    reserved_ = wanted;
+  }
+}
+
 bool Job::spend(std::size_t count) {
   spent_ += count;
-  if (spent_ < step_bytes) return false;
+  if (spent_ < Scheduler::step_bytes) return false;
   spent_ = 0;
   return true;
 }

@@ -4,6 +4,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <cstddef>
 #include <functional>
+#include <memory>
 
 #include "kvserver/cache/access.hpp"
 #include "kvserver/cache/scheduler.hpp"
@@ -31,12 +32,17 @@ class Job {
   boost::asio::awaitable<void> reserve(std::size_t wanted, Use use);
   /// The same without waiting, and without a turn. False: there is no room now.
   bool try_reserve(std::size_t wanted, Use use);
+  /// Exchanges the reservation for one of fewer bytes, if their lane has room.
+  void shrink(std::size_t wanted);
   void release() { reservation_.reset(); }
-
-  /// Completes in a turn.
-  boost::asio::awaitable<void> turn(Scheduler::Queue queue = Scheduler::Queue::requests) {
-    return scheduler_.turn(queue);
+  /// To be held until the client has read the reply; see Scheduler::count_reply(). Null: the job
+  /// has no reservation.
+  std::shared_ptr<const void> count_reply() {
+    return reservation_ ? scheduler_.count_reply(reserved_, use_) : nullptr;
   }
+
+  /// Completes in a turn of short or long work, by bytes().
+  boost::asio::awaitable<void> turn() { return scheduler_.turn(Scheduler::queue_for(bytes())); }
   /// Counts bytes that were copied, encoded or decoded. True: wait for a turn() before more.
   [[nodiscard]] bool spend(std::size_t count);
 

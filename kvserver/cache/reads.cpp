@@ -15,6 +15,8 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t page_bytes = std::size_t{1} << 20;
+// What the longest scans count as: two run at once, and leave room for short ones.
+constexpr std::size_t scan_bytes_max = std::size_t{3} << 20;
 constexpr long backups_max = 4;
 // The leader's entries let a key expire within this time, if the log can be written.
 constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
@@ -28,6 +30,11 @@ constexpr std::size_t lookup_bytes = 1024;
 constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
 // A listed key's text has about so many bytes beside its name and value.
 constexpr std::size_t listed_bytes = 64;
+// RocksDB copies a value even to tell its size. Between two turns it copies about so many bytes of
+// large values on the executor, and further reads go to the readers.
+constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
+// A read of unknown size reserves so much if there is room, so that it reads its files only once.
+constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
 constexpr Index any_change[] = {Index{0}};  // See Glance::known.
 
@@ -51,61 +58,82 @@ Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   return range;
 }
 
-// Ends with `busy` if the page has more than `allowed_bytes`.
-raft::Result<void> fill(const Store& store, const Range& range, std::size_t limit,
-                        BytesView delimiter, std::size_t allowed_bytes, Listing& listing) {
+// Of a page, in bytes.
+struct PageCost {
+  std::size_t work = 0;  // What it reads, also if it only counts it.
+  std::size_t held = 0;  // What it returns.
+
+  bool exceeds(const PageCost& allowed) const { return work > allowed.work || held > allowed.held; }
+};
+
+constexpr std::size_t unlimited = ~std::size_t{0};
+
+// Only reading a page tells its cost, so a list tries these allowances in turn.
+PageCost next_allowance(const PageCost& last, const PageCost& found) {
+  std::size_t work = last.work;
+  while (work < found.work) work = work < Scheduler::step_bytes ? 4 * work : unlimited;
+  return {work, std::max(last.held, found.held) > Job::small_bytes ? work : Job::small_bytes};
+}
+
+// The page is incomplete if the cost that it returns exceeds `allowed`.
+raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t limit,
+                            BytesView delimiter, const PageCost& allowed, Listing& listing) {
   Bytes last;
   Bytes bound;
   std::size_t bytes = 0;
   std::size_t folded = 0;
-  bool is_too_long = false;
+  PageCost cost;
+  const bool reads_values = listing.shown == Listing::Shown::items || store.machine().may_block();
   const auto add = [&](std::size_t more) {
     bytes += more;
-    is_too_long = bytes + listed_bytes * (listing.count + listing.folders.size()) > allowed_bytes;
-    return !is_too_long;
+    cost.held += listed_bytes + more;
+    return !cost.exceeds(allowed);
   };
   const auto is_listed = [&](BytesView folder) {
     return !listing.folders.empty() && listing.folders.back() == folder;
   };
-  auto resume_after =
-      store.scan(beyond_folder(range, delimiter, bound), [&](BytesView key, const ItemView& item) {
-        const BytesView folder = folder_of(key, range.prefix, delimiter);
-        if (is_listed(folder) && ++folded < folded_max) return true;
-        if (listing.count + listing.folders.size() == limit || bytes >= page_bytes ||
-            folded == folded_max) {
-          listing.next = std::move(last);
-          return false;
-        }
-        last = key;
-        if (!folder.empty()) return add(listing.folders.emplace_back(folder).size());
-        ++listing.count;
-        const bool expires = item.expires != LogTime{};
-        const std::uint64_t cost = State::cost_of(key, item.value.size(), expires);
-        listing.bytes += cost;
-        if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
-          listing.first_deadline = item.expires;
-        }
-        if (listing.shown == Listing::Shown::count) return true;
-        listing.keys.emplace_back(key);
-        listing.sizes.push_back({cost, item.expires});
-        if (listing.shown == Listing::Shown::keys) return add(key.size());
-        if (!add(key.size() + item.value.size())) return false;
-        listing.items.emplace_back(copy(item));
-        return true;
-      });
+  const auto visit = [&](BytesView key, const ItemView& item) {
+    const BytesView folder = folder_of(key, range.prefix, delimiter);
+    const bool is_folded = is_listed(folder) && ++folded < folded_max;
+    if (!is_folded && (listing.count + listing.folders.size() == limit || bytes >= page_bytes ||
+                       folded == folded_max)) {
+      listing.next = std::move(last);
+      return false;
+    }
+    cost.work += listed_bytes + key.size() + (reads_values ? item.value.size() : 0);
+    if (is_folded) return !cost.exceeds(allowed);
+    last = key;
+    if (!folder.empty()) return add(listing.folders.emplace_back(folder).size());
+    ++listing.count;
+    const bool expires = item.expires != LogTime{};
+    const std::uint64_t size = State::cost_of(key, item.value.size(), expires);
+    listing.bytes += size;
+    if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
+      listing.first_deadline = item.expires;
+    }
+    if (listing.shown == Listing::Shown::count) return !cost.exceeds(allowed);
+    listing.keys.emplace_back(key);
+    listing.sizes.push_back({size, item.expires});
+    if (listing.shown == Listing::Shown::keys) return add(key.size());
+    if (!add(key.size() + item.value.size())) return false;
+    listing.items.emplace_back(copy(item));
+    return true;
+  };
+  const std::size_t expired_max = std::min(allowed.work / listed_bytes, passed_over_max);
+  auto resume_after = store.scan(beyond_folder(range, delimiter, bound), visit, expired_max);
   if (!resume_after) return resume_after.error();
-  if (is_too_long) return raft::Errc::busy;
-  if (!*resume_after) return {};
+  if (!*resume_after) return cost;
+  if (expired_max < passed_over_max) return PageCost{allowed.work + 1, cost.held};
   listing.next = **std::move(resume_after);
   // The scan has ended among expired keys, and the next page will skip their folder.
   const BytesView folder = folder_of(*listing.next, range.prefix, delimiter);
-  if (folder.empty() || is_listed(folder)) return {};
+  if (folder.empty() || is_listed(folder)) return cost;
   if (listing.count + listing.folders.size() < limit) {
     listing.folders.emplace_back(folder);
   } else {
     listing.next = std::move(last);
   }
-  return {};
+  return cost;
 }
 
 raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance& glance) {
@@ -135,14 +163,30 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
+// Reads on the executor. False: the glance was not enough, or was not taken.
+template <class Reader>
+bool Cache::glance_at(Glance& glance, const Reader& read) {
+  glance.measured_max = Scheduler::step_bytes;
+  if (glanced_bytes_ >= glanced_bytes_max) return false;
+  const raft::Result<void> looked = read(store_, glance);
+  if (glance.seen > Job::small_bytes && store_.machine().may_block()) {
+    if (glanced_bytes_ == 0) {
+      scheduler_->post(Scheduler::Queue::short_requests, [this] { glanced_bytes_ = 0; });
+    }
+    glanced_bytes_ += glance.seen;
+  }
+  return has_succeeded(looked);
+}
+
 // A small value that is in memory or in a cache is read at once.
 Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel level,
                                    Purpose purpose) {
   co_await backend_.read(level, lookup.access.time_left(), {});
   Glance glance{job.bytes(), purpose == Purpose::reply ? lookup.known : std::span(any_change)};
-  if (!has_succeeded(look_up(store_, lookup, glance))) {
-    const Read read = [&](const Store& store, Glance& at) { return look_up(store, lookup, at); };
-    co_await finish_read(lookup.access, job, glance, false, read);
+  const auto read = [&](const Store& store, Glance& at) { return look_up(store, lookup, at); };
+  if (!glance_at(glance, read)) {
+    const Read again = read;
+    co_await finish_read(lookup.access, job, glance, false, again);
   }
   if (purpose == Purpose::reply) count_lookup(lookup.key, lookup.item);
 }
@@ -150,13 +194,20 @@ Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel lev
 // After a glance that was not enough. Large values are read again when the job has room for them.
 Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, bool is_long,
                                       const Read& read) {
-  for (;; is_long = true) {
-    if (!glance.needed) co_await read_from_disk(access, job, glance, is_long, read);
-    if (!glance.needed) co_return;
+  if (!glance.needed) {
+    if (!is_long && job.try_reserve(guessed_bytes, Job::Use::read)) glance.bytes_max = job.bytes();
+    co_await read_from_disk(access, job, glance, is_long, read);
+    if (glance.needed) job.release();
+    job.shrink(glance.copied);
+    if (job.bytes() > Job::small_bytes) co_await job.turn();
+  }
+  while (glance.needed) {
     co_await job.reserve(*glance.needed, Job::Use::read);
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
     glance = {job.bytes(), glance.known};
-    if (has_succeeded(read(store_, glance))) co_return;
+    if (!has_succeeded(read(store_, glance)) && !glance.needed) {
+      co_await read_from_disk(access, job, glance, true, read);
+    }
   }
 }
 
@@ -164,6 +215,7 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
 Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
                                          const Read& read) {
   glance.may_block = true;
+  glance.copied = 0;
   const Look look = [&](const Store& store) {
     const auto looked = read(store, glance);
     return !looked && looked.code() == raft::Errc::busy && glance.needed ? raft::Result<void>()
@@ -192,14 +244,14 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   // it was deleted since.
   const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
   admit_watcher(access, from);
-  co_await wait_for_key(job, lookup.key, from, poll);
+  co_await wait_for_key(lookup.key, from, poll);
   refuse_if_draining();
   refuse_if_cut_off();
   access.begun = {};
   co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::reply);
 }
 
-Cache::Awaitable<> Cache::wait_for_key(Job& job, const Bytes& key, Index from, const Poll& poll) {
+Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll& poll) {
   const KeyFilter filter{key};
   asio::steady_timer timer(backend_.executor(), poll.wait);
   const auto registration = watchers_.add([&timer] { timer.cancel(); });
@@ -210,7 +262,7 @@ Cache::Awaitable<> Cache::wait_for_key(Job& job, const Bytes& key, Index from, c
   };
   if (!poll.on_leaving(leave)) co_return;
   for (;;) {
-    co_await job.turn(Scheduler::Queue::watchers);
+    co_await scheduler_->turn(Scheduler::Queue::watchers);
     if (is_over || draining() || is_cut_off()) break;
     const auto page = watchers_.history().read(from, filter, 1);
     if (!page || !page->entries.empty()) break;
@@ -239,8 +291,7 @@ Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes
     co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
   }
   Glance glance{job.bytes()};
-  if (!has_succeeded(read(store_, glance)))
-    co_await finish_read(access, job, glance, is_long, read);
+  if (!glance_at(glance, read)) co_await finish_read(access, job, glance, is_long, read);
   for (std::size_t at = 0; at < listing.keys.size(); ++at) {
     count_lookup(listing.keys[at], listing.items[at]);
     if (listing.items[at]) ++listing.count;
@@ -311,26 +362,27 @@ Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& ran
     co_await backend_.read(access.level, access.time_left(), {});
   }
   Listing listing;
-  // Without room, a short page is still served. The last value may exceed a whole one.
-  bool has_room = job.try_reserve(2 * page_bytes, Job::Use::read);
-  bool is_filled = false;
+  PageCost allowed{Job::small_bytes, Job::small_bytes};
+  PageCost cost;
   const Look look = [&](const Store& store) -> raft::Result<void> {
-    if (!has_room && access.is_late()) return {};
-    listing = {};
     listing.shown = shown;
     access.as_of = store.applied();
-    const std::size_t allowed_bytes = has_room ? ~std::size_t{0} : Job::small_bytes;
-    const auto filled = fill(store, range, limit, delimiter, allowed_bytes, listing);
-    is_filled = filled.has_value();
-    return has_room || is_filled || filled.code() != raft::Errc::busy ? filled
-                                                                      : raft::Result<void>();
+    const auto filled = fill(store, range, limit, delimiter, allowed, listing);
+    if (!filled) return filled.error();
+    cost = *filled;
+    return {};
   };
   co_await job.turn();
   co_await look_at_length(access, job, look);
-  if (!is_filled) {
+  while (cost.exceeds(allowed)) {
     listing = {};
-    co_await job.reserve(2 * page_bytes, Job::Use::read);
-    has_room = true;
+    allowed = next_allowance(allowed, cost);
+    if (allowed.held > Job::small_bytes) {
+      // The last value may exceed a whole page.
+      co_await job.reserve(std::min(allowed.held, 2 * page_bytes), Job::Use::read);
+    } else {
+      co_await job.reserve(std::min(allowed.work, scan_bytes_max), Job::Use::scan);
+    }
     co_await look_at_length(access, job, look);
   }
   refuse_if_overdue(listing.first_deadline);
@@ -361,24 +413,29 @@ Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Comman
   if (keys.empty()) co_return;
   const bool is_long = keys.size() > few_keys;
   if (is_long) co_await job.turn();
-  std::size_t bytes = keys.size() << 20;
+  const std::size_t body_bytes = job.bytes();
+  const std::size_t unknown_bytes = keys.size() << 20;
   const Read measure = [&](const Store& store, Glance& glance) -> raft::Result<void> {
-    std::size_t sum = 0;
-    const auto add = [&sum](std::size_t, const ItemView& item) {
-      sum += item.value.size();
-      return sum <= values_read_max;
-    };
-    const auto read = store.inspect(keys, add, &glance);
-    if (read) bytes = sum;
-    return glance.may_block ? raft::Result<void>() : read;
+    const auto items = store.get(keys, &glance);
+    if (items || glance.needed) return {};
+    if (items.code() == raft::Errc::busy) return raft::Errc::busy;
+    glance.needed = unknown_bytes;
+    return {};
   };
   Glance glance{0};
-  const bool is_readable = backend_.has_group() && !backend_.position().is_healing;
-  if (is_readable && !measure(store_, glance)) {
+  if (!is_readable()) {
+    glance.needed = unknown_bytes;
+  } else if (!glance_at(glance, measure)) {
     co_await read_from_disk(access, job, glance, is_long, measure);
   }
+  if (glance.is_estimate) {
+    co_await job.reserve(glance.needed.value_or(0), Job::Use::scan);
+    glance = {0};
+    co_await read_from_disk(access, job, glance, true, measure);
+  }
+  const std::size_t bytes = glance.needed.value_or(0);
   if (bytes <= Job::small_bytes) co_return;
-  co_await job.reserve(std::max(bytes, job.bytes()), Job::Use::write_reply);
+  co_await job.reserve(std::max(bytes, body_bytes), Job::Use::write_reply);
 }
 
 // Every node applies the same changes in the same order. But only the leader knows where "from now

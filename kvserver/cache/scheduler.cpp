@@ -1,8 +1,10 @@
 #include "kvserver/cache/scheduler.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <numeric>
 #include <utility>
 
 namespace kv {
@@ -11,11 +13,14 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr auto turn_length = std::chrono::milliseconds(1);
+constexpr auto long_step_pause_max = std::chrono::milliseconds(3);
 constexpr auto check_interval = std::chrono::milliseconds(5);
 
-constexpr std::size_t first_lane_bytes_max = std::size_t{1} << 20;  // Of one reservation.
-// Of all reservations in a lane. Their text takes as much again, and six times as much at worst.
-constexpr std::size_t lane_bytes = std::size_t{8} << 20;
+constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;  // Of its largest reservation.
+// Of all reservations for one use. Their text takes as much again, and six times as much at worst.
+constexpr std::size_t use_bytes = std::size_t{8} << 20;
+// A lane may always hold so much, or one reservation, whatever the other lanes hold.
+constexpr std::size_t lane_bytes_min = std::size_t{512} << 10;
 
 // Completes when the step that `keep` receives is run.
 template <class Keep>
@@ -27,15 +32,19 @@ asio::awaitable<void> suspend(Keep keep) {
 }  // namespace
 
 Scheduler::Scheduler(const asio::any_io_executor& executor, std::size_t bytes_max)
-    : pause_(executor), bytes_max_(bytes_max), check_(executor) {}
+    : long_turns_{asio::steady_timer(executor)},
+      short_turns_{asio::steady_timer(executor)},
+      bytes_max_(bytes_max),
+      check_(executor) {}
 
 // --- time ---
 
 void Scheduler::post(Queue queue, Step step) {
-  queues_[static_cast<std::size_t>(queue)].push_back(std::move(step));
-  if (std::exchange(is_turn_due_, true)) return;
-  asio::post(pause_.get_executor(), [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->run_turn();
+  Turns& turns = queue == Queue::short_requests ? short_turns_ : long_turns_;
+  turns.queues[queue == Queue::watchers ? 1 : 0].push_back(std::move(step));
+  if (std::exchange(turns.is_due, true)) return;
+  asio::post(turns.pause.get_executor(), [weak = weak_from_this(), &turns] {
+    if (const auto self = weak.lock()) self->run_turn(turns);
   });
 }
 
@@ -43,9 +52,10 @@ asio::awaitable<void> Scheduler::turn(Queue queue) {
   return suspend([this, queue](Step step) { post(queue, std::move(step)); });
 }
 
-void Scheduler::run_turn() {
-  if (!queues_[1 - last_queue_].empty()) last_queue_ = 1 - last_queue_;
-  std::deque<Step>& steps = queues_[last_queue_];
+void Scheduler::run_turn(Turns& turns) {
+  auto& [pause, queues, last_queue, is_due] = turns;
+  if (!queues[1 - last_queue].empty()) last_queue = 1 - last_queue;
+  std::deque<Step>& steps = queues[last_queue];
   const auto begun = Clock::now();
   Clock::duration taken{};
   for (; !steps.empty() && taken < turn_length; taken = Clock::now() - begun) {
@@ -53,15 +63,15 @@ void Scheduler::run_turn() {
     steps.pop_front();
     std::move(step)();
   }
-  is_turn_due_ = !queues_[0].empty() || !queues_[1].empty();
-  if (!is_turn_due_) return;
-  const auto next = [weak = weak_from_this()](const auto&...) {
-    if (const auto self = weak.lock()) self->run_turn();
+  is_due = !queues[0].empty() || !queues[1].empty();
+  if (!is_due) return;
+  const auto next = [weak = weak_from_this(), &turns](const auto&...) {
+    if (const auto self = weak.lock()) self->run_turn(turns);
   };
-  if (taken < 2 * turn_length) return asio::post(pause_.get_executor(), next);
+  if (taken < 2 * turn_length) return asio::post(pause.get_executor(), next);
   // A small request takes several handlers. Without a pause, each would wait for one long step.
-  pause_.expires_after(turn_length);
-  pause_.async_wait(next);
+  pause.expires_after(std::min<Clock::duration>(taken / 2, long_step_pause_max));
+  pause.async_wait(next);
 }
 
 // --- memory ---
@@ -74,7 +84,7 @@ asio::awaitable<Scheduler::Reservation> Scheduler::reserve(std::size_t bytes, Us
                                                            Clock::time_point deadline) {
   Reservation granted = try_reserve(bytes, use);
   const auto wait = [&](Step resume) {
-    if (granted) return post(Queue::requests, std::move(resume));
+    if (granted) return post(queue_for(bytes), std::move(resume));
     lane_for(bytes, use).waiting.push_back({bytes, use, deadline, granted, std::move(resume)});
     check_waiters_soon();
   };
@@ -83,26 +93,35 @@ asio::awaitable<Scheduler::Reservation> Scheduler::reserve(std::size_t bytes, Us
 }
 
 Scheduler::Lane& Scheduler::lane_for(std::size_t bytes, Use use) {
-  const bool is_large_read = use == Use::read && bytes > first_lane_bytes_max;
-  return is_large_read ? lanes_.back() : lanes_[static_cast<std::size_t>(use)];
+  const auto size = static_cast<std::size_t>(std::bit_width((bytes - 1) / first_lane_bytes));
+  return lanes_[static_cast<std::size_t>(use) * sizes + std::min(size, sizes - 1)];
 }
 
 // The total may exceed its limit by one reservation. Otherwise small ones could keep it so near the
 // limit that a large one never fits.
 Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
   Lane& lane = lane_for(bytes, use);
-  std::uint64_t total = unread_ != nullptr ? unread_->load() : 0;
-  for (const Lane& each : lanes_) total += each.reserved;
-  if (use != Use::proposal && total >= bytes_max_) return nullptr;
-  if (lane.reserved + bytes > lane_bytes) return nullptr;
+  std::size_t& of_use = reserved_[static_cast<std::size_t>(use)];
+  const auto is_within_minimum = [bytes](std::size_t held) {
+    return held == 0 || held + bytes <= lane_bytes_min;
+  };
+  if (of_use + bytes > use_bytes && !is_within_minimum(lane.reserved)) return nullptr;
+  if (use == Use::read || use == Use::write_reply) {
+    const std::uint64_t unread = unread_ != nullptr ? unread_->load() : 0;
+    const bool is_full = std::accumulate(reserved_.begin(), reserved_.end(), unread) >= bytes_max_;
+    const auto replies = static_cast<std::size_t>(lane.replies.use_count() - 1);
+    if (is_full && !is_within_minimum(lane.reserved + replies * bytes)) return nullptr;
+  }
   lane.reserved += bytes;
-  return {this, [weak = weak_from_this(), bytes, use](const void*) {
+  of_use += bytes;
+  return {this, [weak = weak_from_this(), bytes, &lane, &of_use](const void*) {
             const auto self = weak.lock();
             if (!self) return;
-            self->lane_for(bytes, use).reserved -= bytes;
+            lane.reserved -= bytes;
+            of_use -= bytes;
             // In a step, since the reply of the work that has just ended is not counted yet.
             if (self->is_check_due_)
-              self->post(Queue::requests, [at = self.get()] { at->admit_waiters(); });
+              self->post(Queue::short_requests, [at = self.get()] { at->admit_waiters(); });
           }};
 }
 
@@ -115,7 +134,7 @@ void Scheduler::admit_waiters() {
     stuck = granted ? 0 : stuck + 1;
     if (!granted) continue;
     waiting.front().granted = std::move(granted);
-    post(Queue::requests, std::move(waiting.front().resume));
+    post(queue_for(waiting.front().bytes), std::move(waiting.front().resume));
     waiting.pop_front();
   }
 }
@@ -137,7 +156,7 @@ void Scheduler::check_waiters() {
   for (Lane& lane : lanes_) {
     for (auto waiter = lane.waiting.begin(); waiter != lane.waiting.end();) {
       const bool is_late = now >= waiter->deadline;
-      if (is_late) post(Queue::requests, std::move(waiter->resume));
+      if (is_late) post(Queue::short_requests, std::move(waiter->resume));
       waiter = is_late ? lane.waiting.erase(waiter) : std::next(waiter);
     }
   }

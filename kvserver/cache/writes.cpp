@@ -30,8 +30,9 @@ std::uint64_t pinned_bytes_of(const Operation& operation) {
   return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
 }
 
-// An entry that erases a prefix counts as so many bytes, so that only a few are applied in a row.
-constexpr std::size_t erasure_bytes = std::size_t{2} << 20;
+// A key that an entry erases by its prefix counts as so many bytes, so that only about a thousand
+// are erased in a row.
+constexpr std::size_t erasure_bytes = std::size_t{8} << 10;
 
 // The last reply says why nothing has changed.
 Refusal refusal_of(const Replies& replies) {
@@ -237,8 +238,9 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   const Command command{{Kind::erase_prefix, prefix}};
   std::int64_t count = 0;
   try {
-    for (Index left{1}; left != Index{};) {
-      co_await job.reserve(erasure_bytes, Job::Use::proposal);
+    std::size_t keys = co_await keys_to_erase(job, prefix);
+    for (Index left{1}; left != Index{}; keys = erased_at_once) {
+      co_await job.reserve(keys * erasure_bytes, Job::Use::proposal);
       const Replies replies = co_await write(access, command);
       job.release();
       count += parse_integer(replies.front().value).value_or(0);
@@ -251,6 +253,23 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
     throw;
   }
   co_return count;
+}
+
+// Only an estimate, since other entries may be applied first. A node that cannot read its store
+// still forwards the deletion.
+Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
+  co_await job.turn();
+  std::size_t keys = erased_at_once;
+  if (!is_readable()) co_return keys;
+  const std::function<void()> count = [&] {
+    if (const auto counted = store_.keys_to_erase(prefix)) keys = *counted;
+  };
+  if (store_.machine().may_block()) {
+    co_await job.run_on_worker(count);
+  } else {
+    count();
+  }
+  co_return keys;
 }
 
 }  // namespace kv

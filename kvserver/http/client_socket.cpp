@@ -151,7 +151,7 @@ std::string& ClientSocket::output() {
 }
 
 // After an error the kernel has taken nothing, and flush() meets the error again.
-void ClientSocket::append_body(std::string body) {
+void ClientSocket::append_body(std::string body, std::shared_ptr<const void> charge) {
   if (!tls_ && !is_sending_ && body.size() > small_bytes_max) {
     const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(std::as_const(body))};
     error_code ignored;
@@ -169,6 +169,7 @@ void ClientSocket::append_body(std::string body) {
   }
   // The pipeline's charge for a large body ends now.
   if (is_large) unsent_.set(unsent());
+  if (unsent() != 0) body_charge_ = std::move(charge);
 }
 
 void ClientSocket::flush() {
@@ -217,6 +218,7 @@ void ClientSocket::all_sent() {
   sending_.clear();
   sent_ = 0;
   unsent_.set(unsent());
+  if (out_.empty()) body_charge_.reset();
   // The next reply of any connection takes the same memory: it is in the processor's cache.
   if (sending_.capacity() <= small_bytes_max) sending_.swap(shared_.spare_bytes);
   std::string().swap(sending_);
@@ -260,6 +262,7 @@ void ClientSocket::close() {
   state_ = State::closed;
   is_sending_ = false;
   unsent_.set(0);
+  body_charge_.reset();
   error_code ignored;
   socket_.close(ignored);
 }

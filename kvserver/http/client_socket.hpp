@@ -63,7 +63,8 @@ class ClientSocket {
   /// Returns the buffer to append to. flush() sends it.
   std::string& output();
   /// As appending to output(), but a large body is not copied unless other bytes are unsent.
-  void append_body(std::string body);
+  /// `charge` is held until all is sent, or until the next call.
+  void append_body(std::string body, std::shared_ptr<const void> charge);
   void flush();
   bool is_sending() const { return is_sending_; }
   std::size_t unsent() const { return out_.size() + sending_.size() - sent_; }
@@ -119,6 +120,7 @@ class ClientSocket {
   std::size_t sent_ = 0;
   bool is_sending_ = false;
   Charge unsent_{setup_.counters.reply_bytes_unsent};
+  std::shared_ptr<const void> body_charge_;
   HttpShared::Clock::time_point drained_at_;
   // Watches the speed of output that the kernel did not take at once.
   Pace pace_{setup_.limits.bytes_per_second_min, setup_.limits.write_grace};

@@ -61,6 +61,15 @@ inline bool is_crowded(const HttpLimits& limits, const HttpCounters& counters) {
   return counters.reply_bytes_unsent > limits.crowded_bytes;
 }
 
+/// Whether a request of which so many bytes have arrived may go on. The smaller its body, the
+/// further it may exceed the limit, by a quarter at most: large uploads must not stop other writes.
+inline bool has_room_for_body(const HttpLimits& limits, const HttpCounters& counters,
+                              std::size_t bytes) {
+  if (bytes <= small_bytes_max) return true;
+  const std::size_t limit = limits.inflight_body_bytes_max;
+  return counters.body_bytes_inflight <= limit + limit / 4 * small_bytes_max / bytes;
+}
+
 /// How much one client may leave unread now: little, if all together leave too much.
 inline std::size_t unsent_bytes_max(const HttpLimits& limits, const HttpCounters& counters) {
   return is_crowded(limits, counters) ? small_bytes_max : limits.reply_bytes_max;

@@ -58,6 +58,7 @@ struct Response {
   std::shared_ptr<BodyStream> stream;  ///< The body in place of `body`, as long as it lasts.
   std::string fields;                  ///< See add(): whole lines, as they are sent.
   bool close = false;                  ///< The connection ends with this reply.
+  std::shared_ptr<const void> charge;  ///< Held until the client has taken a large `body`.
 };
 
 inline constexpr std::string_view text_plain = "text/plain; charset=utf-8";

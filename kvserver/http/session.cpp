@@ -211,9 +211,7 @@ class Session final : public HttpSession,
     if (!reader.has_head()) return false;
     if (is_spare_ && !service_.is_health_check(reader.request().target)) return reject(refusal());
     next_->body_bytes.set(body_bytes());
-    // Small ones pass: a few clients with large ones must not keep all others from writing.
-    if (body_bytes() > small_bytes_max &&
-        counters_.body_bytes_inflight > limits_.inflight_body_bytes_max) {
+    if (!has_room_for_body(limits_, counters_, body_bytes())) {
       return reject({ProblemCode::overloaded, "too many request bodies are in flight"});
     }
     if (!reader.is_complete()) return false;
@@ -306,7 +304,7 @@ class Session final : public HttpSession,
       envelope.keep_alive = std::chrono::floor<std::chrono::seconds>(limits_.idle);
     }
     append_response(socket_.output(), response, envelope);
-    if (is_large) socket_.append_body(std::move(response.body));
+    if (is_large) socket_.append_body(std::move(response.body), std::move(response.charge));
     exchange.release();
     if (envelope.has_stream) {
       phase_ = Phase::streaming;

@@ -16,24 +16,28 @@ namespace {
 // A new leader goes on from the last entry's time: it stretches times to live by no more than that.
 constexpr raft::Duration tick_interval = std::chrono::minutes(1);
 
-constexpr std::size_t passed_over_max = 50'000;
-
 // One step of repacking takes less than a millisecond. Gaps beside large values are whole pages,
 // which trim_heap() returns.
 constexpr std::size_t repacked_records_max = 256;
 constexpr std::size_t repacked_bytes_max = std::size_t{512} << 10;
 constexpr std::size_t repacked_value_bytes_max = std::size_t{32} << 10;
 
-ItemView wanted_part(ItemView item, const Glance* glance) {
+ItemView wanted_part(ItemView item, Glance* glance) {
+  if (glance == nullptr) return item;
+  glance->seen += item.value.size();
   const auto names_it = [&](Index index) { return index == Index{} || index == item.change_index; };
-  if (glance != nullptr && std::ranges::any_of(glance->known, names_it)) item.value = {};
+  if (std::ranges::any_of(glance->known, names_it)) item.value = {};
   return item;
 }
 
 bool may_copy(std::size_t bytes, Glance* glance) {
-  if (glance == nullptr || bytes <= glance->bytes_max) return true;
-  glance->needed = bytes;
-  return false;
+  if (glance == nullptr) return true;
+  if (bytes > glance->bytes_max) {
+    glance->needed = bytes;
+    return false;
+  }
+  glance->copied = bytes;
+  return true;
 }
 
 // A snapshot that lacks records must neither leave this node nor be installed.
@@ -251,7 +255,13 @@ Result<std::vector<std::optional<Item>>> Store::get(const std::vector<Bytes>& ke
     const ItemView item = wanted_part(stored, glance);
     total += item.value.size();
     if (total > values_read_max) return false;
-    if (may_copy(total, glance)) items[at] = copy(item);
+    if (may_copy(total, glance)) {
+      items[at] = copy(item);
+    } else if (total > glance->measured_max && at + 1 < keys.size() && machine().may_block()) {
+      glance->needed = total * keys.size() / (at + 1);
+      glance->is_estimate = true;
+      return false;
+    }
     return true;
   };
   const auto read = inspect(keys, std::cref(take), glance);
@@ -287,7 +297,8 @@ Result<void> Store::get_records(std::span<const Bytes> records, Glance* glance,
   return read;
 }
 
-Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit) const {
+Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit,
+                                         std::size_t expired_max) const {
   if (range.after && !range.after->starts_with(range.prefix)) {
     const bool is_behind_all = (*range.after < range.prefix) == range.descending;
     if (is_behind_all) return std::optional<Bytes>();
@@ -308,12 +319,27 @@ Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit) 
     const ItemView item = read_item(bytes);
     const BytesView key = record.substr(data_prefix.size());
     if (!known->is_over(item.expires)) return visit(key, item);
-    if (++passed_over == passed_over_max) go_on_behind = key;
+    if (++passed_over == expired_max) go_on_behind = key;
     return !go_on_behind;
   });
   if (!scanned) return scanned.error();
   if (!known) return known.error();
   return go_on_behind;
+}
+
+// Keys whose time is over count too, since the entry removes them.
+Result<std::size_t> Store::keys_to_erase(BytesView prefix) const {
+  Bytes range;
+  set_data_key(prefix, range);
+  std::size_t keys = 0;
+  std::size_t bytes = 0;
+  const auto scanned = map_->scan({range}, [&](BytesView, BytesView item) {
+    bytes += item.size();
+    keys = bytes > values_read_max ? erased_at_once : keys + 1;
+    return keys < erased_at_once;
+  });
+  if (!scanned) return scanned.error();
+  return keys;
 }
 
 // From the latest deadline down, since keys leave at the other end and a disk would have to step

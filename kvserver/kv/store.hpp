@@ -18,6 +18,9 @@ namespace kv {
 
 using Range = raft::OrderedMap::Range;
 
+/// A scan passes over so many expired keys at most.
+inline constexpr std::size_t passed_over_max = 50'000;
+
 /// Returns false to end the visit. The views are valid during the call.
 using ItemVisitor = std::function<bool(BytesView key, const ItemView& item)>;
 
@@ -29,6 +32,12 @@ struct Glance {
   std::span<const Index> known{};
   bool may_block = false;               ///< It may wait for a disk.
   std::optional<std::size_t> needed{};  ///< The size of the values, if that is why it has ended.
+  /// On a disk, only reading a value tells its size. A read that may not copy the values ends after
+  /// so many bytes of them, and sets `is_estimate`: `needed` takes the others to be as large.
+  std::size_t measured_max = values_read_max;
+  bool is_estimate = false;
+  std::size_t seen = 0;    ///< The bytes of the values that it has found,
+  std::size_t copied = 0;  ///< and of those that it has copied.
 };
 
 /// A key is gone as soon as its time is over, also where its bytes are still to be removed.
@@ -70,9 +79,14 @@ class Store {
                        Glance* glance = nullptr) const;
 
   /// Visits the keys of a range in its order, all as of one moment, until `visit` returns false.
-  /// Do not call the store from within. Keys whose time is over are passed over. After 50,000 of
-  /// them the scan ends, for others wait: then it returns the key to go on behind. Errors as get().
-  Result<std::optional<Bytes>> scan(Range range, const ItemVisitor& visit) const;
+  /// Do not call the store from within. Keys whose time is over are passed over. After
+  /// `expired_max` of them the scan ends, for others wait: then it returns the key to go on behind.
+  /// Errors as get().
+  Result<std::optional<Bytes>> scan(Range range, const ItemVisitor& visit,
+                                    std::size_t expired_max = passed_over_max) const;
+  /// How many keys the next entry that erases this prefix would remove. It reads few large values,
+  /// and then returns `erased_at_once`. Errors as get().
+  Result<std::size_t> keys_to_erase(BytesView prefix) const;
 
   /// How much of State::bytes eviction could free, without the keys that `command` names. It stops
   /// counting at `enough`. Errors as get().

@@ -16,6 +16,7 @@ from rig.ports import HOST
 MIB = 1 << 20
 SIZES = {"100 B": 100, "17 kB": 17_000, "200 kB": 200_000}
 KEY_COUNTS = (4, 64)
+SMALL_CLIENTS = 64  # Of each kind of work that consists of small requests.
 BINARY = random.Random(1).randbytes(MIB)
 TIMEOUT, WORK_TIMEOUT = "timeout=2s", "timeout=30s"
 PAUSE_MAX = 0.16  # Seconds between two ordinary requests of one kind; each pause is random.
@@ -97,7 +98,7 @@ def deletion_of(keys: int) -> Callable[[int], list[bytes]]:
     return requests
 
 
-SMALL_DELETIONS = Work("deletions of prefixes with 1 key", 400, deletion_of(1))
+SMALL_DELETIONS = Work("deletions of prefixes with 1 key", SMALL_CLIENTS, deletion_of(1))
 
 
 def other_work() -> Iterator[Work]:
@@ -105,8 +106,8 @@ def other_work() -> Iterator[Work]:
         return same(message(method, f"{target}{WORK_TIMEOUT}", body))
 
     yield Work("nothing", 0, lambda _: [])
-    yield Work("small reads", 64, ask("GET", "/v1/kv/tiny/0?"))
-    yield Work("small writes", 64, ask("PUT", "/v1/kv/busy?", BINARY[:100]))
+    yield Work("small reads", SMALL_CLIENTS, ask("GET", "/v1/kv/tiny/0?"))
+    yield Work("small writes", SMALL_CLIENTS, ask("PUT", "/v1/kv/busy?", BINARY[:100]))
     yield Work("writes of 1 MiB", 8, ask("PUT", "/v1/kv/large?", BINARY))
     yield Work("batches of 4 MB", 4,
                ask("POST", "/v1/batch?", puts(numbered("large", 4), BINARY[:10**6])))

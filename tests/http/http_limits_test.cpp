@@ -301,12 +301,12 @@ TEST_CASE("bodies in flight are bounded over all connections", "[http][limits][O
   first.send(put("/v1/kv/a", std::string(90'000, 'v')));
   REQUIRE(f.run_until([&] { return f.backend.held() == 1; }));
   RawClient second = f.client();
-  const RawReply refused = second.ask(put("/v1/kv/b", std::string(20'000, 'v')));
+  const RawReply refused = second.ask(put("/v1/kv/b", std::string(30'000, 'v')));
   CHECK(refused.status == 503);
   CHECK(refused.body.find("\"applied\":\"no\"") != std::string::npos);
   // Else a few clients that never end theirs would keep all others from writing.
   RawClient third = f.client();
-  third.send(put("/v1/kv/c", std::string(16'000, 'v')));
+  third.send(put("/v1/kv/c", std::string(GENERATE(16'000U, 17'000U), 'v')));
   REQUIRE(f.run_until([&] { return f.backend.held() == 2; }));
   f.backend.release_one();
   f.backend.release_one();

@@ -54,7 +54,8 @@ TEST_CASE("a page does not pass over all keys of a large folder", "[http][list]"
 // Catches lists that keep the node from its peers, since each gets its turn before a heartbeat.
 TEST_CASE("only a few pages exist at a time, and other lists wait for their turn", "[http][list]") {
   Fixture f;
-  f.backend.put("large", std::string(Job::small_bytes, 'v'));  // A short page would not wait.
+  f.backend.put("large",
+                std::string(2 * Scheduler::step_bytes, 'v'));  // A short page would not wait.
   std::vector<Scheduler::Reservation> held(4);
   for (auto& page : held) {
     REQUIRE((page = f.cache.scheduler().try_reserve(std::size_t{2} << 20, Job::Use::read)));
@@ -69,6 +70,18 @@ TEST_CASE("only a few pages exist at a time, and other lists wait for their turn
   CHECK(f.finish(first)->response.value_or(Response{}).body.starts_with("{\"index\""));
   CHECK(f.finish(second)->response.value_or(Response{}).body.starts_with("{\"index\""));
   CHECK(f.serve(Method::get, "/v1/kv").status == 200);
+}
+
+// Catches a page that ends early, because it has used up the allowance of a short one.
+TEST_CASE("a page passes over more expired keys than short work may", "[http][list]") {
+  Fixture f;
+  for (int key = 0; key < 5000; ++key) {
+    f.backend.apply(
+        {{Kind::put, "a" + std::to_string(key), "", Always{}, std::chrono::seconds(1)}});
+  }
+  f.backend.time = std::chrono::seconds(2);
+  f.backend.put("b", "");
+  CHECK(pages(f, "delimiter=/") == "b ");
 }
 
 }  // namespace http_test::lists_cases

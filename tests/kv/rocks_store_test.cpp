@@ -150,6 +150,10 @@ TEST_CASE("a glance reads only what is cached and small", "[kv][rocks]") {
   Glance narrow{1999};
   CHECK(store->get(keys, &narrow).code() == raft::Errc::busy);
   CHECK(narrow.needed == 2000);
+  Glance brief{.bytes_max = 999, .measured_max = 999};
+  CHECK(store->get(keys, &brief).code() == raft::Errc::busy);
+  CHECK(brief.seen == 1000);
+  CHECK(brief.needed == 2000);
 
   Glance patient{999, {}, true};
   CHECK(store->get("500", &patient).code() == raft::Errc::busy);

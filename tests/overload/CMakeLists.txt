@@ -10,4 +10,5 @@ foreach(store memory rocksdb)
   raft_register(overload.routes.${store}
     COMMAND ${run}/routes.py $<TARGET_FILE:kvserver> ${store} $<TARGET_FILE:sends_shim>)
   raft_register(overload.waiting.${store} COMMAND ${run}/waiting.py $<TARGET_FILE:kvserver> ${store})
+  raft_register(overload.cheap_work.${store} COMMAND ${run}/cheap_work.py $<TARGET_FILE:kvserver> ${store})
 endforeach()
