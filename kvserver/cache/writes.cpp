@@ -240,7 +240,11 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   try {
     std::size_t keys = co_await keys_to_erase(job, prefix);
     for (Index left{1}; left != Index{}; keys = erased_at_once) {
-      co_await job.reserve(keys * erasure_bytes, Job::Use::proposal);
+      // The proposal is no work on the executor, so it needs no turn.
+      const std::size_t bytes = keys * erasure_bytes;
+      if (!job.try_reserve(bytes, Job::Use::proposal)) {
+        co_await job.reserve(bytes, Job::Use::proposal);
+      }
       const Replies replies = co_await write(access, command);
       job.release();
       count += parse_integer(replies.front().value).value_or(0);
@@ -258,13 +262,16 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
 // Only an estimate, since other entries may be applied first. A node that cannot read its store
 // still forwards the deletion.
 Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
-  co_await job.turn();
   std::size_t keys = erased_at_once;
+  // On a disk the count takes as long as a small deletion, so it is skipped if the most fits.
+  const bool may_block = store_.machine().may_block();
+  if (may_block && job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) co_return keys;
+  co_await job.turn();
   if (!is_readable()) co_return keys;
   const std::function<void()> count = [&] {
     if (const auto counted = store_.keys_to_erase(prefix)) keys = *counted;
   };
-  if (store_.machine().may_block()) {
+  if (may_block) {
     co_await job.run_on_worker(count);
   } else {
     count();
