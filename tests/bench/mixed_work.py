@@ -43,14 +43,18 @@ def several(prefix: str, count: int, timeout: str) -> bytes:
 
 
 def data() -> Iterator[bytes]:
-    """The batches that write what the requests read."""
+    """The batches that write what the requests read.
+
+    The keys of large values sort first. RocksDB puts small values into one block with a large one
+    that follows them in the same file, so their cost would depend on when each node has flushed.
+    """
     tiny = numbered("tiny", 50_000)
     yield from (puts(tiny[at:at + 128], b"x") for at in range(0, len(tiny), 128))
-    for prefix, value in (("binary", BINARY), ("zeros", bytes(MIB))):
+    for prefix, value in (("binary", BINARY), ("blank", bytes(MIB))):
         yield from (puts([key], value) for key in numbered(prefix, 4))
     for size in SIZES.values():
         for count in (1, *KEY_COUNTS):
-            yield puts(numbered(f"{size}-in-{count}", count), BINARY[:size // count])
+            yield puts(numbered(f"read/{size}-in-{count}", count), BINARY[:size // count])
 
 
 class Ordinary(NamedTuple):
@@ -62,13 +66,15 @@ class Ordinary(NamedTuple):
 
 def ordinary_requests() -> Iterator[Ordinary]:
     for name, size in SIZES.items():
-        value, key = BINARY[:size], f"/v1/kv/{size}-in-1/0?{TIMEOUT}"
+        value, key = BINARY[:size], f"/v1/kv/read/{size}-in-1/0?{TIMEOUT}"
         yield Ordinary(f"read of {name}", message("GET", key))
         yield Ordinary(f"write of {name}", message("PUT", f"/v1/kv/put/{size}?{TIMEOUT}", value))
         for count in KEY_COUNTS:
-            yield Ordinary(f"{count} keys of {name}", several(f"{size}-in-{count}", count, TIMEOUT))
-        yield Ordinary(f"page of {name}", message("GET", f"/v1/kv?prefix={size}-in-4/&{TIMEOUT}"))
-        batch = puts(numbered(f"batch/{size}", 4), value[:size // 4])
+            request = several(f"read/{size}-in-{count}", count, TIMEOUT)
+            yield Ordinary(f"{count} keys of {name}", request)
+        page = f"/v1/kv?prefix=read/{size}-in-4/&{TIMEOUT}"
+        yield Ordinary(f"page of {name}", message("GET", page))
+        batch = puts(numbered(f"put/batch/{size}", 4), value[:size // 4])
         yield Ordinary(f"batch of {name}", message("POST", f"/v1/batch?{TIMEOUT}", batch))
         yield Ordinary(f"touch of {name}", message("POST", f"{key}&op=touch&ttl=0"))
     yield Ordinary("prefix deletion", message("DELETE", f"/v1/kv?prefix=doomed/&{TIMEOUT}"),
@@ -108,9 +114,9 @@ def other_work() -> Iterator[Work]:
     yield Work("nothing", 0, lambda _: [])
     yield Work("small reads", SMALL_CLIENTS, ask("GET", "/v1/kv/tiny/0?"))
     yield Work("small writes", SMALL_CLIENTS, ask("PUT", "/v1/kv/busy?", BINARY[:100]))
-    yield Work("writes of 1 MiB", 8, ask("PUT", "/v1/kv/large?", BINARY))
+    yield Work("writes of 1 MiB", 8, ask("PUT", "/v1/kv/big?", BINARY))
     yield Work("batches of 4 MB", 4,
-               ask("POST", "/v1/batch?", puts(numbered("large", 4), BINARY[:10**6])))
+               ask("POST", "/v1/batch?", puts(numbered("big", 4), BINARY[:10**6])))
     yield Work("touches of 1 MiB", 30, ask("POST", "/v1/kv/binary/0?op=touch&ttl=0&"))
     yield Work("counts of 50,000 keys", 30, ask("GET", "/v1/kv?prefix=tiny/&count=true&"))
     yield Work("pages of 10,000 keys", 30, ask("GET", "/v1/kv?prefix=tiny/&limit=10000&"))
@@ -121,7 +127,7 @@ def other_work() -> Iterator[Work]:
     for name, slow_clients, requests in (
             ("1 MiB", 100, ask("GET", "/v1/kv/binary/0?")),
             ("4 MiB", 16, same(several("binary", 4, WORK_TIMEOUT))),
-            ("4 MiB of zeros", 4, same(several("zeros", 4, WORK_TIMEOUT)))):
+            ("4 MiB of zeros", 4, same(several("blank", 4, WORK_TIMEOUT)))):
         yield Work(f"reads of {name}", min(slow_clients, 30), requests)
         yield Work(f"slow reads of {name}", slow_clients, requests, "MB/s", is_slow=True)
 
