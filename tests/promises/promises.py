@@ -81,7 +81,7 @@ TOGETHER = Promise("All keys with the same deadline disappear at the same entry"
 PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
-BOUNDED = Promise("the data exceeds its limit only by")
+BOUNDED = Promise("data exceeds its limit only by")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
 SHORT_DISK = Promise("On a nearly full disk keys expire")
 
