@@ -111,7 +111,7 @@ TEST_CASE("a refused command whose refusal is lost is not passed by a later one"
 }
 
 // Catches a far follower whose chains each begin with a command that expires on the way.
-TEST_CASE("a refused command is sent again only if it can arrive in time", "[overload]") {
+TEST_CASE("a refused command is sent again only if it has enough time left", "[overload]") {
   Texts t(false, {});
   std::vector<RequestId> sent;
   t.group.loses = [&](const ServiceMessage& message) {
@@ -123,14 +123,14 @@ TEST_CASE("a refused command is sent again only if it can arrive in time", "[ove
   const auto told = HandGroup::nobody();
   replica::Replica& follower = t.group.replica(t.follower);
   follower.propose(
-      {{}, 0, "far"}, t.group.node(t.follower).driver.time + (has_time ? 600ms : 400ms),
+      {{}, 0, "far"}, t.group.node(t.follower).driver.time + (has_time ? 1500ms : 1000ms),
       [told](const Result<Applied>& result) { *told = result ? Result<void>() : result.error(); });
   t.group.run_for(210ms);
   ProposeReply refusal;
   refusal.id = sent.at(0);
   refusal.error = static_cast<std::uint8_t>(Errc::not_leader);
   follower.receive(ServiceMessage{t.leader, t.follower, refusal}, {});
-  CHECK(t.await(told).code() == (has_time ? Errc::unknown_outcome : Errc::timed_out));
+  CHECK(t.await(told).code() == (has_time ? Errc::unknown_outcome : Errc::busy));
   CHECK(sent.size() == (has_time ? 2U : 1U));
 }
 

@@ -43,10 +43,13 @@ bool rests(const Caller& caller, const core::Core& core, Instant now) {
   return change != nullptr && now < change->again_at && caller.asked_in == core.term();
 }
 
-/// Whether a command that this leader has refused would expire on its way there again. The leader
-/// would then refuse the rest of its chain too, and the next oldest command would do the same.
-bool would_expire(const Caller& caller, const core::Core& core, Instant now) {
-  const Duration needed = std::min(caller.round_trip, core.options().timing.election_timeout);
+/// Whether a command that this leader has refused has too little time left to be sent again. An
+/// overloaded leader would refuse it with the rest of its chain. Each attempt ages all commands by
+/// a round trip, so on a far follower they would all expire while the leader is idle.
+bool is_short_of_time(const Caller& caller, const core::Core& core, Instant now) {
+  constexpr int round_trips_min = 16;
+  const Duration needed =
+      std::min(round_trips_min * caller.round_trip, 2 * core.options().timing.election_timeout);
   return needed > Duration{0} && caller.asked_in == core.term() && !caller.may_be_applied &&
          now + needed > caller.deadline;
 }
@@ -86,8 +89,8 @@ void Requests::ask_leader() {
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
       readers.push_back(ticket);
       question.lease = question.lease && read->lease;
-    } else if (would_expire(caller, core_, sleep_.last_look())) {
-      answer(ticket, Error{Errc::timed_out, "too little time is left to ask the leader again"});
+    } else if (is_short_of_time(caller, core_, sleep_.last_look())) {
+      answer(ticket, Error{Errc::busy, "too little time is left to ask the leader again"});
     } else if (!rests(caller, core_, sleep_.last_look()) &&
                context_.ports.transport.has_room(leader)) {
       pass_on(ticket, leader);
