@@ -263,18 +263,17 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
 // still forwards the deletion.
 Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
   std::size_t keys = erased_at_once;
-  // On a disk the count takes as long as a small deletion, so it is skipped if the most fits.
-  const bool may_block = store_.machine().may_block();
-  if (may_block && job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) co_return keys;
-  co_await job.turn();
-  if (!is_readable()) co_return keys;
   const std::function<void()> count = [&] {
     if (const auto counted = store_.keys_to_erase(prefix)) keys = *counted;
   };
-  if (may_block) {
-    co_await job.run_on_worker(count);
-  } else {
-    count();
+  if (!store_.machine().may_block()) {
+    co_await job.turn();
+    if (is_readable()) count();
+  } else if (!job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) {
+    // On a disk the count may pass over many tombstones, so it waits for room like other scans.
+    co_await job.reserve(2 * Scheduler::step_bytes, Job::Use::scan);
+    if (is_readable()) co_await job.run_on_worker(count);
+    job.release();
   }
   co_return keys;
 }
