@@ -96,12 +96,21 @@ bool has_removed_this_node(const raft::MembershipChange& change, const raft::Sta
 }
 
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
+// A removed leader of release 0.4.0 leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
   auto changed = co_await service.cache().finish(
       call.access, service.cache().backend().change_membership(change));
   if (changed || changed.code() != raft::Errc::unknown_outcome) co_return changed;
   if (has_removed_this_node(change, service.cache().backend().status())) {
     co_return raft::Result<void>();
+  }
+  if (change.remove.empty()) co_return changed;
+  try {
+    const auto now = co_await service.cache().members(call.access);
+    const bool is_committed = now.index <= service.cache().backend().status().commit;
+    if (is_committed && has_taken_effect(change, *now.membership)) co_return raft::Result<void>();
+  } catch (const Refusal&) {
+    // The outcome stays unknown.
   }
   co_return changed;
 }

@@ -652,14 +652,19 @@ TEST_CASE("a removal that would cost the majority is a conflict", "[http][servic
   CHECK_THAT(refused.body, Catch::Contains("first start or remove those that are down"));
 }
 
-TEST_CASE("a removal without an answer has an unknown outcome", "[http][service]") {
+TEST_CASE("a removal without an answer succeeds only if it is committed", "[http][service]") {
   Fixture f;
   f.backend.set_members({{1}, {2}, {3}});
   f.backend.refusal = raft::Error{raft::Errc::unknown_outcome, "the connection broke"};
+  const bool is_removed = GENERATE(true, false);
+  const bool is_committed = GENERATE(true, false);
+  f.backend.at_barrier = [&] {
+    if (is_removed && !f.backend.changes.empty()) f.backend.set_members({{1}, {3}});
+    f.backend.state.membership.index = {9};
+    f.backend.state.commit = {is_committed ? 9U : 8U};
+  };
   const Response answer = f.serve(Method::delete_, "/v1/cluster/members/2");
-  CHECK(answer.status == 503);
-  CHECK_THAT(answer.body, Catch::Contains("unknown_outcome"));
-  CHECK(f.backend.changes.size() == 1);
+  CHECK((answer.status == 204) == (is_removed && is_committed));
 }
 
 TEST_CASE("a node that is removed meanwhile claims no other removal", "[http][service]") {
