@@ -188,7 +188,12 @@ class Draft {
     if (::stat(file_.c_str(), &old) != 0) {
       return file_.extension() != ".pem" || ::fchmod(draft, 0644) == 0;
     }
-    if (::fchown(draft, old.st_uid, old.st_gid) != 0) return false;
+    // After `chown -R USER`, the owner is not in the file's group and cannot give it to the draft.
+    const bool group_matters = (old.st_mode & S_IRWXG) >> 3 != (old.st_mode & S_IRWXO);
+    if (::fchown(draft, old.st_uid, old.st_gid) != 0 &&
+        (group_matters || ::fchown(draft, old.st_uid, static_cast<gid_t>(-1)) != 0)) {
+      return false;
+    }
     if (::fchmod(draft, old.st_mode & 0777) != 0) return false;
     constexpr const char* acl = "system.posix_acl_access";
     std::string list(std::size_t{64} << 10, '\0');  // No extended attribute is larger.

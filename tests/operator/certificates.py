@@ -138,6 +138,13 @@ def test_a_renewal_keeps_who_may_read_the_files(node: Node) -> None:
     make(node, "--renew", "a", "b")
     expect(access() == before, f"{before} became {access()}")
 
+    if os.geteuid() == 0:  # Only root can give its files to a group that it is not in.
+        make(node, "3=c")
+        for kind in ("pem", "key"):
+            os.chown(node.folder / f"node-3.{kind}", 0, 998)
+        subprocess.run(["setpriv", "--bounding-set=-chown", node.binary, "certificates", "--renew",
+                        "3=c"], cwd=node.folder, check=True)
+
 
 def test_clients_may_trust_the_root_of_an_intermediate_ca(node: Node) -> None:
     new = ("req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
