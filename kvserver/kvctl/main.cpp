@@ -104,7 +104,10 @@ const Command* take_command(const std::vector<Command>& commands, std::vector<st
     words.erase(words.begin(), words.begin() + length);
     return &*found;
   }
-  throw Failure(Exit::usage, "there is no command \"" + words[0] + "\"; see kvctl --help");
+  // A whole command line in one pair of quotes may hold a value.
+  const std::size_t blank = words[0].find(' ');
+  const std::string shown = words[0].substr(0, blank) + (blank == std::string::npos ? "" : " ...");
+  throw Failure(Exit::usage, "there is no command \"" + shown + "\"; see kvctl --help");
 }
 
 void check_arguments(const Command& command, const Arguments& arguments) {

@@ -107,6 +107,7 @@ def no_error_prints_a_secret(kvctl: Kvctl, cluster: Cluster) -> None:
                  "get a --urls=https://host/?token=hush", "get a --urls=https://ann:hush@host"):
         code, output, errors = kvctl.run(line)
         expect(code != 0 and errors and b"hush" not in output + errors, f"{line}: {errors!r}")
+    kvctl.fails(2, 'no command "put ..."', "", "put a hush")
 
 
 def a_terminal_gets_no_control_characters(kvctl: Kvctl, cluster: Cluster) -> None:
