@@ -344,6 +344,23 @@ TEST_CASE("RD-10 heartbeats renew the lease of an idle leader", "[RD-10][read]")
   }
 }
 
+// Would catch reads that wait for a round which one peer gets only with its next heartbeat.
+TEST_CASE("a round that renews the lease goes to all peers at once", "[read]") {
+  Cluster cluster(with_leases());
+  cluster.elect(n1);
+  cluster.run_for(2s);
+  const auto tick_until_round = [&] {
+    for (; cluster.in_flight(n1, n3).empty(); cluster.tick(n1, 10ms)) cluster.settle();
+  };
+  tick_until_round();
+  cluster.settle();
+  cluster.tick(n1, 20ms);
+  cluster.disconnect(n1, n2);
+  cluster.connect(n1, n2);  // It is probed now, so its next heartbeat is due later.
+  tick_until_round();
+  CHECK(cluster.in_flight(n1, n2).size() == 1);
+}
+
 // Would catch a lease of an old leader that runs while another one is elected: its voter forgot the
 // promise in a restart.
 TEST_CASE("RD-12 a promise not to elect anyone outlives a restart", "[RD-12][read]") {
