@@ -93,110 +93,86 @@ std::span<const Route> routes() {
   // The data first: nearly every request is for a key.
   static constexpr Route table[] = {
       {"GET, HEAD", "/v1/kv/{key}", kv, read, "consistency timeout forward index wait ",
-       "Returns the value, byte for byte. With `index=N`, the request first waits for the key to "
-       "change after index N. Answers `304` if `If-None-Match` names the key's current `ETag`.",
+       "the exact bytes; `304` with `If-None-Match`; with `index=N` once the key changes after N",
        Unbounded{get_value}, "bytes", "200 304"},
       {"PUT", "/v1/kv/{key}", kv, write, "ttl cas timeout forward ",
-       "Stores the request body as the key's value. Answers `201` if the key is new, and `200` if "
-       "its value was replaced.",
-       Bounded{put_value}, "", "200 201", "bytes"},
+       "the body becomes the value: `201` created, `200` replaced", Bounded{put_value}, "",
+       "200 201", "bytes"},
       {"POST", "/v1/kv/{key}", kv, write, "op by ttl cas timeout forward ",
-       "Without `op`, works like PUT. `op=incr` adds the number `by` (default 1) to the value, "
-       "and returns the sum. `op=touch` gives the key a new `ttl`, and returns the value.",
+       "as PUT; `op=incr` adds `by` and answers the sum; `op=touch` sets a new `ttl` and answers "
+       "the "
+       "value",
        Unbounded{update_value}, "bytes", "200 201", "bytes"},
       {"DELETE", "/v1/kv/{key}", kv, write, "cas strict timeout forward ",
-       "Deletes the key, and answers `204` even if the key did not exist. With `strict=true`, a "
-       "missing key gets `404`.",
-       Bounded{delete_value}, "", "204"},
+       "`204`, also when there was none; `strict=true` makes that `404`", Bounded{delete_value}, "",
+       "204"},
       {"GET, HEAD", "/get", plain, read, "key consistency timeout forward ",
-       "Returns the value, followed by a newline. A missing key gets `404` with a line of text.",
-       Unbounded{get_value}},
+       "the value and a newline, or `404` with a line of text", Unbounded{get_value}},
       {"GET, POST, PUT", "/set", plain, write, "key value ttl timeout forward ",
-       "Stores a short value, and answers `ok`. The key and the value must be in the query "
-       "string, not in the body.",
-       Bounded{plain_set}},
+       "writes a short value; `ok`. Key and value come from the query only", Bounded{plain_set}},
       {"GET, POST", "/del", plain, write, "key timeout forward ",
-       "Deletes the key, and answers `ok` even if the key did not exist.", Bounded{delete_value}},
+       "deletes a key; `ok`, also when there was none", Bounded{delete_value}},
       {"GET, HEAD", "/v1/kv", kv, read,
        "prefix delimiter after limit keys count sizes reverse key* consistency timeout forward ",
-       "Lists the keys that begin with `prefix`, one page at a time. With `key=A&key=B`, returns "
-       "only the named keys, with `null` for each key that does not exist.",
+       "a page of the keys with a prefix; with `key=A&key=B` those keys, `null` for absent ones",
        Unbounded{list_keys}, "List"},
       {"DELETE", "/v1/kv", kv, write, "prefix confirm timeout ",
-       "Deletes all keys that begin with `prefix`, and returns how many were deleted. To delete "
-       "every key, omit the prefix and pass `confirm=all`.",
+       "deletes all keys with the prefix and answers how many; all of them with `confirm=all`",
        Unbounded{delete_prefix}, "Deleted"},
       {"POST", "/v1/batch", kv, write, "timeout forward ",
-       "Executes up to 128 operations as one atomic transaction.", Unbounded{batch}, "Results",
-       "200", "Batch"},
+       "up to 128 operations, all or none, as of one moment", Unbounded{batch}, "Results", "200",
+       "Batch"},
       {"GET", "/v1/watch", watch, read, "prefix from keys format timeout ",
-       "Streams the changes of all keys that begin with `prefix`, as the changes happen.",
-       Unbounded{watch_changes}},
+       "every change under the prefix, as it happens", Unbounded{watch_changes}},
       {"GET, HEAD", "/v1/status", status, read, "",
-       "Returns this node's status, including its role, term, leader, log indexes, peers, data "
-       "size and disk space.",
-       Bounded{show_status}, "Status"},
+       "this node: role, term, leader, indexes, peers, data and disk", Bounded{show_status},
+       "Status"},
       {"GET, HEAD", "/v1/cluster", cluster, read, "",
-       "Lists the members with their addresses, health and role (`leader`, `voter`, `learner` or "
-       "`leaving`). The leader also reports each member's lag and the time since its last contact.",
+       "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`) and health; on the "
+       "leader also lag and last contact",
        Bounded{show<cluster_document>}, "Cluster"},
       {"GET, HEAD", "/v1/cluster/leader", cluster, read, "",
-       "Returns the leader's id and HTTP address, such as "
-       "`{\"id\":2,\"http\":\"127.0.0.1:6001\"}`. Answers `503` while there is no leader.",
+       "`{\"id\":2,\"http\":\"127.0.0.1:6001\"}`; `503` while there is none",
        Bounded{show<leader_document>}, "Leader"},
       {"POST", "/v1/cluster/leader", cluster, admin, "timeout ",
-       "Transfers leadership, and answers `204`. The body names the new leader, such as "
-       "`{\"to\":2}`. Without a body, the leader picks the voter that keeps up best.",
+       "`{\"to\":2}` moves leadership; without a body to the fittest voter; `204`",
        Bounded{transfer_leadership}, "", "204", "Transfer"},
       {"POST", "/v1/cluster/members", cluster, admin, "timeout ",
-       "Adds a node that was started with `--join=wait`, and answers `201`. The body describes "
-       "the node, such as `{\"id\":4,\"raft\":\"HOST:PORT\",\"http\":\"HOST:PORT\"}`.",
+       "`{\"id\":4,\"raft\":\"HOST:PORT\",\"http\":\"HOST:PORT\"}` adds a node that was started "
+       "with "
+       "`--join=wait`; `201`",
        Bounded{add_member}, "Object", "201", "Member"},
       {"PUT", "/v1/cluster/members", cluster, admin, "timeout ",
-       "Replaces the set of voters in one membership change, and answers `204`. The body lists "
-       "the desired voters, such as `[{\"id\":4,...},...]`. The change waits until all new nodes "
-       "have caught up. To guard against concurrent changes, send the `ETag` of `/v1/cluster` in "
-       "`If-Match`.",
+       "`[{\"id\":4,...},...]`: makes these the voters, in one change, once newcomers have caught "
+       "up; "
+       "`If-Match` with the `ETag` of `/v1/cluster`; `204`",
        Bounded{replace_voters}, "", "204", "Members"},
-      {"DELETE", "/v1/cluster/members/{id}", cluster, admin, "timeout ",
-       "Removes the member from the cluster, and answers `204`.", Bounded{remove_member}, "",
-       "204"},
+      {"DELETE", "/v1/cluster/members/{id}", cluster, admin, "timeout ", "removes a member; `204`",
+       Bounded{remove_member}, "", "204"},
       {"POST", "/v1/cluster/join", cluster, admin, "",
-       "Returns the cluster's id and the Raft addresses of its members. A node that is started "
-       "with `--join` sends this request.",
+       "what `--join` asks: the cluster's id and its members' Raft addresses",
        Bounded{show<join_document>}, "Object"},
       {"POST", "/v1/cluster/compare", cluster, admin, "timeout ",
-       "Makes all members verify their data and compare it with each other now. Returns the "
-       "result of the comparison.",
+       "has all members verify and compare their data now, and answers the verdict",
        Bounded{compare_replicas}, "Comparison"},
       {"POST", "/v1/cluster/trust", cluster, admin, "timeout ",
-       "Declares whose data is right after a comparison has found no majority (a `split`). The "
-       "body names a member, such as `{\"id\":2}`. All members with different data then replace "
-       "their data.",
+       "`{\"id\":2}` settles a `split`: the members whose data differs from that member's heal",
        Bounded{trust_replica}, "Comparison", "200", "Trust"},
       {"GET", "/v1/snapshot", cluster, admin, "consistency timeout ",
-       "Returns a consistent backup of all keys. To restore the backup, start a node with "
-       "`--bootstrap --restore=FILE`.",
-       Unbounded{back_up}, "bytes"},
-      {"GET, HEAD", "/livez", health, none, "",
-       "Liveness check: succeeds whenever the process can answer.", Bounded{show<live_document>}},
+       "a backup: all keys as of one moment, for `--bootstrap --restore=FILE`", Unbounded{back_up},
+       "bytes"},
+      {"GET, HEAD", "/livez", health, none, "", "whether the process answers",
+       Bounded{show<live_document>}},
       {"GET, HEAD", "/readyz", health, none, "",
-       "Readiness check: tests whether this node is likely to serve requests successfully. "
-       "Returns one line for each test, either `[+]name ok` or `[-]name reason`. Answers `503` if "
-       "a test fails.",
+       "whether requests have a good chance here: lines `[+]name ok` or `[-]name reason`; `503`",
        Bounded{show_readiness<ready_document>}},
-      {"GET, HEAD", "/healthz", health, none, "", "Combines the checks of `/livez` and `/readyz`.",
-       Bounded{show_readiness<health_document>}},
-      {"GET, HEAD", "/metrics", metrics, read, "",
-       "Returns this node's metrics in the Prometheus text format.", Bounded{show_metrics}},
-      {"GET, HEAD", "/openapi.json", other, none, "", "Describes all routes in the OpenAPI format.",
+      {"GET, HEAD", "/healthz", health, none, "", "both", Bounded{show_readiness<health_document>}},
+      {"GET, HEAD", "/metrics", metrics, read, "", "Prometheus text", Bounded{show_metrics}},
+      {"GET, HEAD", "/openapi.json", other, none, "", "this table for programs",
        Bounded{show_openapi}, "Object"},
-      {"GET, HEAD", "/version", other, none, "", "Returns the version of kvserver.",
-       Bounded{show_version}},
-      {"GET, HEAD", "/ui", other, none, "", "Serves the dashboard, a web page for browsers.",
-       Bounded{show_dashboard}},
-      {"GET, HEAD", "/", other, none, "",
-       "Returns a help text with curl examples. A browser is redirected to `/ui` instead.",
+      {"GET, HEAD", "/version", other, none, "", "the version", Bounded{show_version}},
+      {"GET, HEAD", "/ui", other, none, "", "the dashboard, for browsers", Bounded{show_dashboard}},
+      {"GET, HEAD", "/", other, none, "", "help for curl; browsers are sent to `/ui`",
        Bounded{show_help}},
   };
   return table;
