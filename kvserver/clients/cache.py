@@ -182,6 +182,17 @@ def _query_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
         yield part
 
 
+def _may_repeat(method: str, path: str, headers: Mapping[str, str], size: int) -> bool:
+    """Whether a write that may have been applied can be sent again."""
+    if not path.startswith("cluster/"):
+        return (method, path) != ("DELETE", "kv")  # It takes no Idempotency-Key.
+    # These routes ignore an Idempotency-Key, so a second execution must be harmless.
+    if path == "cluster/leader":
+        return size > 0  # Without a target, leadership would move on again.
+    return (path in ("cluster/members", "cluster/compare", "cluster/join")
+            and "if-match" not in map(str.lower, headers))
+
+
 def _failure(node: str, cause: Response | Exception, applied: str | None = None) -> CacheError:
     """The message is the server's error document, or else names the node and the cause."""
     if isinstance(cause, Response):
@@ -636,7 +647,7 @@ class Cache:
         needs_timeout = is_data and not query.get("timeout")
         if needs_timeout:
             query.pop("timeout", None)
-        call = self._plan(method, path, query, len(content))
+        call = self._plan(method, path, query, headers, len(content))
         target = f"/v1/{quote(_key_bytes(path))}?{urlencode(query, doseq=True) if query else ''}"
         if needs_timeout:
             target += "&timeout=" if query else "timeout="
@@ -773,10 +784,11 @@ class Cache:
                     return
                 index = _change_index(response)
 
-    def _plan(self, method: str, path: str, query: Mapping[str, object], size: int) -> _Call:
+    def _plan(self, method: str, path: str, query: Mapping[str, object],
+              headers: Mapping[str, str], size: int) -> _Call:
         call = _Call(self._attempt_timeout, self.patience, is_write=method not in ("GET", "HEAD"))
         if call.is_write:
-            call.may_repeat = (method, path) != ("DELETE", "kv")  # It takes no Idempotency-Key.
+            call.may_repeat = _may_repeat(method, path, headers, size)
             is_data = path.startswith("kv/") or path == "batch"
             call.may_shorten = is_data and size <= _SHORT_BODY_MAX
         elif "index" in query:

@@ -282,6 +282,26 @@ def a_write_without_a_name_is_not_repeated(node: Node) -> None:
         same((error.applied, len(front.requests)), ("unknown", 1))
 
 
+def a_cluster_change_is_repeated_only_if_that_is_harmless(node: Node) -> None:
+    def requests_for(applied: str, method: str, path: str, body: str = "", **query: str) -> int:
+        steps = [lambda each: each.answer(200, b""), lambda each: each.refuse(503, "x", applied)]
+        with Front(node, lambda exchange: steps.pop()(exchange)) as front, \
+                Cache(front.url, patience=PATIENCE, timeout=PATIENCE) as cache:
+            try:
+                cache.send(method, "cluster/" + path, body, **query)
+            except RequestFailed as error:
+                same((error.status, error.applied), (503, "unknown"))
+            return len(front.requests)
+
+    for change in [("POST", "leader"), ("DELETE", "members/3"), ("POST", "trust", '{"id":2}')]:
+        same((change, requests_for("unknown", *change), requests_for("no", *change)),
+             (change, 1, 2))
+    same(requests_for("unknown", "PUT", "members", "[]", cas="*"), 1)
+    for change in [("POST", "leader", '{"to":2}'), ("POST", "compare"), ("PUT", "members", "[]"),
+                   ("POST", "members", '{"id":4}')]:
+        same((change, requests_for("unknown", *change)), (change, 2))
+
+
 def a_prefix_that_is_deleted_in_part_says_so(node: Node) -> None:
     def serve(exchange: Exchange) -> None:
         exchange.refuse(403, "forbidden", "no") if "after=" in exchange.path else exchange.relay()
@@ -441,6 +461,7 @@ CASES = [
     threads_share_a_lock_or_hand_it_over,
     durations_may_be_timedeltas,
     a_write_without_a_name_is_not_repeated,
+    a_cluster_change_is_repeated_only_if_that_is_harmless,
     a_prefix_that_is_deleted_in_part_says_so,
     unusual_replies_are_read_rightly,
     an_override_of_connect_keeps_its_effect,
