@@ -40,11 +40,20 @@ void slows_leader(Stage& stage) {
   const NodeId through = stage.followers().front();
   const Duration end = world.now() + 80 * stage.timeout + seconds(10);
   bool is_named = false;
-  while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
+  const auto look = [&] {
+    if (is_named || world.leader() != leader) return;
     for (const MemberVersion& member : world.replica(leader)->status().member_versions) {
       is_named = is_named || (member.id == leader && member.health && member.health->is_slow);
     }
-    stage.write(through, stage.inquiries.fresh_command());
+  };
+  while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
+    const Stage::Pending write = stage.begin_write(through, {stage.inquiries.fresh_command()});
+    // A write that waits for other work of the disk may last until the handover.
+    const auto is_answered = [&] {
+      look();
+      return write->is_answered;
+    };
+    world.run_until(is_answered, stage.patience());
   }
   stage.require(world.leader() != leader, "V26", "a slow leader does not hand over");
   stage.require(is_named, "A7", "a slow leader is not reported as slow");
