@@ -303,6 +303,23 @@ TEST_CASE("a leader that wakes is patient also after an answer from before its s
   CHECK(leader.core().is_leader());
 }
 
+// Catches a node that expects its peer's clock to have run on during its own suspension.
+TEST_CASE("after a suspension, silence is noticed also if the peer's clock has lagged", "[slow]") {
+  Texts t(false, {});
+  t.group.run_for(15s);
+  const bool leads = GENERATE(true, false);
+  const NodeId id = leads ? t.leader : t.follower;
+  const NodeId peer = leads ? t.follower : t.leader;
+  t.group.isolate(id);
+  t.group.node(id).driver.time += 5s;
+  for (Duration passed{0}; passed < 2s; passed += 50ms) {
+    const Duration clock = t.group.node(peer).driver.time.time_since_epoch();
+    t.group.replica(id).peer_is_sending(peer, clock, t.group.node(id).driver.time);
+    t.group.run_for(50ms);
+  }
+  CHECK(t.group.replica(id).core().leader() == NodeId{});
+}
+
 TEST_CASE("a node that stops is not chosen as the successor", "[slow]") {
   Texts t(false, {});
   const bool is_first = GENERATE(false, true);

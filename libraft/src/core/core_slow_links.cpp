@@ -8,6 +8,12 @@
 #include "core/core.hpp"
 
 namespace raft::core {
+namespace {
+
+/// In election timeouts: the longest time that a message is expected to wait on a link.
+constexpr int link_delay_max = 20;
+
+}  // namespace
 
 void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   now_ = std::max(now_, now);
@@ -15,15 +21,25 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
+  // stood_still() assumes that the peer's clock has run as fast as this one. If it has not, the
+  // peer's silence counts from its present clock. Just after a sleep, a full link is the likelier
+  // cause.
+  const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
+    if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
+      heard = std::min(heard, clock);
+    }
+  };
   if (Leader* leader = leading()) {
     const auto found = leader->peers.find(id);
     if (found == leader->peers.end()) return;
     Progress& peer = found->second;
+    correct(peer.heard_clock, peer.last_heard, leader->waking_until);
     peer.last_heard = std::max(peer.last_heard, delayed(peer.heard_clock));
     peer.bytes_arrived = at;
     return;
   }
   if (id != leader_ || leader_lost_) return;
+  correct(leader_heard_.clock, last_leader_contact_, leader_heard_.next_due);
   const Instant contact = now_ < leader_heard_.next_due ? at : delayed(leader_heard_.clock);
   if (contact <= last_leader_contact_) return;
   election_deadline_ += contact - last_leader_contact_;
@@ -35,8 +51,7 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
 /// at the start of a term or a connection, any bytes from its node count as contact until the
 /// returned time.
 Instant Core::first_answer_due() const {
-  constexpr int queue_max = 20;  // In election timeouts.
-  return now_ + queue_max * options_.timing.election_timeout;
+  return now_ + link_delay_max * options_.timing.election_timeout;
 }
 
 // The wait is shorter than at the start of a term, because the followers may have woken this leader
