@@ -342,6 +342,25 @@ TEST_CASE("a command that is slow on all nodes moves no leader", "[slow]") {
   CHECK(t.status(t.leader).term == term);
 }
 
+// Catches a leader that compares its whole wait with the follower's time for the last job.
+TEST_CASE("a leader stays if a follower works off the same backlog a little sooner", "[slow]") {
+  Texts t(true, {});
+  const Term term = t.status(t.leader).term;
+  for (const NodeId id : t.group.ids()) t.group.hold_jobs(id);
+  send_write(t, t.leader);
+  t.group.run_for(100ms);
+  send_write(t, t.leader);
+  t.group.run_for(8s);
+  for (const NodeId id : t.group.ids()) t.group.node(id).worker.run_one();
+  t.group.run_for(1100ms);
+  t.group.node(t.follower).worker.run_one();
+  t.group.run_for(300ms);
+  REQUIRE(t.status(t.follower).applied > t.status(t.leader).applied);
+  t.group.release_jobs();
+  t.group.run_for(2s);
+  CHECK(t.status(t.leader).term == term);
+}
+
 TEST_CASE("a leader with a slow disk hands over, unless the others are as slow", "[slow]") {
   GroupOptions options;
   options.probe_members = true;

@@ -101,6 +101,9 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
     case Trouble::slow_disk:
       return has_quicker_disk(peer, outlook);
     case Trouble::stuck_machine:
+      // Such a peer may only have finished the same backlog a little sooner.
+      if (peer.health.apply_delay >= outlook.election_timeout) return false;
+      [[fallthrough]];
     case Trouble::slow_machine:
       return has_quicker_machine(peer, outlook) && 2 * lag_of(peer.health) <= lag_of(outlook.own);
     case Trouble::full_disk:
