@@ -134,6 +134,21 @@ TEST_CASE("a refused command is sent again only if it has enough time left", "[o
   CHECK(sent.size() == (has_time ? 2U : 1U));
 }
 
+TEST_CASE("a new leader that is behind refuses a command with a session too", "[overload]") {
+  Texts t(true, {});
+  for (const NodeId id : t.group.ids()) t.group.hold_jobs(id);
+  t.group.replica(t.leader).propose({{}, 0, "x"}, replica::never, [](const Result<Applied>&) {});
+  t.group.run_for(2s);
+  t.group.replica(t.leader).transfer_leadership(t.follower, [](const Result<void>&) {});
+  replica::Replica& successor = t.group.replica(t.follower);
+  REQUIRE(t.group.run_until([&] { return successor.core().is_leader(); }));
+  const auto told = HandGroup::nobody();
+  successor.propose(
+      {"one", 1, "late"}, t.group.node(t.follower).driver.time + 1s,
+      [told](const Result<Applied>& result) { *told = result ? Result<void>() : result.error(); });
+  CHECK(t.await(told).code() == Errc::busy);
+}
+
 TEST_CASE("commands are refused behind a read that has lasted a whole deadline", "[overload]") {
   Texts t(true, {});
   t.group.hold_jobs(t.leader);

@@ -55,8 +55,7 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
   // Also behind a refused one, which would be sent again in vain.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
-    if (std::optional<Error> busy =
-            requests_.overload(request.command, deadline_in(request.expiry, now))) {
+    if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {
       if (request.chain != 0) broken_chains_[from] = request.chain;
       return requests_.complete(std::move(done), *std::move(busy));
     }

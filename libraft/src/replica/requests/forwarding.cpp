@@ -166,10 +166,11 @@ void Requests::received(NodeId from, ProposeReply reply) {
   if (reply.error != 0 && caller.chain == callers_.chain()) {
     error == Errc::busy ? callers_.cut_chain(reply.id.number) : callers_.end_chain();
   }
-  // A caller that has time left asks again if it was judged by an old reading of the leader's
-  // clock, or if it has yet to learn what became of an earlier attempt.
-  if ((error == Errc::timed_out || (error == Errc::busy && caller.may_be_applied)) &&
-      caller.deadline > sleep_.now() + context_.options.timing.heartbeat) {
+  // A caller asks again if it has yet to learn what became of an earlier attempt, or if it has time
+  // left and so was judged by an old reading of the leader's clock.
+  const bool has_time = caller.deadline > sleep_.last_look() + context_.options.timing.heartbeat;
+  if ((error == Errc::busy && caller.may_be_applied) ||
+      (error == Errc::timed_out && (has_time || caller.may_be_applied))) {
     return refused(*ticket, {Errc::not_leader, {}});
   }
   if (reply.error != 0) return refused(*ticket, {error, {}});

@@ -191,7 +191,7 @@ Error Requests::not_leading() const {
 
 // --- on the leader ---
 
-std::optional<Error> Requests::overload(const Command& command, Instant deadline) {
+std::optional<Error> Requests::overload(Instant deadline) {
   if (!core_.is_leader() || core_.leader_state()->transfer) return std::nullopt;
   const Limits& limits = context_.options.limits;
   const std::size_t held = callers_.logged_bytes();
@@ -201,10 +201,6 @@ std::optional<Error> Requests::overload(const Command& command, Instant deadline
   // A machine that waits for space needs the commands that free some.
   if (context_.machine.state().shortage() != nullptr) return std::nullopt;
   const Instant now = sleep_.last_look();
-  // It may be repeated from the last term, and its caller would not learn what became of it.
-  const bool is_new =
-      now - core_.leader_state()->clock_at_start < context_.options.timing.election_timeout;
-  if (is_new && !command.client.empty()) return std::nullopt;
   // The core does not count the time of a read or a capture.
   const Instant held_since =
       std::min(core_.applying_since().value_or(now), context_.machine.job_begun().value_or(now));
@@ -229,7 +225,7 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
   }
   if (proposal.is_behind_refused) return refused(ticket, {Errc::dropped, {}});
   if (const Caller& caller = callers_.at(ticket); !caller.may_be_applied) {
-    std::optional<Error> busy = overload(proposal.command, caller.deadline);
+    std::optional<Error> busy = overload(caller.deadline);
     if (busy) return answer(ticket, *std::move(busy));
   }
   const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), sleep_.now());

@@ -39,7 +39,7 @@ class Requests {
   /// The answer to a forwarded request that is refused.
   Error not_leading() const;
   /// On a leader: the refusal of a command that the machine would not apply before this deadline.
-  std::optional<Error> overload(const Command& command, Instant deadline);
+  std::optional<Error> overload(Instant deadline);
 
   // --- the machine ---
   void applied(const Entry& entry, Outcome& outcome);
