@@ -10,7 +10,7 @@ from sizes import measure
 # Each limit is the size of the product's largest. Split what exceeds it, or raise the limit and
 # give the reason in the commit. Lower it when the largest shrinks.
 FIELDS_MAX = 40  # A class or struct has at most this many non-static data members.
-LINES_MAX = 114  # A function has at most this many lines, from signature to last brace.
+LINES_MAX = 113  # A function has at most this many lines, from signature to last brace.
 FILES_MAX = 50  # A folder has at most this many files, without those of its subfolders.
 
 ROOT = Path(__file__).resolve().parents[2]
