@@ -59,36 +59,36 @@ def never_checked(required):
 DURABLE = Promise("An acknowledged write is on the disks of a majority")
 NOT_APPLIED = Promise("`applied: no` never takes effect")
 ONCE = Promise("is executed once")
-KEY_REUSED = Promise("under a used `Idempotency-Key` is refused")
-ATOMIC = Promise("A command or batch is atomic")
+KEY_REUSED = Promise("of a different request is refused")
+ATOMIC = Promise("is atomic, and so is a batch")
 AVAILABLE = Promise("Writes continue while a majority is up")
-DEADLINE = Promise("reaches the leader after its `timeout` has no effect")
-NOT_LATE = Promise("while it waits on its node is never proposed")
+DEADLINE = Promise("no effect if it reaches the leader after its `timeout`")
+NOT_LATE = Promise("times out while it is still queued")
 MAJORITY = Promise("Without a majority, no write is acknowledged")
 IN_ORDER = Promise("pipelined on one connection take effect and are answered in their order")
 
 # Reads
-LINEARIZABLE = Promise("sees every write that was acknowledged before it began")
+LINEARIZABLE = Promise("sees every write that was acknowledged before the read began")
 FRESH_IN_PIPELINE = Promise("A pipelined read sees every write")
-STALE = Promise("`consistency=stale` shows what this node has applied")
+STALE = Promise("sees the writes that the answering node has applied")
 ONE_STATE = Promise("each see one consistent state")
 
 # Expiry and eviction
 GONE = Promise("All nodes drop the same keys")
 PUNCTUAL = OfTime("A key never expires early")
-HANDOVER = OfTime("delays no expiry")
+HANDOVER = OfTime("does not make keys expire later")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
 PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
-BOUNDED = Promise("data exceeds its limit only by")
+BOUNDED = Promise("data exceeds `--max-data` by at most")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
 SHORT_DISK = Promise("On a nearly full disk keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
 NO_SILENT_GAP = Promise("A watcher that lags too far is notified")
-READABLE = Promise("A node sends an event once its own reads see the change")
+READABLE = Promise("once reads on that node see the change")
 LONG_POLL = Promise("A long poll answers")
 
 # Members
