@@ -18,6 +18,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
   # The real disk: RocksDB, POSIX files, locks.
   raft_test(storage_disk_test
     SOURCES
+      block_cache_test.cpp
       busy_readers_test.cpp
       directory_lock_test.cpp
       disk_journal.cpp

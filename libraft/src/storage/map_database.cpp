@@ -536,7 +536,9 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   options.iterate_upper_bound = &end_slice_;
-  options.fill_cache = false;  // One long list must not push out what many clients read.
+  // One long list must not push out what many clients read. A state machine's walks are short, and
+  // each would read the same blocks again, which may hold large values.
+  options.fill_cache = staged != nullptr;
   // A replacement flushes its tombstones before the keys beneath them are read again.
   at_ = open_iterator(*database.get(), options, RangeTombstones::in_tables_only);
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
