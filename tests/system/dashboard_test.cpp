@@ -151,7 +151,10 @@ TEST_CASE("the dashboard follows the keys of a token for a prefix, and asks for 
   Browser browser;
   browser.open(page_of(cluster, 1) + "#a/");
   browser.wait_text("dialog[open]", "the right read is needed");
-  CHECK(cluster.log(1).find("GET /metrics") == std::string::npos);  // It names a lesser right.
+  // The dialog quotes the first refusal, and that of the metrics is plain text.
+  const boost::json::value why =
+      browser.run("return send({path: '/metrics', isOptional: true}).catch((e) => e.message)");
+  CHECK(why.as_string().find("the right read is needed") != boost::json::string::npos);
   browser.type("[name=token]", "some");
   browser.click("dialog[open] button");
   for (const std::string name : {"first", "second", "third"}) {
