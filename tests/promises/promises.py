@@ -83,7 +83,7 @@ USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
 BOUNDED = Promise("data exceeds `--max-data` by at most")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
-SHORT_DISK = Promise("On a nearly full disk keys expire")
+SHORT_DISK = Promise("On a nearly full disk, keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
