@@ -62,7 +62,7 @@ ONCE = Promise("is executed once")
 KEY_REUSED = Promise("of a different request is refused")
 ATOMIC = Promise("is atomic, and so is a batch")
 AVAILABLE = Promise("Writes continue while a majority is up")
-DEADLINE = Promise("no effect if it reaches the leader after its `timeout`")
+DEADLINE = Promise("no effect if it reaches the leader after the request's `timeout`")
 NOT_LATE = Promise("times out while it is still queued")
 MAJORITY = Promise("Without a majority, no write is acknowledged")
 IN_ORDER = Promise("pipelined on one connection take effect and are answered in their order")
@@ -80,14 +80,14 @@ HANDOVER = OfTime("does not make keys expire later")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
 PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
-SAME_VICTIMS = Promise("The order of eviction is the same on all nodes")
+SAME_VICTIMS = Promise("All nodes evict keys in the same order")
 BOUNDED = Promise("data exceeds `--max-data` by at most")
 ONLY_GROWTH = Promise("only writes that add data are rejected")
 SHORT_DISK = Promise("On a nearly full disk, keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
-NO_SILENT_GAP = Promise("A watcher that lags too far is notified")
+NO_SILENT_GAP = Promise("never misses events without knowing it")
 READABLE = Promise("once reads on that node see the change")
 LONG_POLL = Promise("A long poll answers")
 
@@ -95,7 +95,7 @@ LONG_POLL = Promise("A long poll answers")
 ONE_LEADER = Promise("two leaders can never both commit")
 WIPED = Promise("A node that has lost its data cannot return")
 RESUMES = Promise("resumes when it is restarted")
-NEW_INDEXES = Promise("no index is given out again")
+NEW_INDEXES = Promise("never reuses a log index")
 
 # Slow members
 SLOW_LINK = OfTime("A slow link deposes no leader", is_row=False)
@@ -107,8 +107,8 @@ VERIFIED = Promise("a comparison verifies every table")
 HEALS = Promise("A node whose store is damaged refuses requests")
 
 # Upgrades
-VERSION = Promise("rises only when every member can run it")
-TOO_OLD = Promise("A release that is too old")
+VERSION = Promise("only once every member supports them")
+TOO_OLD = Promise("a release that is too old")
 
 # The library
 SAME_STATE = Promise("All replicas apply the same commands")
