@@ -71,7 +71,7 @@ IN_ORDER = Promise("pipelined on one connection take effect and are answered in 
 LINEARIZABLE = Promise("sees every write that was acknowledged before the read began")
 FRESH_IN_PIPELINE = Promise("A pipelined read sees every write")
 STALE = Promise("sees the writes that the answering node has applied")
-ONE_STATE = Promise("each see one consistent state")
+ONE_STATE = Promise("sees one consistent state")
 
 # Expiry and eviction
 GONE = Promise("All nodes drop the same keys")
@@ -82,13 +82,13 @@ PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("All nodes evict keys in the same order")
 BOUNDED = Promise("data exceeds `--max-data` by at most")
-ONLY_GROWTH = Promise("only writes that add data are rejected")
+ONLY_GROWTH = Promise("rejects only the writes that add data")
 SHORT_DISK = Promise("On a nearly full disk, keys expire")
 
 # Watches
 EVERY_CHANGE = Promise("A watch delivers every change")
 NO_SILENT_GAP = Promise("never misses events without knowing it")
-READABLE = Promise("once reads on that node see the change")
+READABLE = Promise("the change is visible to reads on that node")
 LONG_POLL = Promise("A long poll answers")
 
 # Members
