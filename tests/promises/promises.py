@@ -65,7 +65,7 @@ AVAILABLE = Promise("Writes continue while a majority is up")
 DEADLINE = Promise("no effect if it reaches the leader after the request's `timeout`")
 NOT_LATE = Promise("times out while it is still queued")
 MAJORITY = Promise("Without a majority, no write is acknowledged")
-IN_ORDER = Promise("pipelined on one connection take effect and are answered in their order")
+IN_ORDER = Promise("Pipelined requests take effect in the order")
 
 # Reads
 LINEARIZABLE = Promise("sees every write that was acknowledged before the read began")
@@ -81,7 +81,7 @@ TOGETHER = Promise("All keys with the same deadline disappear at the same entry"
 PROTECTED = Promise("are never evicted")
 USED = Promise("outlast a scan")
 SAME_VICTIMS = Promise("All nodes evict keys in the same order")
-BOUNDED = Promise("data exceeds `--max-data` by at most")
+BOUNDED = Promise("can exceed `--max-data`, but the excess is bounded")
 ONLY_GROWTH = Promise("rejects only the writes that add data")
 SHORT_DISK = Promise("On a nearly full disk, keys expire")
 
@@ -114,4 +114,4 @@ TOO_OLD = Promise("a release that is too old")
 SAME_STATE = Promise("All replicas apply the same commands")
 Promise("A lease read is linearizable", unreachable="kvserver makes no lease reads")
 COMPLETES = Promise("Every operation completes exactly once")
-CONTINUES = Promise("is given the entries after its durable index")
+CONTINUES = Promise("replays only the entries after the durable index")
