@@ -16,12 +16,12 @@ using Outcomes = std::map<std::string, int>;
 struct Callers : CalmCluster {
   using CalmCluster::CalmCluster;
 
-  void propose(NodeId node) {
+  void propose(NodeId node, Duration patience = default_deadline) {
     Inquiries& inquiries = clients.front().inquiries();
     const auto answer = [this](const Result<Applied>& result) {
       ++outcomes[result ? "applied" : to_string(result.code())];
     };
-    inquiries.propose(node, {inquiries.fresh_command()}, answer, default_deadline);
+    inquiries.propose(node, {inquiries.fresh_command()}, answer, patience);
   }
   void remove(NodeId id, NodeId through) {
     world.on_node(through, {}, [this, id, through] {
@@ -74,6 +74,25 @@ TEST_CASE("a new leader commits although its callers wait for one that hangs", "
   REQUIRE(world.run_until([&] { return world.leader() == next; }, 1s));
   CHECK(callers.clients.front().writes_something(10 * profile.group.timing.election_timeout));
   CHECK(callers.outcomes == Outcomes{{"unknown_outcome", 2}});
+}
+
+// With some seeds the checks abandon the leader with a stalled disk. V2 then fails if a caller that
+// waits for that leader keeps the only place of the next one.
+TEST_CASE("a core commits soon although callers wait for an abandoned node", "[sim][liveness]") {
+  Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 41)));
+  profile.only_core_recovers = true;
+  profile.allowed = {Fault::crash, Fault::stalled_disk};
+  profile.group.limits.pending_proposals_max = 1;
+  Callers callers(profile);
+  // The deadline is after the end of V2's wait, and before V3 expects all answers.
+  callers.world.later(1ms, [&callers] {
+    for (const NodeId id : callers.world.ids()) {
+      if (callers.world.is_up(id) && id != callers.leader()) callers.propose(id, 13s);
+    }
+  });
+  callers.liveness.judge();
+  INFO(callers.violation());
+  CHECK(callers.violation().empty());
 }
 
 }  // namespace raft::sim::former_leader_cases
