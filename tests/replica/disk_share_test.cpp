@@ -209,4 +209,25 @@ TEST_CASE("a snapshot that would take more space than it frees is given up", "[r
   CHECK(asked->value_or(Errc::timed_out));
 }
 
+// Catches a snapshot that takes the log's reserve at a quota, so that the log never writes again.
+TEST_CASE("while the log waits for space, a snapshot must not outgrow the last one",
+          "[replica][space]") {
+  const bool has_last_one = GENERATE(false, true);
+  const bool log_waits = GENERATE(false, true);
+  Filled nodes(10 * mib);
+  const auto take_snapshot = [&](bool is_full) {
+    nodes.write();
+    nodes.group.node(nodes.follower).storage.full = is_full;
+    const HandGroup::Told asked = HandGroup::nobody();
+    nodes.group.replica(nodes.follower).take_snapshot(HandGroup::tell(asked));
+    nodes.group.settle();
+    return asked->value_or(Errc::timed_out);
+  };
+  if (has_last_one) REQUIRE(take_snapshot(false));
+  const Result<void> taken = take_snapshot(log_waits);
+  REQUIRE(taken.has_value() == (has_last_one || !log_waits));
+  CHECK(nodes.group.node(nodes.follower).disk.files().names().size() == (taken ? 1U : 0U));
+  if (!taken) CHECK(taken.code() == Errc::storage_full);
+}
+
 }  // namespace raft::replica::disk_share_cases

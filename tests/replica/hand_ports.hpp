@@ -132,6 +132,7 @@ struct HandStorage final : replica::Storage {
     if (!full && !disk.is_short()) return std::nullopt;
     return Error{Errc::storage_full, "no space"};
   }
+  bool waits_for_space() const override { return full; }
   storage::Space space() const override { return disk; }
 
   storage::KvEngine& engine;

@@ -13,7 +13,6 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       log_store_test.cpp
       snapshot_crash_test.cpp
       snapshot_files_test.cpp
-      snapshot_quota_test.cpp
     USES raft_sim raft_storage raft_protocol raft_util)
 
   # The real disk: RocksDB, POSIX files, locks.

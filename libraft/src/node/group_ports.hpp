@@ -51,6 +51,7 @@ class LogStorage final : public replica::Storage {
   void compact(const SnapshotMeta& base, Done done) override;
   Result<std::vector<EntryPtr>> read(Index first, Index last, std::size_t bytes_max) const override;
   std::optional<Error> shortage() const override { return thread_.shortage(); }
+  bool waits_for_space() const override { return thread_.waits_for_space(); }
   storage::Space space() const override { return thread_.space(); }
 
  private:

@@ -50,6 +50,8 @@ class Storage {
                                              std::size_t bytes_max) const = 0;
   /// What the disk lacks for writes, or soon will: space, descriptors. Absent: nothing.
   virtual std::optional<Error> shortage() const = 0;
+  /// Whether a write has found no space, and is repeated until it does.
+  virtual bool waits_for_space() const { return false; }
   /// Of the disk, which all groups of the node share. It may be a second old.
   virtual storage::Space space() const { return {}; }
 };

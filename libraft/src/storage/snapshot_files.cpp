@@ -362,15 +362,6 @@ Result<SnapshotInfo> SnapshotFiles::Writer::complete() {
   }
   if (!target_.announced) {
     if (const auto written = write(encode_snapshot_trailer(crc_)); !written) return written.error();
-    // At a hidden quota the log gives up its reserve, and this file may have taken that space. A
-    // log that cannot write cannot be shortened either, so the node would never recover.
-    constexpr std::uint64_t log_room_bytes = std::uint64_t{48} << 20;
-    const bool shows_room = files_.free_bytes() >= low_space_bytes;
-    if (shows_room && files_.exceeds_quota(std::min(bytes_, log_room_bytes))) {
-      const Error error{Errc::storage_full, "snapshot " + files_.path_of(target_.temporary) +
-                                                ": it leaves the log too little of a quota"};
-      return give_up(error).error();
-    }
   }
   if (const Result<void> synced = file_->sync(); !synced) {
     // A later sync of this file may succeed although data was lost, so it is received anew.

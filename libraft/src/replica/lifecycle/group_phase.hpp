@@ -54,6 +54,7 @@ class PhasedPorts final : public Storage, public Worker {
     return storage_.read(first, last, bytes_max);
   }
   std::optional<Error> shortage() const override { return storage_.shortage(); }
+  bool waits_for_space() const override { return storage_.waits_for_space(); }
   storage::Space space() const override { return storage_.space(); }
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
 

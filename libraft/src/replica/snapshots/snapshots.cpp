@@ -171,6 +171,12 @@ void Snapshots::write_on() {
     given_up_ = {writing_->capture->meta.last.index, writing_->writer->bytes_written()};
     return stop_writing();
   }
+  // The log has given up its reserve, and this file may be taking that space. At a quota that the
+  // disk does not show, nothing else would stop it, and the log could never write again.
+  if (context_.ports.storage.waits_for_space() && writing_->exceeds(newest_bytes())) {
+    stop_writing();
+    return no_snapshot({Errc::storage_full, "the log waits for the space that it would take"});
+  }
   auto written = std::make_shared<Result<std::optional<SnapshotInfo>>>(Errc::stopped);
   context_.files_queue.run(
       [this, own = writing_, written, bytes_max] {

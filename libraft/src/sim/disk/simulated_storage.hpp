@@ -103,6 +103,7 @@ class SimulatedStorageThread {
   /// A sync has failed that a real node would have left to this thread.
   void fail(const Error& error) { final_error_ = error; }
   std::optional<Error> shortage() const;
+  bool waits_for_space() const { return waits_for_space_; }
   storage::Space space() const { return {ports_.disk.faults().free_bytes()}; }
   LogWatch& watch() { return ports_.watch; }
 
@@ -144,6 +145,7 @@ class SimulatedStorage final : public replica::Storage {
   void compact(const SnapshotMeta& base, Done done) override;
   Result<std::vector<EntryPtr>> read(Index first, Index last, std::size_t bytes_max) const override;
   std::optional<Error> shortage() const override { return thread_.shortage(); }
+  bool waits_for_space() const override { return thread_.waits_for_space(); }
   storage::Space space() const override { return thread_.space(); }
 
  private:
