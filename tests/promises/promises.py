@@ -74,9 +74,9 @@ STALE = Promise("sees the writes that the answering node has applied")
 ONE_STATE = Promise("sees one consistent state")
 
 # Expiry and eviction
-GONE = Promise("All nodes drop the same keys")
+GONE = Promise("All nodes drop the same expired or evicted keys")
 PUNCTUAL = OfTime("A key never expires early")
-HANDOVER = OfTime("does not make keys expire later")
+HANDOVER = OfTime("does not delay the expiry of keys")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
 PROTECTED = Promise("are never evicted")
 USED = Promise("A flood of new keys does not evict")
@@ -86,14 +86,14 @@ ONLY_GROWTH = Promise("rejects only the writes that add data")
 SHORT_DISK = Promise("On a nearly full disk, keys expire")
 
 # Watches
-EVERY_CHANGE = Promise("A watch delivers every change")
-NO_SILENT_GAP = Promise("never misses events without knowing it")
+EVERY_CHANGE = Promise("A watch reports every change")
+NO_SILENT_GAP = Promise("misses events, it is always told so")
 READABLE = Promise("the change is visible to reads on that node")
 LONG_POLL = Promise("A long poll answers")
 
 # Members
-ONE_LEADER = Promise("two leaders can never both commit")
-WIPED = Promise("A node that has lost its data cannot return")
+ONE_LEADER = Promise("only one leader at a time can commit")
+WIPED = Promise("A node that has lost its data cannot resume")
 RESUMES = Promise("resumes when it is restarted")
 NEW_INDEXES = Promise("never reuses a log index")
 
