@@ -74,7 +74,7 @@ STALE = Promise("sees the writes that the answering node has applied")
 ONE_STATE = Promise("sees one consistent state")
 
 # Expiry and eviction
-GONE = Promise("All nodes drop the same expired or evicted keys")
+GONE = Promise("All nodes drop an expired or evicted key")
 PUNCTUAL = OfTime("A key never expires early")
 HANDOVER = OfTime("does not delay the expiry of keys")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
