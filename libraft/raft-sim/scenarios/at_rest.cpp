@@ -147,13 +147,21 @@ void sleeps(Stage& stage) {
       return judge.status.is_asleep ? nullptr : "awake";
     });
   };
-  if (!stage.eventually(
-          "V23", default_deadline + 2 * (stage.timing.snapshot_patience + stage.patience()), awake))
-    return;
-  const Duration end = world.now() + 3 * stage.timing.election_timeout;
-  while (world.now() < end && stage.require(awake().empty(), "V23", "a group wakes by itself")) {
-    world.run_for(stage.timing.heartbeat);
-  }
+  const Duration patience =
+      default_deadline + 2 * (stage.timing.snapshot_patience + stage.patience());
+  // A delayed message that is also duplicated or reordered may arrive half a minute after the
+  // faults have stopped. It rightly wakes its group, and the observation begins again.
+  const auto stragglers = [&] {
+    return world.effects().of(Fault::duplicate) + world.effects().of(Fault::reorder);
+  };
+  std::uint64_t before = 0;
+  do {
+    if (!stage.eventually("V23", patience, awake)) return;
+    before = stragglers();
+    const Duration end = world.now() + 3 * stage.timing.election_timeout;
+    while (world.now() < end && awake().empty()) world.run_for(stage.timing.heartbeat);
+  } while (!awake().empty() && stragglers() > before);
+  stage.require(awake().empty(), "V23", "a group wakes by itself");
 }
 
 void counts_heartbeats(Stage& stage) {
