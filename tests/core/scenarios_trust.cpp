@@ -1,4 +1,5 @@
 // Peers that cannot be believed: strangers, and members whose logs do not fit together.
+#include "core/changes.hpp"
 #include "core/scenario.hpp"
 
 namespace raft::test {

@@ -1,6 +1,7 @@
 // The commands of the documents, each section on machines and in a folder of its own. Catches a
 // command that does not work, or not any more.
 #include <catch2/catch.hpp>
+#include <fstream>
 #include <regex>
 #include <set>
 #include <sstream>
