@@ -3,6 +3,7 @@
 
 #include <catch2/catch.hpp>
 #include <optional>
+#include <utility>
 
 #include "replica/hand_group.hpp"
 
@@ -334,6 +335,39 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK(alone->reason == Refusal::removed);
   CHECK(concerns(*alone, first.group.replica(host).group()));
   CHECK_FALSE(concerns(*alone, other.group));
+}
+
+TEST_CASE("a replica without a leader lets in a replacement that another group needs",
+          "[replica][gatekeeper][groups]") {
+  Members outdated;
+  GroupOptions other;
+  other.group = GroupId{9};
+  NoWitness witness;
+  HandGroup second(1, other, [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
+  });
+  const NodeId host = outdated.host(GENERATE(true, false));
+  const NodeId guest = host == NodeId{2} ? NodeId{3} : NodeId{2};
+  Hello hello = outdated.hello(guest);
+  hello.instance.low += 100;
+  const Index named_at = std::exchange(hello.standings.front().named_at, Index{});
+  hello.standings.push_back({other.group, Index{}, Term{}, Index{}});
+  const auto is_refused = [&] {
+    return Gatekeeper()
+        .judge(hello, outdated.identity(host),
+               {&outdated.group.replica(host), &second.replica(NodeId{1})})
+        .has_value();
+  };
+  CHECK(is_refused());
+
+  outdated.group.isolate(host);
+  REQUIRE(outdated.group.run_until([&] { return !outdated.group.replica(host).core().leader(); }));
+  CHECK_FALSE(is_refused());
+  // No other group needs it.
+  CHECK(outdated.judge(host, hello) == Refusal::id_taken);
+  // It was a member before the directory that has its id now.
+  hello.standings.front().named_at = named_at;
+  CHECK(is_refused());
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

@@ -17,6 +17,12 @@ const Standing* standing_in(const Hello& hello, GroupId group) {
   return found == hello.standings.end() ? nullptr : &*found;
 }
 
+/// The committed membership that names the peer in its own log. 0: it is no member yet.
+Index named_at_in(const Hello& hello, GroupId group) {
+  const Standing* standing = standing_in(hello, group);
+  return standing == nullptr ? Index{} : standing->named_at;
+}
+
 /// Whether the group needs the connection: the peer is a member, or runs the group because it is
 /// about to become one.
 bool shares(const Hello& hello, const Replica& group) {
@@ -62,7 +68,7 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
   const core::Core& core = group.core();
   const LoggedMembership& current = reliable_membership(core);
   const Standing* standing = standing_in(hello, group.group());
-  const Index named_at = standing == nullptr ? Index{} : standing->named_at;
+  const Index named_at = named_at_in(hello, group.group());
   const Member* member = current.membership->find(hello.node);
   // A hello has no room for all groups of a large node. What it leaves out, only a leader can
   // judge, whose membership is the newest.
@@ -95,6 +101,15 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
                        ": its data directory is an old copy; remove it and let it join anew"};
   }
   return std::nullopt;
+}
+
+/// Whether the refusal is dropped if another group needs the connection. The core then tells a
+/// removed peer of its removal; see Core::peer_connected(). A replica without a leader may never
+/// learn that a member was replaced, so it must not lock the replacement out of other groups. That
+/// directory gives it no vote (decision 8), and is disconnected if the replica is elected.
+bool yields_to_other_groups(const Refused& refused, const Hello& hello, const Replica& group) {
+  if (refused.reason != Refusal::id_taken) return refused.reason == Refusal::removed;
+  return !group.core().leader() && named_at_in(hello, group.group()) == Index{};
 }
 
 }  // namespace
@@ -130,22 +145,19 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   }
   const bool was_claimed = is_proven ? hello.boot == seen.unproven : hello.boot <= seen.unproven;
   const bool is_new_life = hello.boot > seen.boot && !was_claimed;
-  // A removal concerns one group. A connection that another group needs stays, and the core tells
-  // the peer of the removal; see Core::peer_connected(). All other refusals concern the whole
-  // directory.
-  std::optional<Refused> removed;
+  std::optional<Refused> yielding;
   bool is_needed = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
     if (!refused) refused = judge_version(hello, *group);
-    if (refused && refused->reason != Refusal::removed) return refused;
+    if (refused && !yields_to_other_groups(*refused, hello, *group)) return refused;
     if (!refused) {
       is_needed = is_needed || shares(hello, *group);
-    } else if (!removed) {
-      removed = std::move(refused);
+    } else if (!yielding) {
+      yielding = std::move(refused);
     }
   }
-  if (removed && !is_needed) return removed;
+  if (yielding && !is_needed) return yielding;
   remember(hello, groups, is_proven);
   return std::nullopt;
 }

@@ -285,7 +285,10 @@ bool Host::flushes_early() {
 void Host::turn() {
   turning_.merge(std::exchange(woken_, {}));
   for (const GroupId group : turning_) {
-    if (Replica* awake = replica(group)) awake->pump();
+    if (Replica* awake = replica(group)) {
+      awake->pump();
+      disconnect_replaced(*awake);
+    }
   }
   // A group that has just failed needs its connections for its last answers.
   if (peers_changed_ && !has_new_failure_ && now() >= no_peer_update_before_) update_peers();
@@ -367,20 +370,18 @@ void Host::update_peers() {
     if (!failure || failure->code != Errc::removed) collect_peers(replica, peers);
   });
   driver_.transport().set_peers(peers);
-  disconnect_replaced();
 }
 
-// A member may have been removed and its id given to another directory, while the old node hangs
-// and keeps its connection.
-void Host::disconnect_replaced() {
-  for (const Replica* replica : working_replicas()) {
-    if (!replica->core().is_leader())
-      continue;  // Others may know an older membership than the peer.
-    for (const Member& member : replica->core().membership().membership->members) {
-      const auto found = connected_.find(member.id);
-      if (found == connected_.end() || found->second == member.instance) continue;
-      driver_.transport().disconnect(member.id, "its id now belongs to another data directory");
-    }
+// A member's id may be connected with another directory: one that was replaced and hangs, or one
+// that was let in while the group had no leader. A leader must not count its acknowledgements, so
+// the connection is closed before any can arrive.
+void Host::disconnect_replaced(const Replica& replica) {
+  // Others may know an older membership than the peer.
+  if (replica.failure() || !replica.core().is_leader()) return;
+  for (const Member& member : replica.core().membership().membership->members) {
+    const auto found = connected_.find(member.id);
+    if (found == connected_.end() || found->second == member.instance) continue;
+    driver_.transport().disconnect(member.id, "its id now belongs to another data directory");
   }
 }
 

@@ -175,7 +175,7 @@ class Host : public TransportHandler, public Driver {
   void clock_arrived(NodeId peer, Duration clock);
   void tell_inflows();
   void update_peers();
-  void disconnect_replaced();
+  void disconnect_replaced(const Replica& replica);
   void collect_peers(const Replica& replica, std::map<NodeId, std::string>& peers);
 
   HostDriver& driver_;

@@ -130,6 +130,17 @@ void Conduct::lets_in(const Hello& hello) {
   }
 }
 
+/// A connection may be older than the leader's term or its membership.
+void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
+  replica::Host& host = node_.process->host();
+  for (const Member& member : leader.core().membership().membership->members) {
+    const auto found = host.connected().find(member.id);
+    if (found == host.connected().end() || found->second == member.instance) continue;
+    require(!host.driver().transport().is_connected(member.id), group, "refusal",
+            "leads, and stays connected to another directory of " + node_name(member.id));
+  }
+}
+
 // --- what it tells ---
 
 void Conduct::greets(const Hello& hello) {
@@ -192,6 +203,7 @@ void Conduct::turn_ended() {
     if (group.leader != (replica->failure() ? NodeId{} : replica->core().leader_at_hand())) {
       require(false, id, "A12", "has told its program of another leader than it knows");
     }
+    if (!replica->failure() && replica->core().is_leader()) check_directories(id, *replica);
     const bool was_asleep = std::exchange(group.is_asleep, replica->is_asleep());
     if (group.is_asleep && !was_asleep) check_sleep(id, *replica);
   }

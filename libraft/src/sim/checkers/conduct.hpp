@@ -43,6 +43,7 @@ class Conduct {
   void require(bool is_so, GroupId group, const char* invariant, const std::string& what);
   void check_read(GroupId group, NodeId asker, const std::function<void()>& deliver);
   void check_sleep(GroupId group, const replica::Replica& replica);
+  void check_directories(GroupId group, const replica::Replica& leader);
   void check_peers();
   Instant now() const;
 

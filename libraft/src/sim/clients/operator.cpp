@@ -465,29 +465,6 @@ void Operator::bring_back(NodeId id, const Memberships& committed) {
   }
 }
 
-// A member that has moved is unproven, so a replica does not believe it that it was removed. That
-// replica refuses nodes that have a new directory since, also for the other groups of its node.
-bool Operator::erase_unaware_replicas() {
-  bool has_found = false;
-  for (const GroupId group : world_.groups()) {
-    const MembershipPtr members = world_.checkers(group).membership().membership;
-    for (const NodeId id : world_.ids()) {
-      if (!world_.works(id, group) || !is_removed(id, group, members)) continue;
-      const Membership& known = *world_.replica(id, group)->core().membership().membership;
-      const auto has_moved = [&](NodeId other) {
-        const Member* const member = known.find(other);
-        return member != nullptr && member->address != world_.node(other).address;
-      };
-      if (world_.node(id).old_since || std::ranges::none_of(world_.ids(), has_moved)) continue;
-      const Process::Interruption how{Duration{0}, world_.now(), [] { return true; }, to_join(id)};
-      world_.on_node(id, Duration{0},
-                     [this, id, group, how] { world_.node(id).process->interrupt(group, how); });
-      has_found = true;
-    }
-  }
-  return has_found;
-}
-
 /// Gives the node a new directory, once no committed membership names it.
 void Operator::bring_in_anew(NodeId id) {
   if (world_.is_up(id)) world_.crash(id);

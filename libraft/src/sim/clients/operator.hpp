@@ -60,8 +60,6 @@ class Operator {
   /// Starts nodes that are down, and lets those with a lost disk and removed ones join again. To be
   /// called now and then.
   void tend();
-  /// Erases removed replicas that cannot learn of their removal. Returns whether there was one.
-  bool erase_unaware_replicas();
   /// Whether all nodes that can be members are up and members.
   bool is_done() const;
   std::uint64_t changes_done() const { return changes_done_; }

@@ -410,10 +410,6 @@ void Liveness::elects() {
     bring_back_all();
     is_led = elects_soon();
   }
-  if (!is_led && !has_failed() && world_.groups().size() > 1 &&
-      operator_.erase_unaware_replicas()) {
-    is_led = elects_soon();
-  }
   // A leader may need voters that need its snapshot. It verifies that file only after a pause.
   const auto sends_rotten_file = [&](GroupId group) {
     const NodeId leader = world_.leader(group);
