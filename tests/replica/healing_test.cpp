@@ -239,6 +239,19 @@ TEST_CASE("a member that does not answer does not hold up a comparison for ever"
   CHECK(result.absent == std::vector{t.third});
 }
 
+TEST_CASE("a comparison asks a member again, however short the snapshot patience", "[healing]") {
+  GroupOptions options = checked();
+  options.timing.snapshot_retry = options.timing.snapshot_patience = options.timing.heartbeat / 2;
+  Texts t(false, options);
+  int replies = 0;
+  t.group.loses = [&](const ServiceMessage& message) {
+    return message.from == t.third && message.to == t.follower &&
+           std::holds_alternative<DigestReply>(message.body) && ++replies == 1;
+  };
+  CHECK(t.compare(t.follower).absent.empty());
+  CHECK(replies > 1);
+}
+
 TEST_CASE("a comparison does not wait for a member whose disk stands still", "[healing]") {
   Texts t(false);
   t.group.node(t.third).storage.is_stalled = true;

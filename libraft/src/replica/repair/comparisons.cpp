@@ -220,8 +220,9 @@ std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instan
 
 /// Returns whether an answer is still to be expected.
 bool Comparisons::ask_others(Round& round, Instant now) {
+  const Timing& timing = context_.options.timing;
   const bool asks = now >= round.ask_at;
-  if (asks) round.ask_at = now + context_.options.timing.heartbeat;
+  if (asks) round.ask_at = now + timing.heartbeat;
   bool awaits = false;
   for (const Member& member : round.members->members) {
     if (round.collected.digests.contains(member.id) || !context_.connected.contains(member.id))
@@ -229,7 +230,9 @@ bool Comparisons::ask_others(Round& round, Instant now) {
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  return awaits && now - round.progress_at < context_.options.timing.snapshot_patience;
+  // A member that was still hashing must be asked again, which takes a heartbeat and a round trip.
+  const Duration patience = std::max(timing.snapshot_patience, timing.election_timeout);
+  return awaits && now - round.progress_at < patience;
 }
 
 void Comparisons::received(NodeId from, const DigestRequest& request) {
