@@ -337,7 +337,7 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-TEST_CASE("a replica without a leader lets in a replacement that another group needs",
+TEST_CASE("a replica without a leader lets in a replacement that has joined another group",
           "[replica][gatekeeper][groups]") {
   Members outdated;
   GroupOptions other;
@@ -351,7 +351,7 @@ TEST_CASE("a replica without a leader lets in a replacement that another group n
   Hello hello = outdated.hello(guest);
   hello.instance.low += 100;
   const Index named_at = std::exchange(hello.standings.front().named_at, Index{});
-  hello.standings.push_back({other.group, Index{}, Term{}, Index{}});
+  hello.standings.push_back({other.group, Index{9}, Term{1}, Index{9}});
   const auto is_refused = [&] {
     return Gatekeeper()
         .judge(hello, outdated.identity(host),
@@ -365,9 +365,14 @@ TEST_CASE("a replica without a leader lets in a replacement that another group n
   CHECK_FALSE(is_refused());
   // No other group needs it.
   CHECK(outdated.judge(host, hello) == Refusal::id_taken);
-  // It was a member before the directory that has its id now.
-  hello.standings.front().named_at = named_at;
-  CHECK(is_refused());
+  SECTION("it was a member before the directory that has its id now") {
+    hello.standings.front().named_at = named_at;
+    CHECK(is_refused());
+  }
+  SECTION("it only wants to join the other group") {
+    hello.standings.back().named_at = Index{};
+    CHECK(is_refused());
+  }
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

@@ -30,6 +30,13 @@ bool shares(const Hello& hello, const Replica& group) {
          group.core().membership().membership->names(hello.node, hello.instance);
 }
 
+/// Whether the group may need the peer for a majority. Either side may be the first to know.
+bool has_joined(const Hello& hello, const Replica& group) {
+  const Membership& members = *group.core().membership().membership;
+  return named_at_in(hello, group.group()) > Index{} ||
+         (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
+}
+
 /// Whether the peer was just added as a member, and has neither log nor cluster: it learns the
 /// cluster from this node's hello.
 bool is_being_taken_in(const Hello& hello, const std::vector<const Replica*>& groups) {
@@ -103,13 +110,11 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
   return std::nullopt;
 }
 
-/// Whether the refusal is dropped if another group needs the connection. The core then tells a
-/// removed peer of its removal; see Core::peer_connected(). A replica without a leader may never
-/// learn that a member was replaced, so it must not lock the replacement out of other groups. That
-/// directory gives it no vote (decision 8), and is disconnected if the replica is elected.
-bool yields_to_other_groups(const Refused& refused, const Hello& hello, const Replica& group) {
-  if (refused.reason != Refusal::id_taken) return refused.reason == Refusal::removed;
-  return !group.core().leader() && named_at_in(hello, group.group()) == Index{};
+/// A replica without a leader may never learn that a member was replaced. If it is right after all,
+/// the newcomer gives it no vote (decision 8), and is disconnected once the replica is elected.
+bool may_be_outdated(const Refused& refused, const Hello& hello, const Replica& group) {
+  return refused.reason == Refusal::id_taken && !group.core().leader() &&
+         named_at_in(hello, group.group()) == Index{};
 }
 
 }  // namespace
@@ -145,19 +150,30 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   }
   const bool was_claimed = is_proven ? hello.boot == seen.unproven : hello.boot <= seen.unproven;
   const bool is_new_life = hello.boot > seen.boot && !was_claimed;
-  std::optional<Refused> yielding;
+  // A removal concerns one group. A connection that another group needs stays, and the core tells
+  // the peer of the removal; see Core::peer_connected(). A refusal that may be outdated yields only
+  // to a group that the peer has joined: no group should come to depend on a connection that a
+  // later leader may close. All other refusals concern the whole directory.
+  std::optional<Refused> removed;
+  std::optional<Refused> outdated;
   bool is_needed = false;
+  bool is_member = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
     if (!refused) refused = judge_version(hello, *group);
-    if (refused && !yields_to_other_groups(*refused, hello, *group)) return refused;
     if (!refused) {
       is_needed = is_needed || shares(hello, *group);
-    } else if (!yielding) {
-      yielding = std::move(refused);
+      is_member = is_member || has_joined(hello, *group);
+    } else if (may_be_outdated(*refused, hello, *group)) {
+      outdated = std::move(refused);
+    } else if (refused->reason != Refusal::removed) {
+      return refused;
+    } else if (!removed) {
+      removed = std::move(refused);
     }
   }
-  if (yielding && !is_needed) return yielding;
+  if (outdated && !is_member) return outdated;
+  if (removed && !is_needed) return removed;
   remember(hello, groups, is_proven);
   return std::nullopt;
 }

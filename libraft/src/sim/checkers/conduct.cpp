@@ -132,6 +132,7 @@ void Conduct::lets_in(const Hello& hello) {
 
 /// A connection may be older than the leader's term or its membership.
 void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
+  if (leader.core().log().has_unstaged()) return;  // A gathered entry has had no turn yet.
   replica::Host& host = node_.process->host();
   for (const Member& member : leader.core().membership().membership->members) {
     const auto found = host.connected().find(member.id);

@@ -98,6 +98,10 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
     return core.membership().index <= core.commit() &&
            core.membership().membership->names(guest.node, guest.instance);
   };
+  const auto needs_vote = [&](GroupId group) {
+    return needs_guest(group) &&
+           replica(host, group)->core().membership().membership->is_voter(guest.node);
+  };
   const auto was_member = [&](const Standing& standing) {
     return standing.group == why.group && standing.named_at > Index{};
   };
@@ -105,8 +109,8 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
                                works(host, why.group) &&
                                !replica(host, why.group)->core().leader() &&
                                std::ranges::none_of(guest.standings, was_member);
-  if ((why.reason == Refusal::removed || may_be_outdated) &&
-      std::ranges::any_of(groups(), needs_guest)) {
+  if ((why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) ||
+      (may_be_outdated && std::ranges::any_of(groups(), needs_vote))) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
   if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
