@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "replica/hand_group.hpp"
+#include "replica/texts.hpp"
 
 namespace raft::replica::disk_share_cases {
 namespace {
@@ -228,6 +229,19 @@ TEST_CASE("while the log waits for space, a snapshot must not outgrow the last o
   REQUIRE(taken.has_value() == (has_last_one || !log_waits));
   CHECK(nodes.group.node(nodes.follower).disk.files().names().size() == (taken ? 1U : 0U));
   if (!taken) CHECK(taken.code() == Errc::storage_full);
+}
+
+TEST_CASE("a durable machine's snapshot for a peer is written while the log waits for space",
+          "[replica][space]") {
+  GroupOptions options = texts::checked();
+  options.limits.snapshot_chunk_bytes = 1;
+  texts::Texts t(true, options);
+  t.take_down(t.third);
+  t.fill();
+  for (const NodeId id : {t.leader, t.follower}) t.group.node(id).storage.full = true;
+  t.group.heal();
+  t.restart(t.third);
+  CHECK(t.group.run_until([&] { return t.text[t.third].content == t.expected; }));
 }
 
 }  // namespace raft::replica::disk_share_cases

@@ -172,8 +172,10 @@ void Snapshots::write_on() {
     return stop_writing();
   }
   // The log has given up its reserve, and this file may be taking that space. At a quota that the
-  // disk does not show, nothing else would stop it, and the log could never write again.
-  if (context_.ports.storage.waits_for_space() && writing_->exceeds(newest_bytes())) {
+  // disk does not show, nothing else would stop it, and the log could never write again. A
+  // durable machine's file gives the space back after its transfer.
+  if (!context_.machine.is_durable() && context_.ports.storage.waits_for_space() &&
+      writing_->exceeds(newest_bytes())) {
     stop_writing();
     return no_snapshot({Errc::storage_full, "the log waits for the space that it would take"});
   }
