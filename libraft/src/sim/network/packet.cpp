@@ -35,11 +35,14 @@ std::size_t draw_bit(core::Random& dice, std::size_t bytes) {
 
 }  // namespace
 
-bool is_forwarded_command(BytesView frame) {
+bool is_proposal_or_refusal(BytesView frame) {
   if (type_of(frame) != wire::FrameType::service) return false;
   const auto message = raft::decode<ServiceMessage>(
       frame.substr(wire::frame_header_bytes), static_cast<std::uint8_t>(frame[version_offset]));
-  return message && std::holds_alternative<ProposeRequest>(message->body);
+  if (!message) return false;
+  const auto* const reply = std::get_if<ProposeReply>(&message->body);
+  return std::holds_alternative<ProposeRequest>(message->body) ||
+         (reply != nullptr && reply->error != 0);
 }
 
 std::size_t first_frame_bytes(BytesView frames) {
@@ -91,7 +94,7 @@ Fate draw_fate(const NetworkWeather& weather, BytesView frame, core::Random& dic
   const wire::FrameType type = type_of(frame);
   if (type != wire::FrameType::message && type != wire::FrameType::service) return fate;
   fate.is_dropped = happens(dice, weather.drop);
-  if (fate.is_dropped && is_forwarded_command(frame)) {
+  if (fate.is_dropped && is_proposal_or_refusal(frame)) {
     fate.is_dropped = false;
     fate.breaks_at = 0;
   }

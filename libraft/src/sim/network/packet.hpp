@@ -47,7 +47,7 @@ struct Packet {
 std::size_t first_frame_bytes(BytesView frames);
 wire::FrameType type_of(BytesView frame);
 /// The order of proposals rests on TCP, which loses none without all that follow it.
-bool is_forwarded_command(BytesView frame);
+bool is_proposal_or_refusal(BytesView frame);
 /// 0 if the header is not all there.
 std::uint32_t checksum_of(BytesView frame);
 /// For a reader of the trace.

@@ -83,7 +83,7 @@ std::size_t Pipe::lose_held(Duration due) {
   const auto first_kept = packets_.begin() + static_cast<std::ptrdiff_t>(std::exchange(held_, 0));
   const auto is_lost = [](const Packet& packet) {
     return packet.then == Packet::Then::more && !packet.is_piece &&
-           !is_forwarded_command(packet.bytes);
+           !is_proposal_or_refusal(packet.bytes);
   };
   const auto lost_end = std::stable_partition(packets_.begin(), first_kept, is_lost);
   for (auto lost = packets_.begin(); lost != lost_end; ++lost) bytes_ -= lost->bytes.size();
