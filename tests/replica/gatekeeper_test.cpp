@@ -337,7 +337,7 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-TEST_CASE("a replica without a leader lets in a replacement that has joined another group",
+TEST_CASE("a replica without a leader lets in a replacement that a stalled group needs",
           "[replica][gatekeeper][groups]") {
   Members outdated;
   GroupOptions other;
@@ -367,6 +367,10 @@ TEST_CASE("a replica without a leader lets in a replacement that has joined anot
   CHECK(outdated.judge(host, hello) == Refusal::id_taken);
   SECTION("it was a member before the directory that has its id now") {
     hello.standings.front().named_at = named_at;
+    CHECK(is_refused());
+  }
+  SECTION("the other group has a leader") {
+    second.leader();
     CHECK(is_refused());
   }
   SECTION("it only wants to join the other group") {

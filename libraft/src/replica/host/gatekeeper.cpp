@@ -30,8 +30,10 @@ bool shares(const Hello& hello, const Replica& group) {
          group.core().membership().membership->names(hello.node, hello.instance);
 }
 
-/// Whether the group may need the peer for a majority. Either side may be the first to know.
-bool has_joined(const Hello& hello, const Replica& group) {
+/// Whether the group has no leader here, and may need the peer to get one. Either side may be the
+/// first to know that the peer has joined.
+bool is_stalled_without(const Hello& hello, const Replica& group) {
+  if (group.core().leader()) return false;
   const Membership& members = *group.core().membership().membership;
   return named_at_in(hello, group.group()) > Index{} ||
          (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
@@ -152,18 +154,18 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   const bool is_new_life = hello.boot > seen.boot && !was_claimed;
   // A removal concerns one group. A connection that another group needs stays, and the core tells
   // the peer of the removal; see Core::peer_connected(). A refusal that may be outdated yields only
-  // to a group that the peer has joined: no group should come to depend on a connection that a
-  // later leader may close. All other refusals concern the whole directory.
+  // to a stalled group, since a later leader may close a connection that others have come to rely
+  // on. All other refusals concern the whole directory.
   std::optional<Refused> removed;
   std::optional<Refused> outdated;
   bool is_needed = false;
-  bool is_member = false;
+  bool would_stall = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
     if (!refused) refused = judge_version(hello, *group);
     if (!refused) {
       is_needed = is_needed || shares(hello, *group);
-      is_member = is_member || has_joined(hello, *group);
+      would_stall = would_stall || is_stalled_without(hello, *group);
     } else if (may_be_outdated(*refused, hello, *group)) {
       outdated = std::move(refused);
     } else if (refused->reason != Refusal::removed) {
@@ -172,7 +174,7 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
       removed = std::move(refused);
     }
   }
-  if (outdated && !is_member) return outdated;
+  if (outdated && !would_stall) return outdated;
   if (removed && !is_needed) return removed;
   remember(hello, groups, is_proven);
   return std::nullopt;

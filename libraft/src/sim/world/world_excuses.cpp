@@ -99,7 +99,7 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
            core.membership().membership->names(guest.node, guest.instance);
   };
   const auto needs_vote = [&](GroupId group) {
-    return needs_guest(group) &&
+    return needs_guest(group) && !replica(host, group)->core().leader() &&
            replica(host, group)->core().membership().membership->is_voter(guest.node);
   };
   const auto was_member = [&](const Standing& standing) {
