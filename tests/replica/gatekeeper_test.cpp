@@ -343,34 +343,28 @@ TEST_CASE("a replica without a leader lets in a replacement that a stalled group
   GroupOptions other;
   other.group = GroupId{9};
   NoWitness witness;
-  HandGroup second(1, other, [&](NodeId) {
+  HandGroup second(2, other, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
   });
-  const NodeId host = outdated.host(GENERATE(true, false));
-  const NodeId guest = host == NodeId{2} ? NodeId{3} : NodeId{2};
-  Hello hello = outdated.hello(guest);
+  const NodeId host{outdated.group.leader() == NodeId{1} ? 2U : 1U};
+  Replica& in_first = outdated.group.replica(host);
+  Replica& in_second = second.replica(second.follower());
+  Hello hello = outdated.hello(NodeId{3});
   hello.instance.low += 100;
   const Index named_at = std::exchange(hello.standings.front().named_at, Index{});
   hello.standings.push_back({other.group, Index{9}, Term{1}, Index{9}});
   const auto is_refused = [&] {
-    return Gatekeeper()
-        .judge(hello, outdated.identity(host),
-               {&outdated.group.replica(host), &second.replica(NodeId{1})})
-        .has_value();
+    return Gatekeeper().judge(hello, outdated.identity(host), {&in_first, &in_second}).has_value();
   };
-  CHECK(is_refused());
 
-  outdated.group.isolate(host);
-  REQUIRE(outdated.group.run_until([&] { return !outdated.group.replica(host).core().leader(); }));
-  CHECK_FALSE(is_refused());
-  // No other group needs it.
+  const bool first_is_led = GENERATE(true, false);
+  const bool second_is_led = GENERATE(true, false);
+  if (!first_is_led) in_first.peer_lost(outdated.group.leader());
+  if (!second_is_led) in_second.peer_lost(second.leader());
+  CHECK(is_refused() == (first_is_led || second_is_led));
   CHECK(outdated.judge(host, hello) == Refusal::id_taken);
   SECTION("it was a member before the directory that has its id now") {
     hello.standings.front().named_at = named_at;
-    CHECK(is_refused());
-  }
-  SECTION("the other group has a leader") {
-    second.leader();
     CHECK(is_refused());
   }
   SECTION("it only wants to join the other group") {

@@ -33,7 +33,7 @@ bool shares(const Hello& hello, const Replica& group) {
 /// Whether the group has no leader here, and may need the peer to get one. Either side may be the
 /// first to know that the peer has joined.
 bool is_stalled_without(const Hello& hello, const Replica& group) {
-  if (group.core().leader()) return false;
+  if (group.core().leader_at_hand()) return false;
   const Membership& members = *group.core().membership().membership;
   return named_at_in(hello, group.group()) > Index{} ||
          (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
@@ -115,7 +115,7 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
 /// A replica without a leader may never learn that a member was replaced. If it is right after all,
 /// the newcomer gives it no vote (decision 8), and is disconnected once the replica is elected.
 bool may_be_outdated(const Refused& refused, const Hello& hello, const Replica& group) {
-  return refused.reason == Refusal::id_taken && !group.core().leader() &&
+  return refused.reason == Refusal::id_taken && !group.core().leader_at_hand() &&
          named_at_in(hello, group.group()) == Index{};
 }
 

@@ -99,7 +99,7 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
            core.membership().membership->names(guest.node, guest.instance);
   };
   const auto needs_vote = [&](GroupId group) {
-    return needs_guest(group) && !replica(host, group)->core().leader() &&
+    return needs_guest(group) && !replica(host, group)->core().leader_at_hand() &&
            replica(host, group)->core().membership().membership->is_voter(guest.node);
   };
   const auto was_member = [&](const Standing& standing) {
@@ -107,7 +107,7 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   };
   const bool may_be_outdated = why.reason == Refusal::id_taken && guest.node != host &&
                                works(host, why.group) &&
-                               !replica(host, why.group)->core().leader() &&
+                               !replica(host, why.group)->core().leader_at_hand() &&
                                std::ranges::none_of(guest.standings, was_member);
   if ((why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) ||
       (may_be_outdated && std::ranges::any_of(groups(), needs_vote))) {
