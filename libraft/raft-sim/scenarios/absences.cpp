@@ -202,7 +202,8 @@ void catches_up(Stage& stage) {
     world.run_for(std::chrono::microseconds(500));
   }
   if (!stage.require(offered > 0, "A7", "the leader reports no snapshot that it sends")) return;
-  if (stage.leader() == leader) compacts();
+  // A node that has restarted may update its attributes, which counts as a pending write.
+  if (stage.leader() == leader && stage.options.limits.pending_proposals_max > 1) compacts();
   if (!stage.settles() || stage.leader() != leader) return;
   // A transfer is given up if the log outgrows a small limit meanwhile.
   if (stage.options.retention.log_hold_bytes_max < Retention{}.log_hold_bytes_max) return;
