@@ -13,7 +13,7 @@ TEST_CASE("walks keep their blocks in the cache, and scans do not", "[storage][r
   const TemporaryFolder folder;
   const auto map = value_of(open_disk_map(folder / "map"));
   const auto replacement = map->replace();
-  check_done(replacement->add("neighbour", Bytes(200'000, 'v')));
+  check_done(replacement->add("neighbour", Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v')));
   check_done(replacement->finish({1}, {}));
   const OrderedMap::Visitor visit = [](BytesView, BytesView) { return true; };
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);

@@ -220,8 +220,18 @@ rocksdb::Status flush_until(rocksdb::DB& db, const rocksdb::FlushOptions& option
   }
 }
 
+// A block that exceeds its shard is never cached, and empties the shard at each read. RocksDB's own
+// shards may be as small as 512 KiB, and a block holds at least one whole value.
+std::shared_ptr<rocksdb::Cache> make_block_cache(std::size_t bytes) {
+  constexpr std::size_t shard_bytes_min = std::size_t{8} << 20;
+  constexpr int shard_bits_max = 6;
+  int shard_bits = 0;
+  while (shard_bits < shard_bits_max && bytes >> (shard_bits + 1) >= shard_bytes_min) ++shard_bits;
+  return rocksdb::NewLRUCache(bytes, shard_bits);
+}
+
 rocksdb::Options make_options(const DiskMapOptions& options) {
-  auto table = common_table_options(rocksdb::NewLRUCache(options.block_cache_bytes));
+  auto table = common_table_options(make_block_cache(options.block_cache_bytes));
   table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   // In one piece, the filter of a large file has no room in the cache and is read for each key.
