@@ -197,23 +197,25 @@ def move_into_tables(node: Node) -> None:
 
 
 def a_large_value_is_read_once(cluster: Cluster) -> None:
-    node = cluster.leader()
-    put(node, "large", BINARY)
+    node, keys = cluster.leader(), numbered("large", 10)
+    write(node, keys, BINARY)
     move_into_tables(node)
     before = sum(of_threads(node, "io", 1).values())
-    for _ in range(10):
-        expect(node.ask("GET", "/v1/kv/large?timeout=3m").body == BINARY, "a read fails")
-    each = (sum(of_threads(node, "io", 1).values()) - before) / 10 / MIB
+    for key in keys:
+        expect(node.ask("GET", f"/v1/kv/{key}?timeout=3m").body == BINARY, "a read fails")
+    each = (sum(of_threads(node, "io", 1).values()) - before) / len(keys) / MIB
     expect(0.5 < each < 1.5, f"a GET of 1 MiB reads {each:.1f} MiB")
 
 
 def a_small_read_passes_large_ones(cluster: Cluster) -> None:
-    node, large_reads = cluster.leader(), 600
+    """The large values together do not fit into the cache."""
+    node, large_reads, keys = cluster.leader(), 600, numbered("large", 20)
     write(node, numbered("cold", 40), BINARY[:8000])
-    put(node, "large", 4 * BINARY)
+    for key in keys:
+        put(node, key, 4 * BINARY)
     move_into_tables(node)
-    (before,) = answered_before(node, large_reads * [unchanged("large")],
-                                [request("GET", "/v1/kv/cold/20?")])
+    herd = [unchanged(keys[number % len(keys)]) for number in range(large_reads)]
+    (before,) = answered_before(node, herd, [request("GET", "/v1/kv/cold/20?")])
     print(f"of {large_reads} large reads, {before} are answered before the small one")
     expect(before < large_reads * 3 / 4, "the small read waits for the large ones")
 
