@@ -3,8 +3,8 @@ add_library(raft_scenarios STATIC EXCLUDE_FROM_ALL
   degraded/conditions.cpp degraded/degraded.cpp degraded/load.cpp
   scenarios/absences.cpp scenarios/at_rest.cpp scenarios/contradictions.cpp scenarios/damage.cpp
   scenarios/lasting.cpp scenarios/leaders.cpp scenarios/members.cpp scenarios/mistakes.cpp
-  scenarios/outsider.cpp scenarios/requests.cpp scenarios/scenarios.cpp scenarios/stage.cpp
-  scenarios/starts.cpp)
+  scenarios/outsider.cpp scenarios/replacement.cpp scenarios/requests.cpp
+  scenarios/scenarios.cpp scenarios/stage.cpp scenarios/starts.cpp)
 set_target_properties(raft_scenarios PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(raft_scenarios PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(raft_scenarios PUBLIC raft_sim PRIVATE libraft_flags)

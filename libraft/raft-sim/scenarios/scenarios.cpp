@@ -82,6 +82,11 @@ std::vector<Scenario> table(const Stage& stage) {
       {"only a learner is sound", leaves_one_learner, {damage, membership}, can_break, last},
       {"a wrong state may be copied", copies_wrong_state, {damage}, can_heal, last},
       {"a wrong state is restarted", restarts_wrong_state, {damage}, can_differ, last},
+      {"a wiped node returns too early",
+       returns_too_early,
+       {wipe, group_stop, stop},
+       profile.groups > 1,
+       last},
       {"a member contradicts another", contradicts, {rollback}, voters >= 3 && keeps_leader, last}};
 }
 

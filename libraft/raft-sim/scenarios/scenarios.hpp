@@ -35,6 +35,10 @@ void pauses(Stage& stage);
 void restarts_group(Stage& stage);
 void catches_up(Stage& stage);
 
+// replacement.cpp
+/// V4, refusal: a wiped node joins before its last group has removed it.
+void returns_too_early(Stage& stage);
+
 // leaders.cpp
 void isolates_one(Stage& stage);  ///< V7: an isolated node unseats no leader.
 void cuts_leader(Stage& stage);   ///< V8, V20: a leader without a majority is replaced.

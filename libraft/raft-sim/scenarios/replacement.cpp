@@ -1,0 +1,70 @@
+// A scenario in which the groups of a node disagree about the directory of a member.
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include "scenarios/scenarios.hpp"
+
+namespace raft::sim::scenarios {
+namespace {
+
+Duration time_for_change(const Stage& stage) {
+  return 84 * stage.timeout + std::chrono::seconds(30);
+}
+
+const Membership& committed(const Stage& stage, GroupId group) {
+  return *stage.world.checkers(group).membership().membership;
+}
+
+bool removes(Stage& stage, GroupId group, NodeId id) {
+  const auto is_out = [&] { return committed(stage, group).find(id) == nullptr; };
+  return stage.eventually("V4", time_for_change(stage), [&] {
+    stage.its_operator.remove_through_leader(group, {id});
+    return stage.world.run_until(is_out, stage.patience()) ? "" : "a lost node cannot be removed";
+  });
+}
+
+/// Stops all groups but the first on all other nodes, so that none objects to the newcomer.
+void hide_objections(Stage& stage, NodeId newcomer) {
+  for (const NodeId id : stage.world.ids()) {
+    for (const GroupId group : stage.world.groups()) {
+      if (id == newcomer || group == GroupId{}) continue;
+      stage.its_operator.turn_to(group);
+      stage.its_operator.stop_group(id, Duration{0}, std::chrono::hours(1), false);
+    }
+  }
+  stage.its_operator.turn_to(GroupId{});
+}
+
+}  // namespace
+
+// The node becomes a voter of the first group, so it is connected when the last group starts again
+// and elects a leader. The checkers see whether that leader counts it.
+void returns_too_early(Stage& stage) {
+  World& world = stage.world;
+  const NodeId wiped = stage.spare();
+  if (!wiped || !stage.its_operator.can_lose(wiped)) return;
+  const GroupId last = world.groups().back();
+  world.crash(wiped);
+  world.node(wiped).is_lost = true;
+  for (const GroupId group : world.groups()) {
+    if (group != last && !removes(stage, group, wiped)) return;
+  }
+  world.wipe(wiped);
+  hide_objections(stage, wiped);
+  stage.its_operator.start(wiped);
+  const auto votes = [&] {
+    return stage.members().is_voter(wiped) && !stage.members().is_joint()
+               ? ""
+               : "a wiped node does not become a voter";
+  };
+  if (!stage.eventually("V4", time_for_change(stage), votes)) return;
+
+  for (const NodeId id : world.up()) world.node(id).process->resume_groups();
+  world.run_for(10 * stage.timeout);
+  if (!removes(stage, last, wiped)) return;
+  stage.restart(wiped);
+  stage.settles();
+}
+
+}  // namespace raft::sim::scenarios
