@@ -116,7 +116,7 @@ void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
   } else if (const auto* digest = std::get_if<DigestReply>(&body)) {
     repair_.comparisons().received(from, *digest);
   } else if (const auto* damaged = std::get_if<HealRequest>(&body)) {
-    context_.send(from, repair_.help_to_heal(from, *damaged));
+    repair_.received(from, *damaged);
   } else if (const auto* help = std::get_if<HealReply>(&body)) {
     repair_.received(from, *help);
   }

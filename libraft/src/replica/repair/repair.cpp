@@ -211,10 +211,17 @@ void Repair::received(NodeId from, const HealReply& reply) {
   }
 }
 
+// The answer goes first: the capture may fail the replica, which then takes no part any more.
+void Repair::received(NodeId from, const HealRequest& request) {
+  const std::optional<HealReply> reply = help_to_heal(from, request);
+  context_.send(from, reply.value_or(HealReply{}));
+  if (!reply) snapshots_.start();
+}
+
 /// A replica gives its state to a healing peer only after a comparison that began after the peer's
 /// first request, so that no wrong state spreads. If no comparison can confirm the state, the
-/// replica refuses, and the peer asks another member.
-HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
+/// replica refuses, and the peer asks another member. Absent: a snapshot must be written first.
+std::optional<HealReply> Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (core_.is_restoring()) return refuse("its own state is being replaced");
   if (context_.shortage()) return refuse("it waits for disk space");
@@ -232,7 +239,7 @@ HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   if (context_.applied < request.minimum || (compares && comparisons_.ended() <= confirmed_after)) {
     if (!core_.leader_at_hand()) return refuse("it knows no leader");
     if (compares) comparisons_.want(confirmed_after);
-    return {};
+    return HealReply{};
   }
   if (const char* const unconfirmed = comparisons_.unconfirmed().why) {
     if (sleep_.now() >= comparisons_.unconfirmed().rests_until)
@@ -240,10 +247,9 @@ HealReply Repair::help_to_heal(NodeId peer, const HealRequest& request) {
     return refuse(unconfirmed);
   }
   std::optional<SnapshotInfo> file = snapshots_.sender().lend(peer, request.minimum);
-  if (file) return {{}, std::move(file)};
+  if (file) return HealReply{{}, std::move(file)};
   if (!snapshots_.may_start()) return refuse("it cannot write one");
-  snapshots_.start();
-  return {};
+  return std::nullopt;
 }
 
 void Repair::peer_connected(NodeId peer) {

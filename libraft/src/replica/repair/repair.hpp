@@ -42,13 +42,14 @@ class Repair {
   /// The error for a request that needs the state while that is lost; absent: it is not.
   std::optional<Error> refusal_without_state() const;
   void received(NodeId from, const HealReply& reply);
-  HealReply help_to_heal(NodeId peer, const HealRequest& request);
+  void received(NodeId from, const HealRequest& request);
   void peer_connected(NodeId peer);
 
   Comparisons& comparisons() { return comparisons_; }
   const Comparisons& comparisons() const { return comparisons_; }
 
  private:
+  std::optional<HealReply> help_to_heal(NodeId peer, const HealRequest& request);
   void answer_trust_requests();
   void accept_received();
   void withdraw_if_disputed();
