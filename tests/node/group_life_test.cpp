@@ -234,33 +234,6 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   CHECK(nodes.failures(3).empty());
 }
 
-// Node 3 never learns that group 2 has removed it and node 2.
-TEST_CASE("an outdated replica does not lock a replaced node out of other groups",
-          "[node][group-life]") {
-  GroupNodes nodes;
-  form_shards(nodes);
-  nodes.stop_group(3, 2);
-  nodes.remove(1, 2, 3);
-  nodes.remove(1, 2, 2);
-  nodes.remove(1, 1, 2);
-  nodes.stop(2);
-  std::filesystem::remove_all(nodes.directory(2));
-  nodes.erase(1, 2);
-  nodes.open(2);
-  nodes.start(2, 1, test::join(nodes.address(1)));
-  if (GENERATE(true, false)) nodes.start(2, 2, waiting);
-  nodes.run_until_voters(2, 1, {1, 2, 3});
-
-  nodes.stop(1);
-  nodes.stop(3);
-  nodes.open(3);
-  nodes.start(3, 2);
-  nodes.start(3, 1);
-  nodes.propose(3, 1, "with the replacement");
-  CHECK(nodes.read(2, 1) == 2);
-  CHECK_FALSE(nodes.group(3, 2).status().leader);
-}
-
 TEST_CASE("a removed node comes back across restarts", "[node][group-life]") {
   GroupNodes nodes;
   form_shards(nodes);

@@ -3,7 +3,6 @@
 
 #include <catch2/catch.hpp>
 #include <optional>
-#include <utility>
 
 #include "replica/hand_group.hpp"
 
@@ -337,40 +336,30 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-TEST_CASE("a replica without a leader lets in a replacement that a stalled group needs",
-          "[replica][gatekeeper][groups]") {
-  Members outdated;
-  GroupOptions other;
-  other.group = GroupId{9};
-  NoWitness witness;
-  HandGroup second(2, other, [&](NodeId) {
-    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
-  });
-  const NodeId host{outdated.group.leader() == NodeId{1} ? 2U : 1U};
-  Replica& in_first = outdated.group.replica(host);
-  Replica& in_second = second.replica(second.follower());
-  Hello hello = outdated.hello(NodeId{3});
+TEST_CASE("a replica that is said to be removed, and has no leader, refuses no replacement",
+          "[replica][gatekeeper]") {
+  Members members;
+  const NodeId host = members.host(false);
+  const NodeId leader = members.group.leader();
+  Replica& replica = members.group.replica(host);
+  Hello hello = members.hello(members.guest(host));
   hello.instance.low += 100;
-  const Index named_at = std::exchange(hello.standings.front().named_at, Index{});
-  hello.standings.push_back({other.group, Index{9}, Term{1}, Index{9}});
-  const auto is_refused = [&] {
-    return Gatekeeper().judge(hello, outdated.identity(host), {&in_first, &in_second}).has_value();
+  hello.standings.clear();
+  members.group.node(host).outbox.proves_all = false;
+  const NodeId sender = GENERATE(true, false) ? leader : NodeId{9};
+  const auto tell = [&](Index removal) {
+    replica.receive({sender, host, replica.core().term(), Removed{removal}});
   };
 
-  const bool first_is_led = GENERATE(true, false);
-  const bool second_is_led = GENERATE(true, false);
-  if (!first_is_led) in_first.peer_lost(outdated.group.leader());
-  if (!second_is_led) in_second.peer_lost(second.leader());
-  CHECK(is_refused() == (first_is_led || second_is_led));
-  CHECK(outdated.judge(host, hello) == Refusal::id_taken);
-  SECTION("it was a member before the directory that has its id now") {
-    hello.standings.front().named_at = named_at;
-    CHECK(is_refused());
-  }
-  SECTION("it only wants to join the other group") {
-    hello.standings.back().named_at = Index{};
-    CHECK(is_refused());
-  }
+  replica.peer_lost(leader);
+  tell(members.membership(host));  // That membership is committed, and names the host.
+  CHECK(members.judge(host, hello) == Refusal::id_taken);
+  tell(members.membership(host).next());
+  CHECK_FALSE(members.judge(host, hello));
+
+  REQUIRE(members.group.run_until([&] { return replica.status().leader != NodeId{}; }));
+  CHECK_FALSE(replica.failure());
+  CHECK(members.judge(host, hello) == Refusal::id_taken);
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

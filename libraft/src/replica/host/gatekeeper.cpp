@@ -17,26 +17,11 @@ const Standing* standing_in(const Hello& hello, GroupId group) {
   return found == hello.standings.end() ? nullptr : &*found;
 }
 
-/// The committed membership that names the peer in its own log. 0: it is no member yet.
-Index named_at_in(const Hello& hello, GroupId group) {
-  const Standing* standing = standing_in(hello, group);
-  return standing == nullptr ? Index{} : standing->named_at;
-}
-
 /// Whether the group needs the connection: the peer is a member, or runs the group because it is
 /// about to become one.
 bool shares(const Hello& hello, const Replica& group) {
   return standing_in(hello, group.group()) != nullptr ||
          group.core().membership().membership->names(hello.node, hello.instance);
-}
-
-/// Whether the group has no leader here, and may need the peer to get one. Either side may be the
-/// first to know that the peer has joined.
-bool is_stalled_without(const Hello& hello, const Replica& group) {
-  if (group.core().leader_at_hand()) return false;
-  const Membership& members = *group.core().membership().membership;
-  return named_at_in(hello, group.group()) > Index{} ||
-         (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
 }
 
 /// Whether the peer was just added as a member, and has neither log nor cluster: it learns the
@@ -77,7 +62,7 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
   const core::Core& core = group.core();
   const LoggedMembership& current = reliable_membership(core);
   const Standing* standing = standing_in(hello, group.group());
-  const Index named_at = named_at_in(hello, group.group());
+  const Index named_at = standing == nullptr ? Index{} : standing->named_at;
   const Member* member = current.membership->find(hello.node);
   // A hello has no room for all groups of a large node. What it leaves out, only a leader can
   // judge, whose membership is the newest.
@@ -110,13 +95,6 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
                        ": its data directory is an old copy; remove it and let it join anew"};
   }
   return std::nullopt;
-}
-
-/// A replica without a leader may never learn that a member was replaced. If it is right after all,
-/// the newcomer gives it no vote (decision 8), and is disconnected once the replica is elected.
-bool may_be_outdated(const Refused& refused, const Hello& hello, const Replica& group) {
-  return refused.reason == Refusal::id_taken && !group.core().leader_at_hand() &&
-         named_at_in(hello, group.group()) == Index{};
 }
 
 }  // namespace
@@ -153,28 +131,22 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   const bool was_claimed = is_proven ? hello.boot == seen.unproven : hello.boot <= seen.unproven;
   const bool is_new_life = hello.boot > seen.boot && !was_claimed;
   // A removal concerns one group. A connection that another group needs stays, and the core tells
-  // the peer of the removal; see Core::peer_connected(). A refusal that may be outdated yields only
-  // to a stalled group, since a later leader may close a connection that others have come to rely
-  // on. All other refusals concern the whole directory.
+  // the peer of the removal; see Core::peer_connected(). All other refusals concern the whole
+  // directory.
   std::optional<Refused> removed;
-  std::optional<Refused> outdated;
   bool is_needed = false;
-  bool would_stall = false;
   for (const Replica* group : groups) {
+    // A removed replica keeps its old membership for ever, and would lock out each replaced node.
+    if (group->core().may_be_removed()) continue;
     auto refused = judge_member(hello, is_new_life, *group);
     if (!refused) refused = judge_version(hello, *group);
+    if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {
       is_needed = is_needed || shares(hello, *group);
-      would_stall = would_stall || is_stalled_without(hello, *group);
-    } else if (may_be_outdated(*refused, hello, *group)) {
-      outdated = std::move(refused);
-    } else if (refused->reason != Refusal::removed) {
-      return refused;
     } else if (!removed) {
       removed = std::move(refused);
     }
   }
-  if (outdated && !would_stall) return outdated;
   if (removed && !is_needed) return removed;
   remember(hello, groups, is_proven);
   return std::nullopt;

@@ -373,7 +373,7 @@ void Host::update_peers() {
 }
 
 // A member's id may be connected with another directory: one that was replaced and hangs, or one
-// that was let in while the group had no leader. A leader must not count its acknowledgements, so
+// that connected while the group did not run here. A leader must not count its acknowledgements, so
 // the connection is closed before any can arrive.
 void Host::disconnect_replaced(const Replica& replica) {
   // Others may know an older membership than the peer.

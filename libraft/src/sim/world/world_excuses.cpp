@@ -98,19 +98,7 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
     return core.membership().index <= core.commit() &&
            core.membership().membership->names(guest.node, guest.instance);
   };
-  const auto needs_vote = [&](GroupId group) {
-    return needs_guest(group) && !replica(host, group)->core().leader_at_hand() &&
-           replica(host, group)->core().membership().membership->is_voter(guest.node);
-  };
-  const auto was_member = [&](const Standing& standing) {
-    return standing.group == why.group && standing.named_at > Index{};
-  };
-  const bool may_be_outdated = why.reason == Refusal::id_taken && guest.node != host &&
-                               works(host, why.group) &&
-                               !replica(host, why.group)->core().leader_at_hand() &&
-                               std::ranges::none_of(guest.standings, was_member);
-  if ((why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) ||
-      (may_be_outdated && std::ranges::any_of(groups(), needs_vote))) {
+  if (why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
   if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
