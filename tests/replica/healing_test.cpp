@@ -174,6 +174,14 @@ TEST_CASE("a state is not copied before the other voters have confirmed it", "[h
   t.await_healing(t.follower);
 }
 
+// No peer connects and no membership is applied, so only the start can ask for the comparison.
+TEST_CASE("the only member confirms its copy after a restart", "[healing]") {
+  Texts t(true, checked(), 1);
+  REQUIRE(t.group.node(t.leader).files.set_mark(storage::StateMark::copy, true));
+  t.restart(t.leader);
+  CHECK(t.group.run_until([&] { return t.files(t.leader, ".copy").empty(); }));
+}
+
 TEST_CASE("a replica heals from the only other one, also if that is a learner", "[healing]") {
   Texts t(true, checked(), 2);
   if (GENERATE(false, true)) {

@@ -26,6 +26,7 @@ Comparisons::Comparisons(Context& context, StateStanding standing)
     last_.emplace().verdict = Verdict::split;
     last_ended_at_ = core_.now();
   }
+  seek_confirmation();
 }
 
 // Entries that were not committed at the start may have been replaced by those of a later term.
