@@ -44,6 +44,11 @@ void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();
   if (!wiped || !stage.its_operator.can_lose(wiped)) return;
+  // No group starts again on a disk that has failed, and nobody restarts nodes in a scenario.
+  const auto has_bad_disk = [&](NodeId id) {
+    return world.node(id).process->disk_error().has_value();
+  };
+  if (std::ranges::any_of(world.up(), has_bad_disk)) return;
   const GroupId last = world.groups().back();
   world.crash(wiped);
   world.node(wiped).is_lost = true;

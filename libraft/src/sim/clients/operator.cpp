@@ -549,6 +549,11 @@ void Operator::tend() {
     if (!world_.is_up(id)) start(id);
     call_as_stranger(id);
   }
+  // Each node may be the last voter of one group and removed from another. A new one takes over.
+  const auto is_stuck = [&](NodeId id) {
+    return !world_.node(id).is_lost && must_begin_anew(id, committed);
+  };
+  if (std::ranges::all_of(world_.ids(), is_stuck)) join_new();
   for (const GroupId group : world_.groups()) resolve_split(group);
   turn_to(GroupId{});
 }
