@@ -136,9 +136,9 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   std::optional<Refused> removed;
   bool is_needed = false;
   for (const Replica* group : groups) {
-    // A removed replica keeps its old membership for ever, and would lock out each replaced node.
-    if (group->core().may_be_removed()) continue;
     auto refused = judge_member(hello, is_new_life, *group);
+    // A removed replica keeps its old membership for ever, and would lock out each replaced node.
+    if (refused && refused->reason == Refusal::id_taken && group->core().may_be_removed()) continue;
     if (!refused) refused = judge_version(hello, *group);
     if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {
