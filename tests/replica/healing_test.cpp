@@ -179,6 +179,13 @@ TEST_CASE("the only member confirms its copy after a restart", "[healing]") {
   Texts t(true, checked(), 1);
   REQUIRE(t.group.node(t.leader).files.set_mark(storage::StateMark::copy, true));
   t.restart(t.leader);
+  SECTION("at once") {}
+  SECTION("once it can hash its state") {
+    t.text[t.leader].is_busy = true;
+    REQUIRE(t.group.run_until([&] { return t.status(t.leader).comparison.has_value(); }));
+    REQUIRE(t.files(t.leader, ".copy").size() == 1);
+    t.text[t.leader].is_busy = false;
+  }
   CHECK(t.group.run_until([&] { return t.files(t.leader, ".copy").empty(); }));
 }
 

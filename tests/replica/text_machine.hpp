@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include <libraft/file_snapshot.hpp>
 #include <libraft/state_machine.hpp>
 
 namespace raft::test {
@@ -16,6 +17,7 @@ namespace raft::test {
 struct Text {
   std::string content;
   bool is_rotten = false;   ///< Captures and commits find that.
+  bool is_busy = false;     ///< Reading a capture fails, without damage.
   bool is_full = false;     ///< A restore finds that.
   bool keeps_files = true;  ///< Else quarantine_state() does nothing, as by default.
   std::optional<Error> damage;
@@ -32,6 +34,7 @@ struct Text {
       Result<Bytes> read(std::size_t) override { return Error{Errc::corrupt, "a rotten block"}; }
     };
     if (is_rotten) return std::make_unique<Unreadable>();
+    if (is_busy) return failed_snapshot(Error{Errc::busy, "not now"});
     return snapshot_of(content);
   }
 

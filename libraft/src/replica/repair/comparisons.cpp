@@ -93,14 +93,16 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// A connected member that gave no digest may be able to give one later, and no event announces
-/// that. So this replica asks again, with growing pauses.
+/// This replica or a connected member may be able to give a missing digest later, and no event
+/// announces that. So this replica asks again, with growing pauses.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
-  const auto is_connected = [&](NodeId member) { return context_.connected.contains(member); };
+  const auto is_in_reach = [&](NodeId member) {
+    return member == core_.id() || context_.connected.contains(member);
+  };
   if (!awaits_confirmation() || is_split(standing_) ||
-      std::ranges::none_of(result.absent, is_connected)) {
+      std::ranges::none_of(result.absent, is_in_reach)) {
     confirmation_ = {};
     return;
   }
