@@ -105,6 +105,7 @@ void SnapshotSender::received(NodeId from, const ChunkRequest& request) {
           found->second.bytes_sent =
               std::max(found->second.bytes_sent, std::uint64_t{offset + bytes->size()});
         }
+        bytes_sent_ += bytes->size();
         answer(std::move(*bytes));
       });
 }

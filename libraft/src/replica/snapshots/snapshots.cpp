@@ -317,10 +317,13 @@ void Snapshots::file_is_there(const SnapshotInfo& file) {
 }
 
 /// A transfer has failed. If this node's file is the cause, every further one would fail too, and
-/// so might this node's next start.
+/// so might this node's next start. The file is read once a minute, or as often as peers read it.
 void Snapshots::verify_newest() {
   const Instant now = context_.ports.driver.now();
-  if (!newest_ || now < no_verifying_before_) return;
+  if (!newest_) return;
+  const bool was_sent_whole = sender_.bytes_sent() - sent_when_verified_ >= newest_->bytes;
+  if (now < no_verifying_before_ && !was_sent_whole) return;
+  sent_when_verified_ = sender_.bytes_sent();
   no_verifying_before_ = now + lifecycle::longest_pause;
   auto result = std::make_shared<Result<void>>();
   context_.files_queue.run(
