@@ -189,6 +189,19 @@ TEST_CASE("the only member confirms its copy after a restart", "[healing]") {
   CHECK(t.group.run_until([&] { return t.files(t.leader, ".copy").empty(); }));
 }
 
+TEST_CASE("a leader replaces a lost snapshot file promptly, also the second time", "[healing]") {
+  Texts t(false);
+  for (int times = 0; times < 2; ++times) {
+    t.take_down(t.follower);
+    t.fill();
+    for (const std::string& name : t.files(t.leader, ".snap")) {
+      REQUIRE(t.group.node(t.leader).disk.files().remove(name));
+    }
+    t.group.reconnect();
+    REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }, 20s));
+  }
+}
+
 TEST_CASE("a replica heals from the only other one, also if that is a learner", "[healing]") {
   Texts t(true, checked(), 2);
   if (GENERATE(false, true)) {

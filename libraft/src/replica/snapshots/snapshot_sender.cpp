@@ -99,13 +99,14 @@ void SnapshotSender::received(NodeId from, const ChunkRequest& request) {
         Result<Bytes> read = files_.read_at(file, offset, max);
         if (read) *bytes = *std::move(read);
       },
-      [this, bytes, answer, from, last = request.transfer.last, offset = request.offset] {
+      [this, bytes, answer, from, last = request.transfer.last, offset = request.offset,
+       size = held->second.bytes] {
         const auto found = transfers_.find(from);
         if (found != transfers_.end() && found->second.last == last && !bytes->empty()) {
           found->second.bytes_sent =
               std::max(found->second.bytes_sent, std::uint64_t{offset + bytes->size()});
         }
-        bytes_sent_ += bytes->size();
+        bytes_read_ += bytes->empty() ? size : bytes->size();
         answer(std::move(*bytes));
       });
 }

@@ -56,8 +56,8 @@ class SnapshotSender {
   bool is_idle() const { return transfers_.empty() && waiting_.empty() && loans_.empty(); }
   /// Transfers after which the peer held what was offered.
   std::uint64_t delivered() const { return delivered_; }
-  /// Of all files together.
-  std::uint64_t bytes_sent() const { return bytes_sent_; }
+  /// For all transfers together. A read that fails counts as the whole file.
+  std::uint64_t bytes_read() const { return bytes_read_; }
   const std::map<NodeId, Transfer>& transfers() const { return transfers_; }
 
  private:
@@ -77,7 +77,7 @@ class SnapshotSender {
   std::map<NodeId, Transfer> transfers_;
   std::map<NodeId, Transfer> loans_;  ///< To peers that heal; `last` is 0 until there is a file.
   std::uint64_t delivered_ = 0;
-  std::uint64_t bytes_sent_ = 0;
+  std::uint64_t bytes_read_ = 0;
 };
 
 }  // namespace raft::replica

@@ -321,9 +321,9 @@ void Snapshots::file_is_there(const SnapshotInfo& file) {
 void Snapshots::verify_newest() {
   const Instant now = context_.ports.driver.now();
   if (!newest_) return;
-  const bool was_sent_whole = sender_.bytes_sent() - sent_when_verified_ >= newest_->bytes;
-  if (now < no_verifying_before_ && !was_sent_whole) return;
-  sent_when_verified_ = sender_.bytes_sent();
+  const bool was_read_whole = sender_.bytes_read() - read_when_verified_ >= newest_->bytes;
+  if (now < no_verifying_before_ && !was_read_whole) return;
+  read_when_verified_ = sender_.bytes_read();
   no_verifying_before_ = now + lifecycle::longest_pause;
   auto result = std::make_shared<Result<void>>();
   context_.files_queue.run(

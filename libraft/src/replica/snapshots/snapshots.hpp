@@ -104,7 +104,7 @@ class Snapshots {
   Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
-  std::uint64_t sent_when_verified_ = 0;
+  std::uint64_t read_when_verified_ = 0;
   std::optional<Duration> capture_took_;  ///< How long the last capture since the start took.
   /// When the snapshot that is being taken becomes overdue. Peers then get the newest finished file
   /// instead.
