@@ -336,30 +336,49 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-TEST_CASE("a replica that is said to be removed, and has no leader, refuses no replacement",
-          "[replica][gatekeeper]") {
-  Members members;
-  const NodeId host = members.host(false);
-  const NodeId leader = members.group.leader();
-  Replica& replica = members.group.replica(host);
-  Hello hello = members.hello(members.guest(host));
+TEST_CASE("a replica that is said to be removed lets in a replacement that a stalled group needs",
+          "[replica][gatekeeper][groups]") {
+  Members first;
+  GroupOptions other;
+  other.group = GroupId{9};
+  NoWitness witness;
+  const auto make = [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
+  };
+  HandGroup second(2, other, make);
+  const NodeId leader = first.group.leader();
+  const NodeId host{leader == NodeId{1} ? 2U : 1U};
+  Replica& outdated = first.group.replica(host);
+  Replica& stalled = second.replica(second.follower());
+  Hello hello = first.hello(NodeId{3});
   hello.instance.low += 100;
-  hello.standings.clear();
-  members.group.node(host).outbox.proves_all = false;
+  hello.standings = {{other.group, Index{9}, Term{1}, Index{9}}};
+  const auto is_refused = [&] {
+    return Gatekeeper().judge(hello, first.identity(host), {&outdated, &stalled}).has_value();
+  };
+  first.group.node(host).outbox.proves_all = false;
   const NodeId sender = GENERATE(true, false) ? leader : NodeId{9};
   const auto tell = [&](Index removal) {
-    replica.receive({sender, host, replica.core().term(), Removed{removal}});
+    outdated.receive({sender, host, outdated.core().term(), Removed{removal}});
   };
 
-  replica.peer_lost(leader);
-  tell(members.membership(host));  // That membership is committed, and names the host.
-  CHECK(members.judge(host, hello) == Refusal::id_taken);
-  tell(members.membership(host).next());
-  CHECK_FALSE(members.judge(host, hello));
+  outdated.peer_lost(leader);
+  stalled.peer_lost(second.leader());
+  tell(first.membership(host));  // That membership is committed, and names the host.
+  CHECK(is_refused());
+  tell(first.membership(host).next());
+  CHECK_FALSE(is_refused());
 
-  REQUIRE(members.group.run_until([&] { return replica.status().leader != NodeId{}; }));
-  CHECK_FALSE(replica.failure());
-  CHECK(members.judge(host, hello) == Refusal::id_taken);
+  SECTION("the replacement only wants to join the other group") {
+    hello.standings.front().named_at = Index{};
+  }
+  SECTION("the other group finds a leader") {
+    REQUIRE(second.run_until([&] { return stalled.status().leader != NodeId{}; }));
+  }
+  SECTION("the replica finds a leader") {
+    REQUIRE(first.group.run_until([&] { return outdated.status().leader != NodeId{}; }));
+  }
+  CHECK(is_refused());
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

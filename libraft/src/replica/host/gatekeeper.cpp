@@ -24,6 +24,16 @@ bool shares(const Hello& hello, const Replica& group) {
          group.core().membership().membership->names(hello.node, hello.instance);
 }
 
+/// Whether the group has no leader here, and may need the peer to get one. Either side may be the
+/// first to know that the peer has joined.
+bool is_stalled_without(const Hello& hello, const Replica& group) {
+  if (group.core().leader_at_hand()) return false;
+  const Standing* standing = standing_in(hello, group.group());
+  const Membership& members = *group.core().membership().membership;
+  return (standing != nullptr && standing->named_at > Index{}) ||
+         (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
+}
+
 /// Whether the peer was just added as a member, and has neither log nor cluster: it learns the
 /// cluster from this node's hello.
 bool is_being_taken_in(const Hello& hello, const std::vector<const Replica*>& groups) {
@@ -134,11 +144,18 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   // the peer of the removal; see Core::peer_connected(). All other refusals concern the whole
   // directory.
   std::optional<Refused> removed;
+  std::optional<Refused> outdated;
   bool is_needed = false;
+  bool would_stall = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
-    // A removed replica keeps its old membership for ever, and would lock out each replaced node.
-    if (refused && refused->reason == Refusal::id_taken && group->core().may_be_removed()) continue;
+    // A removed replica keeps its old membership for ever. It yields only to a stalled group, for
+    // it objects again after a restart, and other groups should not come to rely on the peer.
+    if (refused && refused->reason == Refusal::id_taken && group->core().may_be_removed()) {
+      outdated = std::move(refused);
+      continue;
+    }
+    would_stall = would_stall || (!refused && is_stalled_without(hello, *group));
     if (!refused) refused = judge_version(hello, *group);
     if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {
@@ -147,6 +164,7 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
       removed = std::move(refused);
     }
   }
+  if (outdated && !would_stall) return outdated;
   if (removed && !is_needed) return removed;
   remember(hello, groups, is_proven);
   return std::nullopt;
