@@ -2,6 +2,8 @@
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 
+#include <thread>
+
 #include <libraft/ordered_map.hpp>
 #include "log_samples.hpp"
 #include "temporary_folder.hpp"
@@ -11,10 +13,15 @@ namespace raft::block_cache_cases {
 // Catches a state machine that reads a neighbour's large value from the file for each command.
 TEST_CASE("walks keep their blocks in the cache, and scans do not", "[storage][rocks]") {
   const TemporaryFolder folder;
-  const auto map = value_of(open_disk_map(folder / "map"));
-  const auto replacement = map->replace();
-  check_done(replacement->add("neighbour", Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v')));
-  check_done(replacement->finish({1}, {}));
+  auto map = value_of(open_disk_map(folder / "map"));
+  // A single flushed file, which no compaction replaces between two reads.
+  map->select("neighbour");
+  map->put(Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v'));
+  check_done(map->commit({1}, {}));
+  map->request_durable({1});
+  while (map->durable_index() < Index{1}) std::this_thread::yield();
+  map.reset();
+  map = value_of(open_disk_map(folder / "map"));
   const OrderedMap::Visitor visit = [](BytesView, BytesView) { return true; };
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
   const auto blocks_read_again = [](const auto& read) {
