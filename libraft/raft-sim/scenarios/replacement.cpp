@@ -44,7 +44,7 @@ void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();
   if (!wiped || !stage.its_operator.can_lose(wiped)) return;
-  // No group starts again on a disk that has failed, and nobody restarts nodes in a scenario.
+  // A group cannot restart on a failed disk, and the operator repairs no node during a scenario.
   const auto has_bad_disk = [&](NodeId id) {
     return world.node(id).process->disk_error().has_value();
   };

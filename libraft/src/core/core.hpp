@@ -213,8 +213,8 @@ class Core {
   /// A committed membership does not name this node any more, and nothing in the log takes it in
   /// again.
   bool removed() const;
-  /// A peer that could not be believed has said so, and neither a leader nor the log says
-  /// otherwise.
+  /// An unproven or unknown peer has reported this node's removal. The node has no leader, and its
+  /// log does not disprove the report.
   bool may_be_removed() const;
   /// The membership in force names the node, or the committed one does, or it is about to leave.
   bool knows(NodeId id) const;
