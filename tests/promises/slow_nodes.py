@@ -84,11 +84,14 @@ def slow_disk(cluster):
         def while_writing(condition, what):
             cluster.wait(lambda: put(other, "key", "value") and condition(), what)
 
+        def is_named():
+            lines = slow.logged().splitlines()
+            return any(" warn" in line and "this node's disk takes" in line for line in lines)
+
         with slow.disk("crawl"):
             while_writing(lambda: other.status()["leader"] not in (0, slow.number), "another leads")
-            lines = slow.logged().splitlines()
-            is_named = any(" warn" in line and "this node's disk takes" in line for line in lines)
-            promises.SLOW_DISK.check_timing(is_named, "no warning names the disk", stalls.excuse)
+            cluster.wait(lambda: is_named() or stalls.excuse(), "a warning names the disk")
+            promises.SLOW_DISK.check_timing(is_named(), "no warning names the disk", stalls.excuse)
             for node in cluster.nodes:
                 while_writing(lambda node=node: member_of(node, slow).get("health") == "slow",
                               f"{node} names the slow member")

@@ -123,6 +123,7 @@ TEST_CASE("a founder that lost its disk does not found a second cluster", "[syst
   wait_for("node 2 has finished joining", [&] {
     return read_all(cluster.data(2) / "identity").find(cluster.raft(1)) == std::string::npos;
   });
+  cluster.wait_logged(1, "founded group");
   cluster.kill(1);
   const bool others_come_later = GENERATE(false, true);
   if (others_come_later) cluster.kill(2);
@@ -210,8 +211,7 @@ TEST_CASE("a member does not wait for the target of a --join that it ignores",
   const OccupiedPort silent;  // Whoever dials it is neither refused nor answered.
   cluster.start_again(1, "--join=" + silent.address());
   cluster.wait_ready(1);
-  wait_for("the flag is ignored with a word",
-           [&] { return cluster.log(1).find("--join is ignored") != std::string::npos; });
+  cluster.wait_logged(1, "--join is ignored");
   CHECK(cluster.client(1).get("/readyz").status == 200);
 }
 

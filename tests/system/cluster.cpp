@@ -235,6 +235,11 @@ std::string Cluster::log(int id) const {
   return read_all(folder_.path() / ("node-" + std::to_string(id) + ".log"));
 }
 
+void Cluster::wait_logged(int id, const std::string& text) const {
+  wait_for("node " + std::to_string(id) + " logs: " + text,
+           [&] { return log(id).find(text) != std::string::npos; });
+}
+
 std::string Cluster::join_flag() {
   std::string flag;
   for (const int id : running()) flag += (flag.empty() ? "--join=" : ",") + http(id);

@@ -108,7 +108,9 @@ class Cluster {
   std::string http(int id) const;
   std::string raft(int id) const;
   std::filesystem::path data(int id) const;
+  /// A running node writes its log in the background, so a line may come later than its event.
   std::string log(int id) const;
+  void wait_logged(int id, const std::string& text) const;
   /// "--join=" with the HTTP addresses of the nodes that run.
   std::string join_flag();
 

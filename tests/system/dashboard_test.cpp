@@ -252,8 +252,7 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
   cluster.pause(follower);
   const std::string silence = "ode " + std::to_string(follower) + " does not answer";
   browser.wait_text("#health", "N" + silence + ". One more failure stops the cluster.");
-  wait_for("the log says so",
-           [&] { return cluster.log(viewed).find("n" + silence) != std::string::npos; });
+  cluster.wait_logged(viewed, "n" + silence);
 }
 
 }  // namespace system_test::dashboard_cases

@@ -46,11 +46,6 @@ void wait_full(Cluster& cluster, int id) {
         std::string::npos);
 }
 
-void wait_log(Cluster& cluster, int id, const std::string& words) {
-  wait_for("node " + std::to_string(id) + " says: " + words,
-           [&] { return cluster.log(id).find(words) != std::string::npos; });
-}
-
 }  // namespace
 
 TEST_CASE("a leader whose disk is full hands over, passes writes on and loses nothing",
@@ -65,7 +60,7 @@ TEST_CASE("a leader whose disk is full hands over, passes writes on and loses no
 
   cluster.switch_disk(full, "full", true);
   wait_full(cluster, full);
-  wait_log(cluster, full, "this node cannot write");
+  cluster.wait_logged(full, "this node cannot write");
   // The others have room, and are a majority. Here nothing new can be applied meanwhile.
   load.wait_more(some_writes);
   wait_for("another node leads", [&] { return cluster.wait_leader() != full; });
@@ -84,7 +79,7 @@ TEST_CASE("a leader whose disk is full hands over, passes writes on and loses no
   REQUIRE(cluster.client(full).put("/v1/kv/after", "x").status == 201);
   load.wait_more(some_writes);
   const Written written = load.stop();
-  wait_log(cluster, full, "this node can write again");
+  cluster.wait_logged(full, "this node can write again");
   CHECK(times(cluster.log(full), "this node cannot write") == 1);
   CHECK(times(cluster.log(full), "this node can write again") == 1);
   CHECK(times(cluster.log(full), "DB::Open() failed") <= 1);

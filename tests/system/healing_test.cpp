@@ -118,7 +118,7 @@ TEST_CASE("a follower and then a leader with a rotten store heal under load", "[
         3 * patience());
     require_healed(cluster, victim);
     CHECK_FALSE(files_in(kept, ".sst").empty());
-    CHECK_THAT(cluster.log(victim), Catch::Contains(".sst"));
+    cluster.wait_logged(victim, ".sst");
     wait_for("both have worked", [&] { return first.rounds() > 10 && second.rounds() > 10; });
     CHECK(first.stop().empty());
     CHECK(second.stop().empty());

@@ -61,8 +61,7 @@ TEST_CASE("one node of three goes on in a new cluster", "[system][offline]") {
   CHECK(cluster.client(3).get("/v1/kv/k39").body == std::string(500, 'v'));
   CHECK(cluster.client(3).put("/v1/kv/new", "x").status == 201);
   cluster.restart(2);  // With its old directory.
-  wait_for("the old member is refused",
-           [&] { return cluster.log(2).find("wrong cluster") != std::string::npos; });
+  cluster.wait_logged(2, "wrong cluster");
   cluster.kill(2);
   cluster.start_again(2, "--join=" + cluster.http(3));
   CHECK(cluster.wait_end(2) == Ended{78, 0});

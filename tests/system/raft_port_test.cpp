@@ -83,7 +83,7 @@ TEST_CASE("a node warns when its CA expires before its own certificate", "[syste
                              "--tls-ca=" + files.authority});
   cluster.found(1);
   const std::string warning = "the CA certificate 'CN=" + authority.name() + "' ends in 2 days";
-  wait_for(warning, [&] { return cluster.log(1).find(warning) != std::string::npos; });
+  cluster.wait_logged(1, warning);
   CHECK_THAT(cluster.log(1), Catch::Contains("starts: TLS is on, tokens are off"));
 }
 

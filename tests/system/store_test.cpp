@@ -127,8 +127,7 @@ TEST_CASE("a full cache says so, and the space of deleted keys returns", "[syste
   int keys = 0;
   while (keys < 100 && client.put("/v1/kv/" + std::to_string(keys), value).status == 201) ++keys;
   CHECK(client.get("/v1/status").json().at("full") == true);
-  wait_for("the log says so",
-           [&] { return cluster.log(1).find("the cache is full") != std::string::npos; });
+  cluster.wait_logged(1, "the cache is full");
   const auto stored = [&] {
     std::uintmax_t bytes = 0;
     std::error_code gone;

@@ -24,7 +24,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   write_secret(own, "first\n");
   Cluster cluster("memory", {"--token-file=" + tokens, "--join-token-file=" + own});
   cluster.found(2);  // With the token, as all that the cluster's clients do.
-  CHECK_THAT(cluster.log(2), Catch::Contains("starts: TLS is off, tokens are on"));
+  cluster.wait_logged(2, "starts: TLS is off, tokens are on");
   HttpClient stranger(cluster.http(2));
   CHECK(stranger.get("/v1/kv/a").status == 401);
   CHECK(stranger.get("/readyz").status == 200);
@@ -32,9 +32,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
 
   write_secret(tokens, "admin second\nwrite  prefix=ci/\n");
   cluster.hang_up(2);
-  wait_for("the node refuses the file", [&] {
-    return cluster.log(2).find("the former files stay in use") != std::string::npos;
-  });
+  cluster.wait_logged(2, "the former files stay in use");
   HttpClient first(cluster.http(2), std::chrono::seconds(10), "", "first");
   CHECK(first.get("/v1/kv/a").body == "1");
   write_secret(tokens, "admin second\nread $TOKEN\n");
@@ -42,6 +40,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   wait_for("the old token is refused",
            [&] { return has_status(first.get("/v1/kv/a"), {401}, {200}); });
   CHECK(cluster.client(2).get("/v1/kv/a").body == "1");
+  cluster.wait_logged(2, "files of TLS and tokens reloaded");
   CHECK_THAT(cluster.log(2), Catch::Contains("line 2 lacks its token") &&
                                  Catch::Contains("begins as a comment or a variable"));
   CHECK(cluster.log(2).find("second") == std::string::npos);
