@@ -202,6 +202,25 @@ TEST_CASE("a leader replaces a lost snapshot file promptly, also the second time
   }
 }
 
+TEST_CASE("a successful transfer causes no extra check of the snapshot file", "[healing]") {
+  Texts t(false);
+  t.take_down(t.follower);
+  t.fill();
+  t.group.reconnect();
+  REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }));
+  t.compare(t.leader);
+  t.take_down(t.follower);
+  t.fill();
+  t.group.reconnect();
+  REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }));
+  t.group.run_for(1s);
+  sim::DiskFaults& faults = t.group.node(t.leader).disk.faults();
+  faults.set_reads_fail(true);
+  t.compare(t.leader);
+  t.group.run_for(1s);
+  CHECK(faults.errors(sim::DiskOperation::read) == 0);
+}
+
 TEST_CASE("a replica heals from the only other one, also if that is a learner", "[healing]") {
   Texts t(true, checked(), 2);
   if (GENERATE(false, true)) {

@@ -262,7 +262,7 @@ void Replica::run_completions(std::size_t bytes_max) {
 void Replica::carry_out(core::Ready& ready) {
   for (const core::Note& note : ready.notes) observe(note);
   if (ready.needs_other_peers) context_.ports.driver.membership_changed();
-  if (ready.doubts_snapshot) snapshots_.verify_newest();
+  if (ready.doubts_snapshot) snapshots_.transfer_failed();
   for (const core::Note& accusation : ready.accusations) act_on(accusation);
   if (ready.handover) {
     RAFT_LOG(context_.ports.log, warning,

@@ -316,13 +316,18 @@ void Snapshots::file_is_there(const SnapshotInfo& file) {
   if (!sender_.have(file)) start();
 }
 
-/// A transfer has failed. If this node's file is the cause, every further one would fail too, and
-/// so might this node's next start. The file is read once a minute, or as often as peers read it.
-void Snapshots::verify_newest() {
-  const Instant now = context_.ports.driver.now();
+// If this node's file is the cause, every further transfer would fail too, and so might this node's
+// next start. The extra checks read no more than the transfers do.
+void Snapshots::transfer_failed() {
   if (!newest_) return;
   const bool was_read_whole = sender_.bytes_read() - read_when_verified_ >= newest_->bytes;
-  if (now < no_verifying_before_ && !was_read_whole) return;
+  if (was_read_whole) no_verifying_before_ = {};
+  verify_newest();
+}
+
+void Snapshots::verify_newest() {
+  const Instant now = context_.ports.driver.now();
+  if (!newest_ || now < no_verifying_before_) return;
   read_when_verified_ = sender_.bytes_read();
   no_verifying_before_ = now + lifecycle::longest_pause;
   auto result = std::make_shared<Result<void>>();

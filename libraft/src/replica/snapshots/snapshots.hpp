@@ -46,8 +46,10 @@ class Snapshots {
   /// was installed meanwhile.
   void file_is_there(const SnapshotInfo& file);
   void remove_old_files();
-  /// Replaces the newest file if it is corrupt.
+  /// Replaces the newest file if it is corrupt. Reads it at most once a minute.
   void verify_newest();
+  /// Verifies the newest file, and sooner than that if peers have read as much as it holds.
+  void transfer_failed();
 
   /// No file is being written, sent or received, and maintain() has none to remove.
   bool is_idle() const;
