@@ -234,6 +234,35 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   CHECK(nodes.failures(3).empty());
 }
 
+// Node 3 never learns that group 2 has removed it and node 2.
+TEST_CASE("the log names an outdated replica, and erasing it lets a replaced node in",
+          "[node][group-life]") {
+  std::atomic<bool> is_named = false;
+  GroupNodes nodes;
+  nodes.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
+    if (line.find("group 2 on node 3 objects") != line.npos) is_named = true;
+  };
+  form_shards(nodes);
+  nodes.stop_group(3, 2);
+  nodes.remove(1, 2, 3);
+  nodes.remove(1, 2, 2);
+  nodes.remove(1, 1, 2);
+  nodes.run_until_voters(3, 1, {1, 3});
+  nodes.stop(2);
+  std::filesystem::remove_all(nodes.directory(2));
+  nodes.erase(1, 2);
+  nodes.start(3, 2);
+
+  nodes.open(2);
+  nodes.start(2, 1, test::join(nodes.address(1)));
+  nodes.run_until([&] { return is_named.load(); });
+  nodes.erase(3, 2);
+  nodes.run_until_voters(2, 1, {1, 2, 3});
+  nodes.stop(1);
+  nodes.propose(3, 1, "with the replacement");
+  CHECK(nodes.read(2, 1) == 2);
+}
+
 TEST_CASE("a removed node comes back across restarts", "[node][group-life]") {
   GroupNodes nodes;
   form_shards(nodes);

@@ -336,7 +336,9 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-TEST_CASE("a replica that is said to be removed lets in a replacement that a stalled group needs",
+// If the replica yielded, other groups would come to rely on the replacement, and lose it when the
+// replica objects again after a restart.
+TEST_CASE("an outdated replica refuses a replacement also for a stalled group, and is named",
           "[replica][gatekeeper][groups]") {
   Members first;
   GroupOptions other;
@@ -353,32 +355,21 @@ TEST_CASE("a replica that is said to be removed lets in a replacement that a sta
   Hello hello = first.hello(NodeId{3});
   hello.instance.low += 100;
   hello.standings = {{other.group, Index{9}, Term{1}, Index{9}}};
-  const auto is_refused = [&] {
-    return Gatekeeper().judge(hello, first.identity(host), {&outdated, &stalled}).has_value();
-  };
   first.group.node(host).outbox.proves_all = false;
-  const NodeId sender = GENERATE(true, false) ? leader : NodeId{9};
-  const auto tell = [&](Index removal) {
-    outdated.receive({sender, host, outdated.core().term(), Removed{removal}});
-  };
-
   outdated.peer_lost(leader);
   stalled.peer_lost(second.leader());
-  tell(first.membership(host));  // That membership is committed, and names the host.
-  CHECK(is_refused());
-  tell(first.membership(host).next());
-  CHECK_FALSE(is_refused());
+  if (GENERATE(false, true)) {
+    outdated.receive(
+        {leader, host, outdated.core().term(), Removed{first.membership(host).next()}});
+  }
 
-  SECTION("the replacement only wants to join the other group") {
-    hello.standings.front().named_at = Index{};
-  }
-  SECTION("the other group finds a leader") {
-    REQUIRE(second.run_until([&] { return stalled.status().leader != NodeId{}; }));
-  }
-  SECTION("the replica finds a leader") {
-    REQUIRE(first.group.run_until([&] { return outdated.status().leader != NodeId{}; }));
-  }
-  CHECK(is_refused());
+  const auto refused = Gatekeeper().judge(hello, first.identity(host), {&stalled, &outdated});
+  REQUIRE(refused);
+  CHECK(refused->reason == Refusal::id_taken);
+  CHECK_THAT(refused->detail, Catch::Contains("group " + to_string(outdated.group()) + " on node " +
+                                              to_string(host) + " objects"));
+  CHECK(refused->detail.size() <= refusal_detail_bytes_max);
+  CHECK_FALSE(Gatekeeper().judge(hello, first.identity(host), {&stalled}));
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

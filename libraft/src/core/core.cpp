@@ -93,11 +93,9 @@ void Core::receive(const Message& message, Instant now, bool is_proven) {
   now_ = std::max(now_, now);
   dirty_ = true;
   if (!is_believed(message, is_proven)) {
-    const auto* news = std::get_if<Removed>(&message.body);
-    if (news != nullptr && could_be_true(*news)) said_removed_by_ = news->membership;
     // A member with an old membership says in good faith that this node was removed: to cut the
     // connection would keep the newer one from it.
-    const bool is_outdated = news != nullptr && knows(message.from);
+    const bool is_outdated = std::holds_alternative<Removed>(message.body) && knows(message.from);
     if (!is_outdated) accuse(NoteKind::stranger_ignored, message.from);
     return;
   }

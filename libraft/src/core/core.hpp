@@ -213,9 +213,6 @@ class Core {
   /// A committed membership does not name this node any more, and nothing in the log takes it in
   /// again.
   bool removed() const;
-  /// An unproven or unknown peer has reported this node's removal. The node has no leader, and its
-  /// log does not disprove the report.
-  bool may_be_removed() const;
   /// The membership in force names the node, or the committed one does, or it is about to leave.
   bool knows(NodeId id) const;
   /// A committed membership names this very directory, or once did.
@@ -286,7 +283,6 @@ class Core {
   void count_pre_votes();
   void count_votes();
   void tell_if_removed(NodeId sender);
-  bool could_be_true(const Removed& news) const;
   void check_quorum();
 
   // core_replication.cpp: appends, heartbeats, commit
@@ -432,8 +428,7 @@ class Core {
   std::optional<EntryId> first_contact_;
   std::optional<Index> named_by_;    ///< The first committed membership known to name this node.
   std::optional<Index> removed_by_;  ///< The committed membership that does not name it any more.
-  std::optional<Index> said_removed_by_;  ///< See may_be_removed().
-  Term denied_in_;  ///< The last term whose leader was told that its log is wrong.
+  Term denied_in_;                   ///< The last term whose leader was told that its log is wrong.
 
   std::optional<Instant> full_since_;  ///< The disk has no space for more, or soon will not.
 

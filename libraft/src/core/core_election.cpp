@@ -332,21 +332,17 @@ void Core::tell_if_removed(NodeId sender) {
   claim(sender, Removed{current.index});
 }
 
-bool Core::could_be_true(const Removed& news) const {
+void Core::on(const Message& message, const Removed& news) {
   const LoggedMembership& own = membership();
   // A node that no committed membership has named yet cannot have been removed: the entry that
   // added it was replaced, and it may be joining again.
-  if (!named_by_) return false;
+  if (!named_by_ || removed()) return;
   // This node's log may already hold a later membership that adds it again.
-  if (news.membership < own.index) return false;
+  if (news.membership < own.index) return;
   // At the same index this log has either the entry of the removal or one that will be replaced by
   // it. Only a committed membership that names this node disproves the removal.
   const bool is_named = own.membership->names(options_.id, options_.instance);
-  return news.membership > own.index || own.index > hard_.commit || !is_named;
-}
-
-void Core::on(const Message& message, const Removed& news) {
-  if (removed() || !could_be_true(news)) return;
+  if (news.membership == own.index && own.index <= hard_.commit && is_named) return;
   note(NoteKind::removed, message.from, news.membership);
   removed_by_ = news.membership;
   become_follower(hard_.term, NodeId{});
@@ -358,10 +354,6 @@ bool Core::removed() const {
   const LoggedMembership& own = membership();
   return removed_by_ &&
          (own.index <= *removed_by_ || !own.membership->names(options_.id, options_.instance));
-}
-
-bool Core::may_be_removed() const {
-  return said_removed_by_ && !leader_at_hand() && could_be_true(Removed{*said_removed_by_});
 }
 
 // A leader that no majority answers steps down, so that clients do not wait for it (thesis 6.2) and

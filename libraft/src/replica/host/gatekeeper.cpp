@@ -1,6 +1,7 @@
 #include "replica/host/gatekeeper.hpp"
 
 #include <algorithm>
+#include <string>
 #include <utility>
 
 #include "replica/bootstrap/founding.hpp"
@@ -22,16 +23,6 @@ const Standing* standing_in(const Hello& hello, GroupId group) {
 bool shares(const Hello& hello, const Replica& group) {
   return standing_in(hello, group.group()) != nullptr ||
          group.core().membership().membership->names(hello.node, hello.instance);
-}
-
-/// Whether the group has no leader here, and may need the peer to get one. Either side may be the
-/// first to know that the peer has joined.
-bool is_stalled_without(const Hello& hello, const Replica& group) {
-  if (group.core().leader_at_hand()) return false;
-  const Standing* standing = standing_in(hello, group.group());
-  const Membership& members = *group.core().membership().membership;
-  return (standing != nullptr && standing->named_at > Index{}) ||
-         (members.names(hello.node, hello.instance) && members.is_voter(hello.node));
 }
 
 /// Whether the peer was just added as a member, and has neither log nor cluster: it learns the
@@ -64,6 +55,14 @@ std::optional<Refused> judge_version(const Hello& hello, const Replica& group) {
   const Result<void> fits = check_version(hello, current.membership->version);
   if (fits || !current.membership->names(hello.node, hello.instance)) return std::nullopt;
   return Refused{Refusal::version, group.group(), current.index, fits.error().detail};
+}
+
+/// A replica that has missed its own removal keeps its old membership, and objects on behalf of all
+/// groups of its node until the operator stops it.
+std::string name_objector(const Replica& group) {
+  const std::string host = "node " + to_string(group.core().id());
+  return "; group " + to_string(group.group()) + " on " + host + " objects: if " + host +
+         " was removed from that group, stop and erase the group there";
 }
 
 /// `is_new_life`: this is the peer's first hello since its restart. Later ones may be older than
@@ -144,18 +143,12 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   // the peer of the removal; see Core::peer_connected(). All other refusals concern the whole
   // directory.
   std::optional<Refused> removed;
-  std::optional<Refused> outdated;
   bool is_needed = false;
-  bool would_stall = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
-    // A removed replica keeps its old membership for ever. It yields only to a stalled group, for
-    // it objects again after a restart, and other groups should not come to rely on the peer.
-    if (refused && refused->reason == Refusal::id_taken && group->core().may_be_removed()) {
-      outdated = std::move(refused);
-      continue;
+    if (refused && refused->reason == Refusal::id_taken && groups.size() > 1) {
+      refused->detail += name_objector(*group);
     }
-    would_stall = would_stall || (!refused && is_stalled_without(hello, *group));
     if (!refused) refused = judge_version(hello, *group);
     if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {
@@ -164,7 +157,6 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
       removed = std::move(refused);
     }
   }
-  if (outdated && !would_stall) return outdated;
   if (removed && !is_needed) return removed;
   remember(hello, groups, is_proven);
   return std::nullopt;
