@@ -204,16 +204,13 @@ TEST_CASE("a leader replaces a lost snapshot file promptly, also the second time
 
 TEST_CASE("a successful transfer causes no extra check of the snapshot file", "[healing]") {
   Texts t(false);
-  t.take_down(t.follower);
-  t.fill();
-  t.group.reconnect();
-  REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }));
   t.compare(t.leader);
-  t.take_down(t.follower);
-  t.fill();
-  t.group.reconnect();
-  REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }));
-  t.group.run_for(1s);
+  for (int times = 0; times < 3; ++times) {
+    t.take_down(t.follower);
+    t.fill();
+    t.group.reconnect();
+    REQUIRE(t.group.run_until([&] { return t.text[t.follower].content == t.expected; }));
+  }
   sim::DiskFaults& faults = t.group.node(t.leader).disk.faults();
   faults.set_reads_fail(true);
   t.compare(t.leader);
