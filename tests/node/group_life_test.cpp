@@ -235,7 +235,7 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
 }
 
 // Node 3 never learns that group 2 has removed it and node 2.
-TEST_CASE("the log names an outdated replica, and erasing it lets a replaced node in",
+TEST_CASE("the log names an outdated replica, and stopping it lets a replaced node in",
           "[node][group-life]") {
   std::atomic<bool> is_named = false;
   GroupNodes nodes;
@@ -256,7 +256,7 @@ TEST_CASE("the log names an outdated replica, and erasing it lets a replaced nod
   nodes.open(2);
   nodes.start(2, 1, test::join(nodes.address(1)));
   nodes.run_until([&] { return is_named.load(); });
-  nodes.erase(3, 2);
+  nodes.stop_group(3, 2);
   nodes.run_until_voters(2, 1, {1, 2, 3});
   nodes.stop(1);
   nodes.propose(3, 1, "with the replacement");

@@ -368,6 +368,7 @@ TEST_CASE("an outdated replica refuses a replacement also for a stalled group, a
   CHECK(refused->reason == Refusal::id_taken);
   CHECK_THAT(refused->detail, Catch::Contains("group " + to_string(outdated.group()) + " on node " +
                                               to_string(host) + " objects"));
+  CHECK_THAT(refused->detail, !Catch::Contains("erase"));
   CHECK(refused->detail.size() <= refusal_detail_bytes_max);
   CHECK_FALSE(Gatekeeper().judge(hello, first.identity(host), {&stalled}));
 }

@@ -58,11 +58,12 @@ std::optional<Refused> judge_version(const Hello& hello, const Replica& group) {
 }
 
 /// A replica that has missed its own removal keeps its old membership, and objects on behalf of all
-/// groups of its node until the operator stops it.
+/// groups of its node until the operator stops it. But the objection may also be right, and the
+/// replica may hold the last copy of a write. So the advice is never to erase it.
 std::string name_objector(const Replica& group) {
   const std::string host = "node " + to_string(group.core().id());
   return "; group " + to_string(group.group()) + " on " + host + " objects: if " + host +
-         " was removed from that group, stop and erase the group there";
+         " is no longer a member of that group, stop the group there";
 }
 
 /// `is_new_life`: this is the peer's first hello since its restart. Later ones may be older than
