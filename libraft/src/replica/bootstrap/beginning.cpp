@@ -578,7 +578,12 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
   const std::string other = "node " + to_string(from);
   const bool is_founder = request.members.size() > 1 && request.members.front().id == from;
   if (replica != nullptr && !replica->core().membership().membership->members.empty()) {
-    const Member* named = replica->core().membership().membership->find(from);
+    // A member may be needed until its removal is committed.
+    const core::Core& core = replica->core();
+    const Membership& committed = *core.log().membership_at(core.commit()).membership;
+    const Member* named = committed.names(from, request.instance)
+                              ? committed.find(from)
+                              : core.membership().membership->find(from);
     if (named == nullptr) {
       return Error{Errc::conflict, own + " already belongs to cluster " +
                                        to_string(identity->cluster) + ", of which " + other +
