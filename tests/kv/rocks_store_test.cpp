@@ -1,5 +1,5 @@
 // What the store on RocksDB promises about crashes. A crash is a copy of the folder: without a WAL
-// nothing else of the process survives. Copies are taken when no flush is under way.
+// nothing else of the process survives.
 #include <sys/stat.h>
 
 #include <atomic>
@@ -8,6 +8,7 @@
 #include <iterator>
 #include <thread>
 
+#include "storage/crash_copy.hpp"
 #include "support.hpp"
 #include "support/no_descriptors.hpp"
 
@@ -21,11 +22,6 @@ using test::erase_command;
 using test::Model;
 using test::put_command;
 using test::TemporaryFolder;
-
-void copy_folder(const std::string& from, const std::string& to) {
-  fs::remove_all(to);
-  fs::copy(from, to, fs::copy_options::recursive);
-}
 
 void write_file(const std::string& path, const std::string& content) {
   std::ofstream(path, std::ios::binary) << content;
@@ -94,7 +90,7 @@ TEST_CASE("a crash loses what is above the durable index and nothing else",
     } while (driver.durable().durable_index() < asked);
     CHECK(driver.durable().durable_index() == asked);
     driver.apply(put_command("staged", "only"), written.last.next());
-    copy_folder(folder / "kv", folder / "crashed");
+    raft::copy_as_crashed(folder / "kv", folder / "crashed");
     driver.apply(erase_command("staged"), written.last.next());
 
     Driver reopened(test::open_store(folder / "crashed"));
@@ -307,7 +303,7 @@ TEST_CASE("a restore replaces data and meta and is durable when it returns",
     restore_new_state(driver);
     CHECK(driver.durable().durable_index() == Index{60});
     CHECK(meta_value(driver.durable(), "gone") == "(absent)");
-    copy_folder(folder / "kv", folder / "crashed");
+    raft::copy_as_crashed(folder / "kv", folder / "crashed");
   }
   check_new_state(folder / "crashed");
   check_new_state(folder / "kv");

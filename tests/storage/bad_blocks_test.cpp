@@ -10,6 +10,7 @@
 #include <thread>
 
 #include <libraft/ordered_map.hpp>
+#include "crash_copy.hpp"
 #include "real_log.hpp"
 #include "storage/posix_files.hpp"
 #include "temporary_folder.hpp"
@@ -158,7 +159,7 @@ TEST_CASE("the bit of a table on which RocksDB aborts is reported", "[storage][r
   const auto open_map = value_of(open_disk_map(folder / "map"));
   for (const char* name : {"map", "log"})
     flip_last_bit_of_properties(newest(folder / name, ".sst"));
-  fs::copy(folder / "map", folder / "closed");
+  copy_as_crashed(folder / "map", folder / "closed");
   CHECK(read_all(*OrderedMap::capture(open_map->verifying_view(), {})).code() == Errc::corrupt);
   CHECK(verify_disk_map(folder / "closed").code() == Errc::corrupt);
   CHECK(open_disk_map(folder / "closed").code() == Errc::corrupt);

@@ -2,6 +2,7 @@
 // a node that votes without entries that it has acknowledged.
 #include <filesystem>
 
+#include "crash_copy.hpp"
 #include "real_log.hpp"
 #include "storage/rocks_common.hpp"
 #include "storage/synced_ends.hpp"
@@ -64,7 +65,7 @@ TEST_CASE("a log whose newest file has lost synced batches is refused", "[storag
     const auto engine = value_of(open_log(folder / "stopped"));
     put(*engine, 100, fillers, 100'000);
     put(*engine, 0, 20);
-    if (is_killed) fs::copy(folder / "stopped", folder / "killed");
+    if (is_killed) copy_as_crashed(folder / "stopped", folder / "killed");
   }
   const std::string log = folder / (is_killed ? "killed" : "stopped");
   const fs::path wal = newest(log, ".log");

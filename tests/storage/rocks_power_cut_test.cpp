@@ -8,6 +8,7 @@
 #include <catch2/catch.hpp>
 
 #include "core/random.hpp"
+#include "crash_copy.hpp"
 #include "log_samples.hpp"
 #include "storage/rocks_engine.hpp"
 #include "temporary_folder.hpp"
@@ -62,7 +63,7 @@ class World {
       synced_ = end_of(read_file(folder_ / ("live/" + wal_)));
       const Bytes ends = read_file(folder_ / "live/synced");
       put(*engine, "c", random_bytes(last_bytes) + last_end);
-      fs::copy(folder_ / "live", folder_ / "cut", fs::copy_options::recursive);
+      copy_as_crashed(folder_ / "live", folder_ / "cut");
       write_file(folder_ / "cut/synced", ends);
     }
     whole_ = read_file(folder_ / ("cut/" + wal_));
@@ -239,7 +240,7 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
     const Bytes records = read_file(folder / ("live/" + current.substr(0, current.size() - 1)));
     const Bytes ends = read_file(folder / "live/synced");
     World::put(*engine, "a", Bytes(page_bytes, 'x') + records);
-    fs::copy(folder / "live", folder / "cut", fs::copy_options::recursive);
+    copy_as_crashed(folder / "live", folder / "cut");
     write_file(folder / "cut/synced", ends);
   }
   const std::string wal = folder / ("cut/" + only_wal_in(folder / "cut"));
