@@ -1,6 +1,9 @@
 # Three nodes for Kubernetes 1.31 or newer: kubectl apply -f kvserver/ops/kubernetes.yaml
 # It needs the image of the Dockerfile, and the Secret kvserver. docs/server/operations.md shows how
-# to make that, and gives the reason for each setting. This file has not been run on Kubernetes.
+# to make that. This file has not been run on Kubernetes; the tests use its arguments on one host.
+#
+# All pods share one certificate. It must list every DNS name by which clients reach the Service,
+# because clients check the name, and a node answers 421 to a Host header that it does not know.
 apiVersion: v1
 kind: Service
 metadata:
@@ -18,6 +21,8 @@ metadata:
   name: kvserver-peers
 spec:
   clusterIP: None
+  # Without this, a pod gets its DNS name only when it is ready. But a pod cannot become ready until
+  # the pods can reach each other by name.
   publishNotReadyAddresses: true
   selector: {app: kvserver}
   ports:
@@ -39,8 +44,14 @@ metadata:
   name: kvserver
 spec:
   serviceName: kvserver-peers
+  # Remove a member before you scale down, because a stopped node still counts for the majority.
+  # Delete its volume claim afterwards, or a later pod finds the removed member's data and exits
+  # with 78.
   replicas: 3
+  # The pod's ordinal is its node id, and node ids start at 1.
   ordinals: {start: 1}
+  # The default, OrderedReady, starts the second pod only when the first is ready. But the first pod
+  # needs a majority to become ready, so a stopped cluster could not start again.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: kvserver}
@@ -48,12 +59,16 @@ spec:
     metadata:
       labels: {app: kvserver}
     spec:
+      # Keep this at least 20 s above the sleep before a stop. A stopping node takes up to 10 s to
+      # finish its requests, and may need a few more seconds to close its files.
       terminationGracePeriodSeconds: 60
       # Otherwise the Services set variables such as KVSERVER_PORT, of which a node warns.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
         runAsNonRoot: true
+        # This is the image's user. Without the matching fsGroup, the volume and the Secret belong
+        # to root, and the node exits with 77 or 2.
         runAsUser: 999
         runAsGroup: 999
         fsGroup: 999
@@ -89,12 +104,17 @@ spec:
             - {name: KV_TOKEN_FILE, value: /secret/tokens}
           args:
             - --node=$(NODE)
+            # The pods in this list create the cluster. Later pods join through the clients'
+            # Service.
             - --members=1=kvserver-1.kvserver-peers.$(NAMESPACE).svc:7000,2=kvserver-2.kvserver-peers.$(NAMESPACE).svc:7000,3=kvserver-3.kvserver-peers.$(NAMESPACE).svc:7000
             - --join=kvserver.$(NAMESPACE).svc:6000
             - --http=0.0.0.0:6000
             - --raft=0.0.0.0:7000
+            # A recreated pod gets a new IP address, but keeps its DNS name.
             - --advertise-http=kvserver-$(NODE).kvserver-peers.$(NAMESPACE).svc:6000
             - --advertise-raft=kvserver-$(NODE).kvserver-peers.$(NAMESPACE).svc:7000
+            # The volume must persist, because a member cannot restart with an empty directory. Its
+            # top directory may be world-writable, which a node rejects, so use a subdirectory.
             - --data=/data/node
             - --tls-cert=/secret/node.pem
             - --tls-key=/secret/node.key
@@ -105,7 +125,8 @@ spec:
             - {name: https, containerPort: 6000}
             - {name: raft, containerPort: 7000}
           # As long as the name server caches an answer: by then the pod that was restarted before
-          # this one can be found at its new address.
+          # this one can be found at its new address. So a majority stays reachable, and a rolling
+          # update pauses writes for at most 2 s.
           lifecycle:
             preStop:
               sleep: {seconds: 30}
@@ -115,6 +136,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 1800
+          # /readyz fails while there is no leader, so as a liveness probe it would restart healthy
+          # nodes.
           livenessProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
             timeoutSeconds: 5
@@ -134,6 +157,7 @@ spec:
             - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
         - name: secret
+          # With the default mode, every user can read the token file, and the node logs a warning.
           secret: {secretName: kvserver, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:

@@ -10,6 +10,8 @@ their links pass the same relays. Each client waits for its answer, so a request
 lets run into its timeout stalls that client. etcd is left out if it is not installed. It has no
 rows for a slow disk or store, since it calls no library that could delay them. A leader with such a
 fault is measured again with --keep-slow-leader.
+
+Eight clients write values of 100 bytes. Between runs, a share can vary by a third of its value.
 """
 import argparse
 import base64

@@ -8,6 +8,8 @@ In each round every system gets a fresh cluster of three, and wrk loads its lead
 systems alternates, so that a drift of the machine affects all. The figures are medians over the
 rounds; CPU time is that of all three nodes. More than 0.1 % errors of kvserver end the bench; such
 a run of another system counts as 0 requests/s. A peer that is not installed is left out.
+
+The writes are spread over 100,000 keys, and the reads over 1,000.
 """
 import argparse
 import base64

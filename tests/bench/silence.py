@@ -6,6 +6,9 @@
 It sends the cases of tests/overload with both stores, without and with I/O threads. A silence is
 the processor time of the leader's main thread between two messages to its follower, so it includes
 up to one heartbeat interval of 10 ms. The last line has the longest.
+
+Elapsed time would include the machine's other processes. The longest silences come from values of
+NUL bytes, because JSON needs six characters for each.
 """
 import argparse
 import itertools
