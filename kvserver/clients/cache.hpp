@@ -31,7 +31,9 @@
 #include <utility>
 #include <vector>
 #ifdef KVSERVER_CLIENT_TLS
-#include <boost/asio/ssl.hpp>
+// In older versions of Boost, <boost/asio/ssl.hpp> does not compile with OpenSSL 4.
+#include <boost/asio/ssl/error.hpp>
+#include <boost/asio/ssl/stream.hpp>
 #endif
 
 // Encodings and connections. Programs use only the class Cache, which follows them.
@@ -270,7 +272,7 @@ class TlsConnection final : public Connection {
     socket.connect(host, port);
     SSL* const ssl = stream_.native_handle();
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) != 1 &&
-        (SSL_set1_host(ssl, host.c_str()) != 1 ||
+        (X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host.c_str(), 0) != 1 ||
          SSL_set_tlsext_host_name(ssl, host.c_str()) != 1)) {
       throw Broken("TLS: the host's name is invalid", true);
     }

@@ -60,17 +60,27 @@ std::vector<std::shared_ptr<X509>> certificates_in(const std::string& text) {
   return all;
 }
 
+std::string bytes_of(const ASN1_STRING* value) {
+  return {reinterpret_cast<const char*>(::ASN1_STRING_get0_data(value)),
+          static_cast<std::size_t>(::ASN1_STRING_length(value))};
+}
+
+std::string common_name_of(const X509* certificate) {
+  const X509_NAME* const subject = ::X509_get_subject_name(certificate);
+  const int at = ::X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  return at < 0 ? "" : bytes_of(::X509_NAME_ENTRY_get_data(::X509_NAME_get_entry(subject, at)));
+}
+
 std::string text_of_name(GENERAL_NAME* name) {
   if (name->type != GEN_DNS && name->type != GEN_IPADD) {
     return pem_text([&](BIO* to) { return ::GENERAL_NAME_print(to, name); });
   }
-  const auto* const value = static_cast<ASN1_STRING*>(::GENERAL_NAME_get0_value(name, nullptr));
-  const auto* const bytes = reinterpret_cast<const char*>(::ASN1_STRING_get0_data(value));
-  const auto length = static_cast<std::size_t>(::ASN1_STRING_length(value));
-  if (name->type == GEN_DNS) return {bytes, length};
+  std::string bytes = bytes_of(static_cast<ASN1_STRING*>(::GENERAL_NAME_get0_value(name, nullptr)));
+  if (name->type == GEN_DNS) return bytes;
+  const std::size_t length = bytes.size();
   std::array<char, INET6_ADDRSTRLEN> text{};
   if (length != sizeof(in_addr) && length != sizeof(in6_addr)) return "(an invalid address)";
-  return ::inet_ntop(length == sizeof(in_addr) ? AF_INET : AF_INET6, bytes, text.data(),
+  return ::inet_ntop(length == sizeof(in_addr) ? AF_INET : AF_INET6, bytes.data(), text.data(),
                      text.size());
 }
 
@@ -91,15 +101,17 @@ KeyPair certify(const std::string& name, int days, const Extensions& extensions,
     issuer_key = key.get();
   }
   const auto serial = owned(::BN_new(), ::BN_free);
+  const auto subject = owned(::X509_NAME_new(), ::X509_NAME_free);
   require_openssl(::X509_set_version(made, X509_VERSION_3) == 1 &&
                   ::BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                   ::BN_to_ASN1_INTEGER(serial.get(), ::X509_get_serialNumber(made)) != nullptr &&
                   // It is valid since yesterday, for hosts whose clocks are behind.
                   ::X509_time_adj_ex(::X509_getm_notBefore(made), -1, 0, nullptr) != nullptr &&
                   ::X509_time_adj_ex(::X509_getm_notAfter(made), days, 0, nullptr) != nullptr &&
-                  ::X509_NAME_add_entry_by_NID(
-                      ::X509_get_subject_name(made), NID_commonName, MBSTRING_ASC,
-                      reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0) == 1 &&
+                  ::X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_ASC,
+                                               reinterpret_cast<const unsigned char*>(name.c_str()),
+                                               -1, -1, 0) == 1 &&
+                  ::X509_set_subject_name(made, subject.get()) == 1 &&
                   ::X509_set_issuer_name(made, ::X509_get_subject_name(issuer)) == 1 &&
                   ::X509_set_pubkey(made, key.get()) == 1);
   X509V3_CTX signing{};
@@ -151,10 +163,8 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate) {
     terms.names.push_back(text_of_name(sk_GENERAL_NAME_value(names.get(), at)));
   }
   // Some clients take the common name of a certificate that has no other names.
-  std::array<char, 256> common{};
-  ::X509_NAME_get_text_by_NID(::X509_get_subject_name(own), NID_commonName, common.data(),
-                              common.size());
-  if (terms.names.empty() && is_certifiable(common.data())) terms.names.emplace_back(common.data());
+  const std::string common = common_name_of(own);
+  if (terms.names.empty() && is_certifiable(common)) terms.names.push_back(common);
   int days = 0;
   int seconds = 0;
   require_openssl(::ASN1_TIME_diff(&days, &seconds, ::X509_get0_notBefore(own),

@@ -32,8 +32,11 @@ Certificate make(const std::string& name, long valid_for, const Certificate* iss
   ASN1_INTEGER_set(X509_get_serialNumber(certificate), next_number());
   X509_gmtime_adj(X509_getm_notBefore(certificate), std::min(valid_for, 0L) - day);
   X509_gmtime_adj(X509_getm_notAfter(certificate), valid_for);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN", MBSTRING_UTF8,
+  X509_NAME* const subject = X509_NAME_new();
+  X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8,
                              reinterpret_cast<const unsigned char*>(name.c_str()), -1, -1, 0);
+  X509_set_subject_name(certificate, subject);
+  X509_NAME_free(subject);
   X509_set_issuer_name(certificate, X509_get_subject_name(signer.x509.get()));
   X509_set_pubkey(certificate, made.key.get());
   if (may_sign) {
