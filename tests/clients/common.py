@@ -4,13 +4,8 @@ from __future__ import annotations
 import os
 import pathlib
 import subprocess
-import time
-import traceback
-from typing import Callable, Sequence, TypeVar
 
 from rig.checks import PATIENCE, expect
-
-T = TypeVar("T")
 
 
 def same(actual: object, expected: object) -> None:
@@ -32,20 +27,3 @@ def run(folder: pathlib.Path, *words: object, **variables: str) -> str:
     expect(done.returncode == 0, f"{words[0]} exits with {done.returncode}:\n"
                                  f"{done.stdout}{done.stderr}")
     return done.stdout
-
-
-def run_cases(cases: Sequence[Callable[[T], None]], subject: T,
-              only: Sequence[str] | None = None) -> str | int:
-    """Runs each case, also after a failure, and returns the argument for `sys.exit`."""
-    failed = []
-    for case in cases:
-        if only and case.__name__ not in only:
-            continue
-        begun = time.monotonic()
-        try:
-            case(subject)
-            print(f"{case.__name__}: passed in {time.monotonic() - begun:.1f} s", flush=True)
-        except Exception:
-            print(f"{case.__name__}: FAILED\n{traceback.format_exc()}", flush=True)
-            failed.append(case.__name__)
-    return f"failed: {', '.join(failed)}" if failed else 0

@@ -8,9 +8,9 @@ import sys
 from typing import NamedTuple
 
 from browser import Browser
-from common import run_cases, same
+from common import same
 from front import Front
-from rig.checks import expect, skip
+from rig.checks import expect, run_cases, skip
 from rig.cluster import Cluster
 from rig.node import Node
 from rig.process import scratch

@@ -17,9 +17,9 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from unittest import mock
 
-from common import run, run_cases, same
+from common import run, same
 from front import Exchange, Front
-from rig.checks import PATIENCE, Wrong, expect
+from rig.checks import PATIENCE, Wrong, expect, run_cases
 from rig.cluster import Cluster
 from rig.node import Node
 from rig.process import scratch

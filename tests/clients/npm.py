@@ -12,8 +12,8 @@ import subprocess
 import sys
 from typing import NamedTuple
 
-from common import plain_environment, run, run_cases, same
-from rig.checks import PATIENCE, skip
+from common import plain_environment, run, same
+from rig.checks import PATIENCE, run_cases, skip
 from rig.cluster import Cluster
 from rig.process import Console, scratch
 from rig.tls import tls_flags

@@ -11,8 +11,8 @@ import subprocess
 import sys
 from typing import NamedTuple
 
-from common import run, run_cases, same
-from rig.checks import expect, skip
+from common import run, same
+from rig.checks import expect, run_cases, skip
 from rig.cluster import Cluster
 from rig.process import scratch
 from rig.tls import tls_flags

@@ -1,8 +1,9 @@
 """Runs the test functions of a script, and has the helpers that they share."""
+import functools
 import sys
-from typing import Any
+from typing import Any, Callable
 
-from rig.checks import PATIENCE, expect, wait_for
+from rig.checks import PATIENCE, expect, run_cases, wait_for
 from rig.node import Node
 from rig.ports import take_ports
 from rig.process import last_lines, scratch
@@ -10,19 +11,25 @@ from rig.process import last_lines, scratch
 ADMIN = "5f1c9a7e3b0d4b8c2a61"
 
 
-def run(names: dict[str, Any]) -> None:
-    """Calls each function test_* of `names` with node 1, which has not been started."""
-    tests = [test for name, test in names.items() if name.startswith("test_")]
-    expect(tests, "there are no tests")
-    for test in tests:
-        print(test.__name__, flush=True)
+def with_a_new_node(test: Callable[[Node], None]) -> Callable[[str], None]:
+    @functools.wraps(test)
+    def case(binary: str) -> None:
         with scratch() as folder:
-            node = Node(sys.argv[1], folder, 1, take_ports(2)[0])
+            node = Node(binary, folder, 1, take_ports(2)[0])
             try:
                 test(node)
             except Exception:
                 sys.stdout.writelines(last_lines([node], 30))
                 raise
+
+    return case
+
+
+def run(names: dict[str, Any]) -> None:
+    """Calls each function test_* of `names` with node 1, which has not been started."""
+    cases = [with_a_new_node(test) for name, test in names.items() if name.startswith("test_")]
+    expect(cases, "there are no tests")
+    sys.exit(run_cases(cases, sys.argv[1], only=sys.argv[2:]))
 
 
 def write(node: Node, name: str, text: str) -> None:
