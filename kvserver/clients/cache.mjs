@@ -4,6 +4,7 @@ import { X509Certificate, randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
+import { resolve as absolute } from "node:path";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
@@ -18,6 +19,8 @@ const BATCH_MAX = 128;
 const BODY_PART = 64 * 1024;  // A larger body may need longer than a short attempt lasts.
 const SHARED_VALUE_MAX = 16 * 1024;  // A larger value costs more in JSON than its own request does.
 const SLOW_FOR = 60_000;  // For so many milliseconds after a slow attempt, no attempt is short.
+const LARGE_BYTES_MAX = 1024 * SHARED_VALUE_MAX;
+const FAILS_FAST = Symbol.for("kvserver-client.failsFast");  // An option for keyv.mjs alone.
 
 // The message is the server's error document, or else names the node and the cause.
 export class CacheError extends Error {
@@ -148,6 +151,10 @@ function isResult(status) {
 // A URL with a wrong path gets 404 too.
 function isAbsentKey(error) {
   return error.status === 404 && error.detail === "no such key";
+}
+
+function isWrongPath({ status, value }) {
+  return status === 404 && value.includes("no such route");
 }
 
 // Such a failure says nothing against the node, since every node would answer alike.
@@ -330,7 +337,11 @@ export class Cache {
 
   #admission = new Admission();
   #agents;
-  #hasLargeValues = false;  // Whether the values of the last read were large on average.
+  #failedAt = -Infinity;  // When the last finished call gave up, if it ran out of patience.
+  #failsFast;  // Whether calls are quick during an outage: they try each node only once.
+  #fileToken;  // What the token file held when it was last read.
+  #fullTryAt = -Infinity;  // The first quick call after this time has no short attempts.
+  #largeBytes = 0;  // Large values add their size, and each read that is not shared uses some up.
   #locking = new Map();  // For each key of `fill_once`, the running attempt to take its lock.
   #outage = null;  // The error of the last finished call, if it found no serving node.
   #patience;  // It is undefined until the caller sets it.
@@ -359,7 +370,9 @@ export class Cache {
     }
     const isTokenGiven = token !== undefined || tokenFile !== undefined;
     this.#token = isTokenGiven ? token : env.KV_TOKEN;
-    this.#tokenFile = isTokenGiven ? tokenFile : env.KV_TOKEN_FILE;
+    const file = isTokenGiven ? tokenFile : env.KV_TOKEN_FILE;
+    this.#tokenFile = file && typeof file === "string" ? absolute(file) : file;
+    this.#failsFast = options[FAILS_FAST];
     this.#scheme = ca || cert ? "https" : "http";
     if (key && !cert) throw new TypeError("a client key (KV_KEY) needs its certificate (KV_CERT)");
     const tls = { ca: readSetting("the CA", ca), cert: readSetting("the client certificate", cert),
@@ -608,9 +621,19 @@ export class Cache {
     return new Promise((resolve, reject) => this.#reads.push({ key, resolve, reject }));
   }
 
+  // Reads singly for as long as the large values of earlier turns outweigh the further requests.
+  // A lone read, such as that of a session, says nothing about the values that are read together.
   #readTurn(reads) {
-    if (!this.#hasLargeValues) return this.#readAll(reads);
+    if (reads.length === 1) return this.#readPart(reads, undefined, { isLone: true });
+    const cost = Math.min(reads.length, READ_KEYS_MAX) * SHARED_VALUE_MAX;
+    if (this.#largeBytes < cost) return this.#readAll(reads);
+    this.#largeBytes -= cost;
     for (const read of reads) this.#readPart([read]);
+  }
+
+  #noteSize(bytes, count) {
+    if (bytes <= count * SHARED_VALUE_MAX) return;
+    this.#largeBytes = Math.min(this.#largeBytes + bytes, LARGE_BYTES_MAX);
   }
 
   // Settles reads with as few requests as the limits allow. Their keys are percent-encoded.
@@ -629,19 +652,19 @@ export class Cache {
     if (part.length) this.#readPart(part, signal);
   }
 
-  async #readPart(reads, signal) {
+  async #readPart(reads, signal, { isLone } = {}) {
     try {
       const keys = reads.map(({ key }) => key);
       if (keys.length === 1) {
         const { status, value } = await this.#request("GET", `/v1/kv/${keys[0]}?`, { signal });
-        this.#hasLargeValues = value.length > SHARED_VALUE_MAX;
+        if (!isLone) this.#noteSize(value.length, 1);
         return reads[0].resolve(status === 200 ? value : null);
       }
       // Many keys take several places, since a node builds only a few large responses at a time.
       const options = { signal, places: Math.ceil(keys.length / 8) };
       const response = await this.#request("GET", `/v1/kv?key=${keys.join("&key=")}`, options);
       const { items } = JSON.parse(succeeded(response).value);
-      this.#hasLargeValues = response.value.length > keys.length * SHARED_VALUE_MAX;
+      this.#noteSize(response.value.length, keys.length);
       reads.forEach(({ resolve }, at) => resolve(items[at] === null ? null : valueOf(items[at])));
     } catch (error) {
       if (reads.length === 1 || RETRYABLE.includes(error.status)) {
@@ -763,7 +786,7 @@ export class Cache {
     }
   }
 
-  // Tries the nodes in turn. The manual's retry rules describe this function and the next.
+  // Tries the nodes in turn. The README's retry rules describe this function and the next.
   async #retry(call, patience) {
     const { signal, isWrite, wait = 0 } = call;
     const begun = performance.now();
@@ -773,14 +796,21 @@ export class Cache {
     let name = isWrite ? this.#nextName(this.takeName()) : null;
     let [applied, reported] = ["no", null];
     let [isFirst, mayReconnect] = [true, true];
+    const isQuick = this.#failsFast && !call.isWatch &&
+                    begun < this.#failedAt + 1000 * this.patience;
+    const untried = isQuick ? [...this.nodes] : [];
+    // One call a minute is exempt, since short attempts never succeed on a slow cluster.
+    if (isQuick && begun < this.#fullTryAt) call.allAreShort = true;
+    else if (isQuick) this.#fullTryAt = begun + SLOW_FOR;
     while (!signal?.aborted) {
       if (name) headers["Idempotency-Key"] = `${name.id}:${name.sequence}`;
-      const node = this.nodes[0];
-      const limits = this.#limits(call, isFirst ? patience : 0, deadline);
+      const node = untried[0] ?? this.nodes[0];
+      const limits = this.#limits(call, isFirst && !isQuick ? patience : 0, deadline);
       const response = await this.#attempt(node, call, headers, limits);
       const { status } = response;
-      if (isResult(status)) {
+      if (isResult(status) && !isWrongPath(response)) {
         this.#outage = null;
+        this.#failedAt = -Infinity;
         if (name) this.#keepName(name, response);
         return response;
       }
@@ -802,15 +832,19 @@ export class Cache {
       if (response.isUntrusted) untrusted.add(node);
       if (!isRefusal(error)) this.#leave(node);
       const pause = call.isWatch && performance.now() - begun > 10_000 ? 500 : 50;
-      const isOver = !limits.isShort && performance.now() + pause > deadline;
+      untried.shift();
+      const isOver = isQuick ? !untried.length || performance.now() > deadline
+                             : !limits.isShort && performance.now() + pause > deadline;
       const isRetryable = RETRYABLE.includes(status);
       if (!isRetryable || isOver || this.nodes.every((each) => untrusted.has(each))) {
         const failure = new CacheError(reported, applied);
         this.#outage = isRetryable ? failure : null;
+        this.#failedAt = isRetryable && isOver ? performance.now() : -Infinity;
+        if (!isQuick) this.#fullTryAt = this.#failedAt + SLOW_FOR;
         if (name && applied === "no") this.#keepName(name, response);
         throw failure;
       }
-      await untilAborted(signal, sleep(pause));
+      if (!isQuick) await untilAborted(signal, sleep(pause));
       if (call.isWatch) headers = this.#headers();  // The token may change during a long outage.
     }
     throw aborted(this.nodes[0], signal, applied);
@@ -818,12 +852,13 @@ export class Cache {
 
   // Returns the server's deadline, and how long the node may be silent while the client connects
   // and while it waits. An attempt is short only if `patience` leaves room for another one.
-  #limits({ timeout: given, wait, body }, patience, deadline) {
+  #limits({ timeout: given, wait, body, allAreShort }, patience, deadline) {
     const timeout = given ?? this.#timeout;
     const short = Math.min(1000, 1.5 * this.#timeout);
     const now = performance.now();
     const margin = Math.min(1000, Math.max(timeout / 2, deadline - now));
-    const isShort = this.nodes.length > 1 && patience > short && now > this.#slowUntil;
+    const isShort = allAreShort ||
+                    (this.nodes.length > 1 && patience > short && now > this.#slowUntil);
     const connecting = isShort ? short / 2 : Math.min(timeout, this.#timeout) + margin;
     const limits = { isShort, connecting, slow: short / 2 };
     if (isShort && given === undefined && wait === undefined && !(body?.length > BODY_PART)) {
@@ -894,9 +929,20 @@ export class Cache {
     throw new TypeError(`a node is HOST:PORT or a URL such as https://HOST:PORT, not "${shown}"`);
   }
 
+  // The last token stays while a rewrite leaves the file empty or absent.
+  #readTokenFile() {
+    try {
+      const text = readSetting("the token file", this.#tokenFile)?.toString().trim();
+      if (text || !this.#fileToken) this.#fileToken = text;
+    } catch (error) {
+      if (!this.#fileToken) throw error;
+    }
+    return this.#fileToken;
+  }
+
   // Reads the token file each time, so that a replaced token takes effect.
   #headers() {
-    const token = this.#token || readSetting("the token file", this.#tokenFile)?.toString();
+    const token = this.#token || this.#readTokenFile();
     if (token === undefined) return {};
     if (typeof token !== "string" || !/^[^\0- \x7f]+$/.test(token.trim())) {
       throw new TypeError("a token is one word, and a token file holds only that word");

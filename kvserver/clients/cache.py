@@ -12,6 +12,7 @@ import inspect
 import json
 import math
 import os
+import pathlib
 import re
 import select
 import socket
@@ -218,6 +219,12 @@ def _setting(argument: Path | None, variable: str) -> str:
     return os.environ.get(variable, "") if argument is None else os.fspath(argument)
 
 
+def _file_setting(argument: Path | None, variable: str) -> str:
+    """Returns an absolute path, since the file may be read again after a chdir."""
+    path = _setting(argument, variable)
+    return path and str(pathlib.Path(os.fsdecode(path)).absolute())
+
+
 @functools.lru_cache(maxsize=256)
 def _parse_url(node: str, scheme: str) -> SplitResult:
     with contextlib.suppress(ValueError):
@@ -273,6 +280,13 @@ class _QuickResponse(http.client.HTTPResponse):
         self.length = int(framing[0][1])  # For HEAD, `read` ignores it.
 
 
+def _skip_interim(response: http.client.HTTPResponse) -> None:
+    """Reads on to the final reply. Of the 1xx that a proxy may send, http.client skips only 100."""
+    while response.status < 200:
+        cast(Any, response).headers = None  # Otherwise `begin` reads nothing.
+        response.begin()
+
+
 def _usual_head(method: str, url: SplitResult, target: str, length: int,
                 headers: Mapping[str, str]) -> bytes | None:
     """Returns None for a request that needs http.client's checks and conversions."""
@@ -320,6 +334,7 @@ class _Call:
     is_write: bool = False
     may_repeat: bool = True
     may_shorten: bool = True
+    is_quick: bool = False  # The call tries each node only once.
     wait: float | None = None  # Of a long poll.
     applied: str = "no"
     reported: tuple[str, Response | Exception] | None = None
@@ -393,6 +408,8 @@ class _Pool:
         self.turns_lock = threading.RLock()  # A signal handler may call during a call.
         self.slow_until = -math.inf  # Until then, no attempt is short.
         self.is_failing = False  # The last call ran out of patience.
+        self.failed_at = -math.inf
+        self.full_try_at = -math.inf  # The first quick call after this time has no short attempts.
 
     def in_use(self) -> _Session | None:
         session = _session_in_use.get()
@@ -474,6 +491,8 @@ class Cache:
     name_expires: _OfSession[float] = _OfSession()
     name: _OfSession[str] = _OfSession()
     _attempt_timeout: float = 2  # For a Cache that an earlier release has pickled.
+    _file_token = ""  # What the token file held when it was last read.
+    _fails_fast = False  # Whether calls are quick during an outage, as those of an adapter are.
 
     def __init__(self, *nodes: str | Sequence[str], patience: Seconds = _Default(10),
                  ca: Path | None = None, cert: Path | None = None, key: Path | None = None,
@@ -486,10 +505,10 @@ class Cache:
         self.patience, self._attempt_timeout = _seconds(patience), _seconds(timeout)
         if not 0 < self._attempt_timeout <= 600:
             raise ValueError(f"the timeout must be above 0 and at most 600 s, not {timeout!r}")
-        self._ca, self._cert = _setting(ca, "KV_CA"), _setting(cert, "KV_CERT")
-        self._key = _setting(key, "KV_KEY")
+        self._ca, self._cert = _file_setting(ca, "KV_CA"), _file_setting(cert, "KV_CERT")
+        self._key = _file_setting(key, "KV_KEY")
         self._token = _setting(token, "KV_TOKEN") if token_file is None else token
-        self._token_file = _setting(token_file, "KV_TOKEN_FILE") if token is None else ""
+        self._token_file = _file_setting(token_file, "KV_TOKEN_FILE") if token is None else ""
         self._context: ssl.SSLContext | None = None
         self._pools: dict[int, _Pool] = {}  # By process id.
         if self._key and not self._cert:
@@ -506,7 +525,7 @@ class Cache:
 
     def __getstate__(self) -> dict[str, Any]:
         """A copy shares neither connections nor names."""
-        return {**vars(self), "_context": None, "_pools": {}}
+        return {**vars(self), "_context": None, "_pools": {}, "_file_token": ""}
 
     def close(self) -> None:
         """Closes the connections that no call is using. A later call connects again."""
@@ -526,6 +545,8 @@ class Cache:
     def ttl(self, key: Key) -> float | None:
         """Returns the seconds that the key has left, math.inf if it is permanent, or None."""
         response = self.send("HEAD", "kv/" + _key_text(key))
+        if response.status == 404 and "X-KV-Applied-Index" not in response.headers:
+            response = self.send("GET", "kv/" + _key_text(key))  # Only a body shows a wrong path.
         return float(response.headers.get("X-KV-TTL", "inf")) if response.status == 200 else None
 
     def entry(self, key: Key) -> Entry | None:
@@ -665,10 +686,15 @@ class Cache:
 
         with self._pool().take(is_bounded=call.wait is None) as (session, waited):
             call.patience = self._patience_after(waited)
+            if self._fails_fast and session.pool.is_failing:
+                call.is_quick = time.monotonic() < session.pool.failed_at + self.patience
             if is_named:
                 headers["Idempotency-Key"] = self.next_idempotency_key()
             try:
-                return self._retry(session, call, attempt)
+                response = self._retry(session, call, attempt)
+                if response.status == 404 and is_data and b"no such route" in response.value:
+                    raise _failure(session.node, response)  # The node's URL has a wrong path.
+                return response
             except CacheError as error:
                 if is_named and (error.status, error.applied) == (403, "no"):
                     session.sequence -= 1  # The cluster has not seen this number.
@@ -705,6 +731,7 @@ class Cache:
             if head:
                 response.begin()
             session.may_be_stale = False
+            _skip_interim(response)
             return Response(response.status, response.headers, response.read())
         finally:
             response.close()
@@ -807,20 +834,26 @@ class Cache:
         return self.patience - waited
 
     def _retry(self, session: _Session, call: _Call, attempt: Callable[[], Response]) -> Response:
-        """Follows the manual's retry rules. Returns a success or one of the ANSWERS."""
+        """Follows the README's retry rules. Returns a success or one of the ANSWERS."""
         if not self.nodes:
             raise ValueError("no node is known: pass their URLs, or set KV_URLS")
         pool, first_begun = session.pool, time.monotonic()
         deadline = first_begun + call.patience + (call.wait or 0)
         short = min(1, 1.5 * self._attempt_timeout)
-        is_short = len(self.nodes) > 1 and call.patience > short and first_begun > pool.slow_until
+        is_short = (len(self.nodes) > 1 and call.patience > short and first_begun > pool.slow_until
+                    and not call.is_quick)
         untrusted = set()
+        untried = list(self.nodes) if call.is_quick else []
+        all_are_short = call.is_quick and first_begun < pool.full_try_at
+        if call.is_quick and not all_are_short:  # Short attempts never succeed on a slow cluster.
+            pool.full_try_at = first_begun + _SLOW_SECONDS
         while True:
-            node, begun = self.nodes[0], time.monotonic()
+            node, begun = untried.pop(0) if untried else self.nodes[0], time.monotonic()
             if session.node not in ("", node):
                 session.disconnect()
             session.node, session.is_connecting, session.may_be_stale = node, False, False
-            session.limits = call.limits(deadline - begun, short if is_short else None)
+            session.limits = call.limits(deadline - begun,
+                                         short if is_short or all_are_short else None)
             outcome = self._outcome_of(attempt, session, call)
             now = time.monotonic()
             if call.wait is None and now - begun > short / 2:
@@ -839,11 +872,14 @@ class Cache:
             if (failure.status not in (0, 502, *RETRYABLE) or untrusted.issuperset(self.nodes)
                     or not (call.may_repeat or call.applied == "no")):
                 raise call.failure()
-            if now > deadline and not is_short:
-                pool.is_failing = True
+            if (now > deadline and not is_short) or (call.is_quick and not untried):
+                pool.is_failing, pool.failed_at = True, now
+                if not call.is_quick:
+                    pool.full_try_at = now + _SLOW_SECONDS
                 raise call.failure()
             is_short = False
-            time.sleep(0.05 if now < first_begun + 10 else 0.5)
+            if not call.is_quick:
+                time.sleep(0.05 if now < first_begun + 10 else 0.5)
 
     @staticmethod
     def _outcome_of(attempt: Callable[[], Response], session: _Session,
@@ -878,7 +914,8 @@ class Cache:
         return _parse_url(node, "https://" if self._ca or self._cert else "http://")
 
     def _tls(self) -> ssl.SSLContext:
-        if not self._context:
+        # gevent replaces the class, and a context from before its patch no longer works.
+        if not isinstance(self._context, ssl.SSLContext):
             what = f"the CA {self._ca}"
             try:
                 context = ssl.create_default_context(cafile=self._ca or None)
@@ -896,11 +933,13 @@ class Cache:
         """Reads the token file each time, so that a replaced token takes effect."""
         token = self._token
         if not token and self._token_file:
-            try:
+            try:  # The last token stays while a rewrite leaves the file empty or absent.
                 with open(self._token_file, encoding="utf-8-sig") as file:
-                    token = file.read()
+                    self._file_token = file.read().strip() or self._file_token
             except OSError as error:
-                raise ValueError(f"cannot read the token file: {error}") from error
+                if not self._file_token:
+                    raise ValueError(f"cannot read the token file: {error}") from error
+            token = self._file_token
         elif not token:
             return dict(self.headers)
         token = token.lstrip("\ufeff").strip()
@@ -930,6 +969,7 @@ class _Stream:
                                     headers=cache._request_headers())
             self.socket = self.connection.sock
             self.lines = self.connection.getresponse()
+            _skip_interim(self.lines)
             refusal = b"" if self.lines.status == 200 else self.lines.read()
         except BaseException:
             self.connection.close()
@@ -1068,6 +1108,14 @@ async def _result_of(future: concurrent.futures.Future[T]) -> T:
     return await asyncio.wrap_future(future)
 
 
+@dataclass
+class _Fill:
+    """What the tasks that miss one key share: their queue, and the last result."""
+    lock: Any
+    value: bytes = b""
+    begun: float = -math.inf  # When the turn that got the value began.
+
+
 class _Workers:
     """The threads of an AsyncCache in one process."""
 
@@ -1075,7 +1123,7 @@ class _Workers:
         self.pid = os.getpid()
         self.threads = concurrent.futures.ThreadPoolExecutor(_CALLS_MAX, "kvserver")
         self.calls: set[object] = set()  # Those that run or wait.
-        self.fill_locks: weakref.WeakValueDictionary[object, Any] = weakref.WeakValueDictionary()
+        self.fills: weakref.WeakValueDictionary[object, _Fill] = weakref.WeakValueDictionary()
 
 
 class AsyncCache:
@@ -1159,10 +1207,13 @@ class AsyncCache:
         if (value := await self.get(key)) is not None:
             return value
         # The tasks that miss one key take turns, so that they need one thread and one long poll.
-        async with self._workers().fill_locks.setdefault((loop, _key_bytes(key)), asyncio.Lock()):
-            self.cache._patience_after(time.monotonic() - made)
-            filling = _in_own_thread(lambda: self.cache.fill_once(key, computed, ttl))
-            return await _result_of(filling)
+        fill = self._workers().fills.setdefault((loop, _key_bytes(key)), _Fill(asyncio.Lock()))
+        async with fill.lock:
+            if fill.begun <= made:  # The value may have been deleted before this call was made.
+                self.cache._patience_after((begun := time.monotonic()) - made)
+                filling = _in_own_thread(lambda: self.cache.fill_once(key, computed, ttl))
+                fill.value, fill.begun = await _result_of(filling), begun
+            return fill.value
 
     async def send(self, method: str, path: str, body: Value = b"",
                    **parameters: object) -> Response:

@@ -58,6 +58,10 @@ send() {
         # When bash exports a function, it drops the 1 of `1<>`, so this uses another descriptor.
         if [ "$mark" = kvserver-node ]; then echo "$mark $node" 3<>"$memory" >&3 || true; fi
       fi
+      if [[ $code == 404 && $output == *'no such route'* ]]; then  # The URL has a wrong path.
+        [ "$method" != GET ] || status=000  # Scripts take a read's 404 for an absent key.
+        break 2
+      fi
       case $code:$exit_code in
         2??:* | 404:* | 410:*) return 0 ;;
         412:*) applied=no && return 0 ;;  # An earlier attempt would have failed alike.
@@ -76,11 +80,17 @@ send() {
 
 # Leaves the reason in `value` if a setting is unusable.
 cache_read_settings() {
-  local _file
+  local _file _try
   token=${KV_TOKEN:-}
-  read -r -d '' -a order <<<"${nodes//,/ }" || true
+  read -r -d '' -a order <<<"${nodes//[,$'\r']/ }" || true
   if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
-    token=$(cat -- "$KV_TOKEN_FILE") || value="cannot read the token file $KV_TOKEN_FILE"
+    # A rewrite leaves the file empty or absent for a moment, and a subshell remembers no token.
+    for _try in {1..40}; do
+      token=$(cat -- "$KV_TOKEN_FILE" 2>/dev/null) && [ -n "$token" ] && break
+      sleep 0.05
+    done
+    [ -n "$token" ] || token=$(cat -- "$KV_TOKEN_FILE") ||
+      value="cannot read the token file $KV_TOKEN_FILE"
   fi
   if [[ ${token#$'\xef\xbb\xbf'} =~ ^[[:space:]]*([^[:space:][:cntrl:]]+)[[:space:]]*$ ]]; then
     token=${BASH_REMATCH[1]}

@@ -4,10 +4,11 @@ import type { Cache, Settings } from "./cache.mjs";
 export default class Store {
   /**
    * Without URLs, the nodes are read from KV_URLS. All keys begin with `prefix`, which is "keyv/"
-   * by default.
+   * by default. With `evictable`, a key without a time to live never expires but may be evicted.
    */
-  constructor(urls?: string | string[], options?: Settings & { prefix?: string });
-  constructor(options: Settings & { prefix?: string });
+  constructor(urls?: string | string[],
+              options?: Settings & { prefix?: string; evictable?: boolean });
+  constructor(options: Settings & { prefix?: string; evictable?: boolean });
   /** The client, for calls that Keyv does not offer. It does not add the prefix. */
   readonly cache: Cache;
   namespace?: string | undefined;

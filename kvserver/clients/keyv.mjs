@@ -2,7 +2,7 @@
 // the types.
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
-import { Cache } from "./cache.mjs";
+import { Cache, CacheError } from "./cache.mjs";
 
 const KEY_BYTES_MAX = 4096;
 const TTL_MAX = 100 * 365 * 86_400_000;  // The server refuses more than a hundred years.
@@ -10,10 +10,11 @@ const BATCH_MAX = 128;
 // With `useKeyPrefix: false`, the store adds the namespace itself, and this mark after it.
 const BARE = "\0";
 
-// The server's `ttl` for Keyv's milliseconds, of which 0 means none.
-function ttlOf(milliseconds) {
-  if (typeof milliseconds !== "number" || !milliseconds) return undefined;
-  return `${Math.ceil(Math.min(milliseconds, TTL_MAX))}ms`;
+// The server's `ttl` for Keyv's milliseconds, of which 0 means none. They may be given as digits.
+function ttlOf(given) {
+  const milliseconds = given ? Number(`${given}`) : 0;
+  if (Number.isNaN(milliseconds)) throw new TypeError("a time to live is a number of milliseconds");
+  return milliseconds ? `${Math.ceil(Math.min(milliseconds, TTL_MAX))}ms` : undefined;
 }
 
 // A long key is cut, and ends with its hash. The value then begins with a line for the whole key.
@@ -30,18 +31,29 @@ function isTooLargeOrFull(error) {
   return error.status === 413 || error.status === 507;
 }
 
+function isOutage(error) {
+  return error?.status === 0 || (error?.status >= 500 && !isTooLargeOrFull(error));
+}
+
 // The store has no `has` and no `deleteMany`. Keyv builds them from `get` and `delete`, and then
 // also checks the exact time of expiry.
 export default class Store extends EventEmitter {
   #prefix;
+  #defaultTtl;
+  #clearing;  // The turn of the last `clear`, until it ends.
+  #turns = new Map();  // For each key, the turn of its last write, until that ends.
   #namespace;
   #namespaces = new Set();  // Several instances of Keyv may share a store.
 
-  // Takes the nodes as text or as a list, and the settings of Cache together with `prefix`.
+  // Takes the nodes as text or as a list, and the settings of Cache together with `prefix` and
+  // `evictable`.
   constructor(urls = [], options = {}) {
     super();
     if (Object.prototype.toString.call(urls) === "[object Object]") [urls, options] = [[], urls];
-    const { prefix = "keyv/", ...settings } = options;
+    const { prefix = "keyv/", evictable = false, ...settings } = options;
+    if (typeof evictable !== "boolean") throw new TypeError("evictable is true or false");
+    this.#defaultTtl = evictable ? ttlOf(TTL_MAX) : undefined;  // Only such keys are evicted.
+    settings[Symbol.for("kvserver-client.failsFast")] = true;
     if (typeof prefix !== "string" || !prefix || Buffer.byteLength(prefix) > 1024) {
       throw new TypeError("the prefix is a text of 1 to 1,024 bytes; clear() deletes within it");
     }
@@ -78,7 +90,14 @@ export default class Store extends EventEmitter {
   }
 
   async set(key, value, ttl) {
-    await this.#write(this.#operation({ key, value, ttl }));
+    const operation = this.#operation({ key, value, ttl });
+    // A set replaces one that is still waiting, so that the writes of a busy key do not pile up.
+    let turn = this.#turns.get(String(operation.key));
+    if (!turn?.operation || turn.hasBegun) {
+      turn = this.#inOrder([String(operation.key)], () => this.#write(turn.operation));
+    }
+    turn.operation = operation;
+    await turn.result;
     return true;
   }
 
@@ -86,29 +105,21 @@ export default class Store extends EventEmitter {
   async setMany(entries) {
     const operations = entries.map((entry) => this.#operation(entry));
     // A key may appear only once in a batch, so its last entry wins.
-    const waiting = [...new Map(operations.map((each) => [String(each.key), each])).values()];
-    const failed = new Set();
-    while (waiting.length) {
-      const part = waiting.splice(0, BATCH_MAX);
-      try {
-        await this.cache.batch(part);
-      } catch (error) {
-        if (!isTooLargeOrFull(error)) throw error;
-        await Promise.all(part.map((operation) => this.#write(operation).catch((own) => {
-          failed.add(String(operation.key));
-          if (this.listenerCount("error")) this.emit("error", own);
-        })));
-      }
-    }
+    const last = new Map(operations.map((each) => [String(each.key), each]));
+    const turn = this.#inOrder([...last.keys()], () => this.#writeAll([...last.values()]));
+    const failed = await turn.result;
     return operations.map(({ key }) => !failed.has(String(key)));
   }
 
   async delete(key) {
-    return this.cache.remove(this.#storedKey(key));
+    const storedKey = this.#storedKey(key);
+    return this.#inOrder([String(storedKey)], () => this.cache.remove(storedKey)).result;
   }
 
   async clear() {
-    await this.cache.deletePrefix(this.#prefixOf(this.namespace));
+    const prefix = this.#prefixOf(this.namespace);
+    this.#clearing = this.#inOrder([...this.#turns.keys()], () => this.cache.deletePrefix(prefix));
+    await this.#clearing.result;
   }
 
   async *iterator(namespace = this.namespace) {
@@ -142,7 +153,44 @@ export default class Store extends EventEmitter {
     if (ttl < 0) return { op: "delete", key: storedKey };
     if (typeof value !== "string") throw new TypeError("Keyv must serialize a value to a string");
     const head = isCut(storedKey) ? `${JSON.stringify(`${key}`)}\n` : "";
-    return { op: "put", key: storedKey, value: head + value, ttl: ttlOf(ttl) };
+    return { op: "put", key: storedKey, value: head + value, ttl: ttlOf(ttl) ?? this.#defaultTtl };
+  }
+
+  // Runs `write` after the earlier writes of these keys, since the client's calls may overtake each
+  // other. As in the client's own queue, waiting counts against the patience only in an outage.
+  #inOrder(keys, write) {
+    const earlier = [this.#clearing, ...keys.map((key) => this.#turns.get(key))];
+    const [turn, deadline] = [{}, performance.now() + 1000 * this.cache.patience];
+    turn.result = Promise.all(earlier.map((each) => each?.error)).then((errors) => {
+      turn.hasBegun = true;
+      if (performance.now() < deadline || !errors.some(isOutage)) return write();
+      const cause = new Error("not sent, since earlier writes have failed");
+      throw new CacheError({ node: this.cache.nodes[0], status: 0, cause }, "no");
+    });
+    turn.error = turn.result.then(() => null, (error) => error).finally(() => {
+      for (const key of keys) if (this.#turns.get(key) === turn) this.#turns.delete(key);
+      if (this.#clearing === turn) this.#clearing = undefined;
+    });
+    for (const key of keys) this.#turns.set(key, turn);
+    return turn;
+  }
+
+  // Resolves to the keys that were not stored.
+  async #writeAll(waiting) {
+    const failed = new Set();
+    while (waiting.length) {
+      const part = waiting.splice(0, BATCH_MAX);
+      try {
+        await this.cache.batch(part);
+      } catch (error) {
+        if (!isTooLargeOrFull(error)) throw error;
+        await Promise.all(part.map((operation) => this.#write(operation).catch((own) => {
+          failed.add(String(operation.key));
+          if (this.listenerCount("error")) this.emit("error", own);
+        })));
+      }
+    }
+    return failed;
   }
 
   async #write({ op, key, value, ttl }) {
@@ -151,6 +199,10 @@ export default class Store extends EventEmitter {
       await this.cache.set(key, value, ttl);
     } catch (error) {
       if (isTooLargeOrFull(error)) await this.cache.delete(key);  // The old value is now stale.
+      if (error.code === "memory_full") {
+        error.detail += "; keys without a ttl need the option evictable to be evicted";
+        error.message = JSON.stringify({ ...JSON.parse(error.message), detail: error.detail });
+      }
       throw error;
     }
   }

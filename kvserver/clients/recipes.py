@@ -34,11 +34,21 @@ class _Hold:
 
     def __init__(self, number: int) -> None:
         self.number, self.pid, self.is_released = number, os.getpid(), False
+        self.thread, self.is_claimed = threading.get_native_id(), True
+
+
+class _Claim:
+    """Ties a hold to the context that has acquired it, and to later copies of that context."""
+
+    def __init__(self, hold: _Hold, holds: list[_Hold]) -> None:
+        self.hold, self.holds = hold, holds  # The list identifies the Lock.
+
+    def __del__(self) -> None:
+        self.hold.is_claimed = False
 
 
 # What this thread or greenlet has acquired.
-_own_holds: contextvars.ContextVar[tuple[_Hold, ...]]
-_own_holds = contextvars.ContextVar("own_holds", default=())
+_claims: contextvars.ContextVar[tuple[_Claim, ...]] = contextvars.ContextVar("claims", default=())
 
 
 class Lock:
@@ -71,11 +81,14 @@ class Lock:
     def number(self, number: int) -> None:
         hold = self._last_hold = _Hold(number)
         holds = vars(self).setdefault("_holds", [])
-        for earlier in _own_holds.get():
-            if earlier in holds:
-                self._end(earlier)
+        # A thread may have inherited the context of another, whose acquisition is not its own.
+        earlier = self._own_hold()
+        if earlier and earlier in holds and (earlier.thread == hold.thread
+                                             or earlier.pid != hold.pid):
+            holds.remove(earlier)
         holds.append(hold)
-        _own_holds.set((*(own for own in _own_holds.get() if not own.is_released), hold))
+        kept = (own for own in _claims.get() if own.holds is not holds and not own.hold.is_released)
+        _claims.set((*kept, _Claim(hold, holds)))
 
     def acquire(self, timeout: Seconds | None = None) -> bool:
         """Returns False if the lock is still taken after `timeout` seconds. 0 tries once."""
@@ -92,7 +105,7 @@ class Lock:
 
     def release(self) -> bool:
         """Returns whether the caller held the lock until now."""
-        hold = self._hold()
+        hold = self._hold() or self._unclaimed_hold()
         if not hold or hold.pid != os.getpid():  # A forked child leaves its parent's lock alone.
             return False
         self._end(hold)
@@ -125,12 +138,29 @@ class Lock:
 
     def _hold(self) -> _Hold | None:
         holds = list(self._holds)
-        candidates = [hold for hold in _own_holds.get() if hold in holds] or holds
-        return candidates[0] if len(candidates) == 1 else None
+        return self._own_hold() or (holds[0] if len(holds) == 1 else None)
+
+    def _own_hold(self) -> _Hold | None:
+        return next((own.hold for own in _claims.get()
+                     if own.holds is self._holds and not own.hold.is_released), None)
+
+    def _unclaimed_hold(self) -> _Hold | None:
+        """Returns the latest hold, if all were acquired in the way of asyncio.to_thread.
+
+        Their contexts are gone while the pool's thread lives on, so no holder could release them.
+        """
+        holds, threads = list(self._holds), [each.native_id for each in threading.enumerate()]
+        if not holds or holds[-1].thread not in threads or any(h.is_claimed for h in holds[:-1]):
+            return None
+        deadline = time.monotonic() + 1  # A pool drops the context just after it has answered.
+        while holds[-1].is_claimed and time.monotonic() < deadline:
+            time.sleep(0.001)
+        return None if holds[-1].is_claimed else holds[-1]
 
     def _end(self, hold: _Hold) -> None:
         hold.is_released = True
-        vars(self)["_holds"].remove(hold)
+        if hold in self._holds:
+            vars(self)["_holds"].remove(hold)
 
 
 class NearCache:

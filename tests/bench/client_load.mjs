@@ -1,10 +1,12 @@
-// client_load.mjs CLIENTS|redis NODE set|get|many COUNT IN_FLIGHT: one load of clients.py.
+// client_load.mjs CLIENTS|redis NODE set|get|many|large COUNT IN_FLIGHT: one load of clients.py.
 // It prints the microseconds of processor time for one call, or NaN if the client lacks the call.
 import { createRequire } from "node:module";
 
 const [system, node, call, count, width] = process.argv.slice(2);
 const keys = Array.from({ length: 64 }, (_, at) => `key${at}`);
 const value = Buffer.alloc(128, "v");
+const pages = Array.from({ length: Number(width) }, (_, at) => `page${at}`);
+const page = Buffer.alloc(100_000, '{"id":1,"name":"Müller"}');
 const isRedis = system === "redis";
 const cache = isRedis ? new (createRequire(import.meta.url)("ioredis"))(`redis://${node}`)
                       : new (await import(`${system}/cache.mjs`)).Cache(node);
@@ -21,13 +23,24 @@ async function run(first) {
   }
 }
 
+// Each round reads a session, and then all pages at once.
+async function runLarge() {
+  for (let at = 0; at < count; at += pages.length) {
+    await get.call(cache, keys[0]);
+    const found = await Promise.all(pages.map((key) => get.call(cache, key)));
+    if (!found.every((each) => page.equals(each))) throw new Error("a page has a wrong value");
+  }
+}
+
 async function measure() {
   const before = process.cpuUsage();
-  await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first)));
+  if (call === "large") await runLarge();
+  else await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first)));
   const used = process.cpuUsage(before);
   return (used.user + used.system) / count;
 }
 
+if (call === "large") for (const key of pages) await cache.set(key, page);
 // The first pass lets the compiler warm up.
 console.log(String(call === "many" && !getMany ? NaN : await measure().then(measure)));
 process.exit();

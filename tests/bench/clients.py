@@ -4,8 +4,9 @@
     NODE_PATH=FOLDER/node_modules tests/bench/clients.py KVSERVER [--other CLIENTS]
 
 NODE_PATH must lead to ioredis. The systems take turns, and each figure is the median of the
-client's own microseconds for one call. Values have 128 bytes. --other adds the clients of another
-folder, such as that of an earlier release.
+client's own microseconds for one call. Values have 128 bytes. The row `large` reads one such value,
+and then several of 100 kB at once. --other adds the clients of another folder, such as that of an
+earlier release.
 """
 import argparse
 import os
@@ -25,7 +26,8 @@ PROGRAMS = {"Python": [sys.executable, "-B", str(HERE / "client_load.py")],
 # The language, the call, how many calls are in flight, and how many are measured.
 LOADS = [("Python", "set", 1, 500), ("Python", "get", 1, 2000), ("Python", "many", 1, 200),
          ("JavaScript", "set", 64, 1280), ("JavaScript", "get", 1, 1000),
-         ("JavaScript", "get", 64, 6400), ("JavaScript", "many", 1, 200)]
+         ("JavaScript", "get", 64, 6400), ("JavaScript", "many", 1, 200),
+         ("JavaScript", "large", 8, 400)]
 
 
 def main() -> None:

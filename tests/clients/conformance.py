@@ -13,6 +13,7 @@ import signal
 import socket
 import ssl
 import sys
+import threading
 import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
@@ -158,6 +159,53 @@ def settings_come_from_the_environment(client: Client) -> None:
         same(client("set", b"key", b"1", None), [])
     client.start(KV_URLS=dead_url(), KV_CA="absent", KV_TOKEN="wrong")
     same([client.open(), client("get", b"key")], [[], [b"1"]])
+
+
+def a_list_of_nodes_may_end_in_a_carriage_return(client: Client) -> None:
+    client.start(KV_URLS=client.urls[0] + "\r", KV_CA=client.ca, KV_TOKEN=ADMIN)
+    same([client.ask("open", PATIENCE, *[None] * 6), client("get", b"key")], [[], [None]])
+
+
+@needs("rereading")
+def a_token_file_may_be_rewritten(client: Client) -> None:
+    file = client.cluster.folder / f"{client.name}.rewritten"
+    file.write_text(ADMIN)
+    client.start(KV_TOKEN_FILE=file.name)
+    same([client.open(token=None), client("set", b"key", b"1", None)], [[], []])
+    for begin_rewrite in (lambda: file.write_text(""), file.unlink):
+        begin_rewrite()
+        rewrite = threading.Timer(0.3, file.write_text, [ADMIN])
+        rewrite.start()
+        same(client("get", b"key"), [b"1"])
+        rewrite.join()
+    file.write_text("0000000000000000wrong")
+    fails(client("get", b"key"), 401, "unauthorized", "no")
+
+
+def a_wrong_path_is_no_miss(client: Client) -> None:
+    client.open(client.urls[0] + "/v1")
+    for ability, *call in [("get", "get", b"key"), ("cas", "entry", b"key"), ("ttl", "ttl", b"key"),
+                           ("cas", "touch", b"key", 60), ("many", "many", b"key"),
+                           ("get", "delete", b"key")]:
+        if client.has(ability):
+            # For a script, the status 404 of a read means that the key is absent.
+            status = 0 if (client.name, call[0]) == ("shell", "get") else 404
+            fails(client(*call), status, "not_found", "no", b"no such route")
+
+
+def interim_replies_are_skipped(client: Client) -> None:
+    def hint(exchange: Exchange) -> None:
+        exchange.wfile.write(b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n" * 2)
+        exchange.relay()
+
+    with Front(client.node, hint) as front:
+        client.open(front.url)
+        same([client("set", key, key, None) for key in (b"a", b"b")], [[], []])
+        same([client("get", key) for key in (b"a", b"b", b"c")], [[b"a"], [b"b"], [None]])
+        fails(client("incr", b"a", 1, None), 412, "precondition_failed", "no")
+        if client.has("watch"):
+            index = client("entry", b"b")[1]
+            same(client("watch", b"b", index, 1), ["put", index, client.prefix + b"b", b"b"])
 
 
 def the_variables_for_proxies_are_ignored(client: Client) -> None:
@@ -396,6 +444,8 @@ CASES: list[Case] = [
     many_keys_are_read_without_a_write, deletions_say_what_they_found, the_time_to_live_can_be_read,
     a_watch_resumes_where_it_was_cut, a_watch_reports_a_gap_and_continues,
     settings_come_from_the_environment, the_variables_for_proxies_are_ignored,
+    a_list_of_nodes_may_end_in_a_carriage_return, a_token_file_may_be_rewritten,
+    a_wrong_path_is_no_miss, interim_replies_are_skipped,
     bad_settings_are_refused, tls_is_verified, an_intermediate_ca_is_trusted,
     a_proxy_may_have_a_path_and_demand_a_certificate, a_token_may_have_one_prefix,
     a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied,

@@ -6,12 +6,15 @@ import math
 import os
 import pickle
 import socket
+import threading
 import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import django
+from asgiref.sync import ThreadSensitiveContext, async_to_sync
 from django.conf import settings
 from django.core.cache import CacheKeyWarning, cache, caches
 from django.core.exceptions import ImproperlyConfigured
@@ -19,7 +22,7 @@ from django.http import HttpResponse
 from django.test import Client
 from django.urls import path
 from django.views.decorators.cache import cache_page
-from kvserver_client import Cache, RequestFailed
+from kvserver_client import Cache, RequestFailed, Response
 from kvserver_client.django import DjangoCache
 
 NODE, CA = os.environ["NODE"], os.environ["CA"]
@@ -116,6 +119,17 @@ class Timeouts(Case):
         for key in ("default", "setting", "set", "add", "many"):
             self.assertEqual(ttl_of(key), math.inf, key)
 
+    def test_with_evictable_none_is_the_longest_time_to_live(self):
+        own = backend(options={"evictable": True}, TIMEOUT=None)
+        own.set("set", 0.5)
+        own.add("add", 1, None)
+        own.set_many({"many": 1}, None)
+        own.get_or_set("made", 1, None)
+        own.set("touched", 1, 600)
+        self.assertEqual([own.touch("touched", None), own.incr("set")], [True, 1.5])
+        for key in ("set", "add", "many", "made", "touched"):
+            self.assertTrue(10**9 < ttl_of(key) < math.inf, key)
+
     def test_zero_and_less_mean_expired(self):
         for timeout in (0, -1):
             cache.set_many(dict.fromkeys("abcd", "old"))
@@ -194,8 +208,17 @@ class Settings(Case):
                 self.assertIsNone(backend(location, {"MAX_ENTRIES": 5}).get("a"))
             self.assertRaises(RequestFailed, backend(dead, {"patience": 0}).get, "a")
 
+    def test_options_may_have_either_letter_case(self):
+        options = {**OPTIONS, "prefix": "django/case/", "evictable": True, "max_entries": 5,
+                   "ignore_exceptions": True}
+        for spell in (str.upper, str.lower):
+            own = DjangoCache(NODE, {"OPTIONS": {spell(name): options[name] for name in options}})
+            own.set("a", 1, None)
+            self.assertTrue(10**9 < admin.ttl("django/case/:1:a") < math.inf)
+
     def test_wrong_settings_are_refused(self):
-        for options in ({"prefix": ""}, {"tokn": "a"}, {"ca": "absent.pem"}, {"timeout": 0}):
+        for options in ({"prefix": ""}, {"tokn": "a"}, {"ca": "absent.pem"}, {"timeout": 0},
+                        {"evictable": "no"}, {"IGNORE_EXCEPTIONS": "no"}, {"PATIENCE": 1}):
             self.assertRaises(ImproperlyConfigured, backend, options=options)
         for location in ("", [], "redis://host"):
             self.assertRaises(ImproperlyConfigured, backend, location)
@@ -220,15 +243,112 @@ class NoRoom(Case):
 
     def test_a_full_cluster_keeps_no_stale_value(self):
         cache.set("a", "old", None)
-        with self.assertLogs("kvserver_client", "WARNING"):
+        with self.assertLogs("kvserver_client", "WARNING") as logs:
             failed = cache.set_many({n: b"v" * 900_000 for n in range(12)}, None)
             cache.set("a", b"v" * 1_000_000, None)
         self.assertTrue(0 < len(failed) < 12)
         self.assertEqual([n for n in range(12) if n not in cache], failed)
         self.assertNotIn("a", cache)
+        self.assertIn("option evictable", logs.output[-1])
+        with self.assertRaisesRegex(RequestFailed, "option evictable"):
+            cache.add("b", b"v" * 1_000_000)
+
+
+class Outage(unittest.TestCase):
+    """The client has a clock that only its own pauses and this test advance."""
+
+    def setUp(self):
+        self.now, self.attempts, self.answering = 0, [], set()
+        self.nodes = [f"{self._testMethodName}:{port}" for port in (1, 2, 3)]
+        for patch in (mock.patch("kvserver_client.cache.time", monotonic=lambda: self.now,
+                                 sleep=self.sleep),
+                      mock.patch.object(Cache, "attempt", lambda *call: self.attempt(*call))):
+            patch.start()
+            self.addCleanup(patch.stop)
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+    def attempt(self, client, method, target, body, headers):
+        node = client._pool().current().node
+        self.attempts.append((node, target.rpartition("timeout=")[2]))
+        if node not in self.answering:
+            raise ConnectionRefusedError()
+        return Response(404, {}, b"")
+
+    def failure_of(self, client):
+        """Returns the seconds and the attempts that a failing read takes."""
+        begun, self.attempts = self.now, []
+        self.assertRaises(RequestFailed, client.get, "a")
+        return int(self.now - begun), self.attempts
+
+    def test_further_calls_try_each_node_once(self):
+        own = DjangoCache(self.nodes, {})
+        self.assertEqual(self.failure_of(own)[0], 10)
+        # Once a minute the nodes get the full timeout, which a slow cluster needs.
+        for timeout in ["800ms"] * 6 + ["2s", "800ms"]:
+            self.sleep(9)
+            begun, (_, attempts) = self.now, self.failure_of(own)
+            self.assertEqual(sorted(attempts), [(node, timeout) for node in self.nodes])
+            self.assertEqual(self.now, begun)
+
+    def test_a_success_or_a_quiet_time_restores_the_patience(self):
+        own = DjangoCache(self.nodes, {})
+        self.failure_of(own)
+        self.answering = {own.client.nodes[-1]}
+        self.assertIsNone(own.get("a"))
+        self.answering = set()
+        self.assertEqual(self.failure_of(own)[0], 10)
+        self.sleep(10.1)
+        self.assertEqual(self.failure_of(own)[0], 10)
+
+    def test_a_plain_cache_keeps_its_patience(self):
+        plain = Cache(self.nodes)
+        self.assertEqual([self.failure_of(plain)[0] for _ in range(2)], [10, 10])
+
+    def test_failures_can_be_ignored_except_where_an_answer_would_mislead(self):
+        own, strict = (DjangoCache(self.nodes, {"OPTIONS": {"IGNORE_EXCEPTIONS": each}})
+                       for each in (True, False))
+        for name, arguments, result in [
+                ("get", ("a", 5), 5), ("get_many", ("ab",), {}), ("has_key", ("a",), False),
+                ("get_or_set", ("a", lambda: 7), 7), ("set", ("a", 1), None),
+                ("set", ("a", 1, 0), None), ("set_many", ({"a": 1, "b": 2},), ["a", "b"]),
+                ("touch", ("a",), False), ("delete", ("a",), False),
+                ("delete_many", ("ab",), None), ("clear", (), None)]:
+            with self.assertLogs("kvserver_client", "WARNING"):
+                self.assertEqual(getattr(own, name)(*arguments), result)
+            self.assertRaises(RequestFailed, getattr(strict, name), *arguments)
+        for call in (own.add, own.incr, own.decr):
+            self.assertRaises(RequestFailed, call, "a", 1)
 
 
 class Asynchronous(Case):
+    def test_a_value_is_pickled_on_the_thread_of_its_request(self):
+        class Lazy:  # Like a QuerySet, which runs its query when it is pickled.
+            def __reduce__(self):
+                return int, (threading.get_ident(),)
+
+        async def view():
+            await cache.aset("a", Lazy())
+            await cache.aadd("b", Lazy())
+            await cache.aset_many({"c": Lazy()})
+
+        async_to_sync(view)()
+        self.assertEqual(cache.get_many("abc"), dict.fromkeys("abc", threading.get_ident()))
+
+    def test_requests_do_not_queue_for_the_threads_of_the_loop(self):
+        together = threading.Barrier(40, timeout=60)  # The loop has at most 32 threads.
+        own = backend(KEY_FUNCTION=lambda *_: str(together.wait()))
+
+        async def request():
+            async with ThreadSensitiveContext():  # As in Django's handler for ASGI.
+                return await own.aget("a")
+
+        async def requests():
+            return await asyncio.gather(*(request() for _ in range(together.parties)))
+
+        self.assertEqual(asyncio.run(requests()), [None] * together.parties)
+
     def test_each_call_has_its_twin(self):
         async def calls():
             return [await cache.aset("a", 1), await cache.aadd("a", 2), await cache.aget("a"),

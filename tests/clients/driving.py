@@ -14,11 +14,14 @@ from rig.ports import HOST, take_ports
 from rig.process import Process
 
 ADMIN, SHOP = "9d1c5e0b7a3f4862c1d0", "5f1c9a7e3b6d2840a7e9"
-# Calls of the drivers' protocol, and two traits: a client with `memory` knows its node in the next
-# call, and one with `sessions` also keeps connections and names.
+# Calls of the drivers' protocol, and three traits: a client with `memory` knows its node in the
+# next call, and one with `sessions` also keeps connections and names. One with `rereading` reads
+# its token file again while it runs.
 LACKS = {"shell": {"cas", "list", "batch", "watch", "many", "remove", "clear", "ttl", "burst",
                    "sessions"},
-         "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sessions", "memory"}}
+         "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sessions", "memory",
+                   "rereading"},
+         "cpp": {"rereading"}}
 
 
 class Failure(NamedTuple):

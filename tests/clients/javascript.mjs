@@ -1,8 +1,10 @@
 // javascript.mjs HOST:PORT: what the JavaScript client owes to its language.
 import assert from "node:assert/strict";
 import { getEventListeners, once } from "node:events";
+import { writeFileSync } from "node:fs";
 import http from "node:http";
 import { createServer } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import { Cache } from "../../kvserver/clients/cache.mjs";
 
@@ -182,12 +184,30 @@ test("fill_once stores through an override of set", async () => {
 test("reads share no request while the values are large", async (context) => {
   await Promise.all([cache.set("js/page", Buffer.alloc(100_000, 255)), cache.set("js/word", "w")]);
   const front = await proxy(context);
-  const requests = [];
-  for (const key of ["js/page", "js/page", "js/word", "js/word"]) {
-    await Promise.all(times(4, () => front.cache.get(key)));
-    requests.push(front.requests.splice(0).length);
+  async function requestsFor(...turns) {
+    const requests = [];
+    for (const [count, key] of turns) {
+      await Promise.all(times(count, () => front.cache.get(key)));
+      requests.push(front.requests.splice(0).length);
+    }
+    return requests;
   }
-  assert.deepEqual(requests, [1, 4, 4, 1]);
+  const [pages, words] = [[4, "js/page"], [4, "js/word"]];
+  assert.deepEqual(await requestsFor([1, "js/page"], words, pages, pages), [1, 1, 1, 4]);
+  assert.deepEqual(await requestsFor([1, "js/word"], pages, words, pages), [1, 4, 4, 4]);
+  assert.deepEqual(await requestsFor([127, "js/word"], pages), [1, 4]);
+  assert.equal((await requestsFor(...times(40, () => words))).at(-1), 1);
+});
+
+test("a relative token file outlasts a chdir", async (context) => {
+  const [front, folder] = [await proxy(context), process.cwd()];
+  writeFileSync("js.token", "old");
+  const own = new Cache(front.cache.nodes, { tokenFile: "js.token", patience: 240 });
+  context.after(() => process.chdir(folder));
+  process.chdir("/");
+  writeFileSync(join(folder, "js.token"), "new");
+  await own.get("js/absent");
+  assert.equal(front.requests[0].headers.authorization, "Bearer new");
 });
 
 test("many long polls keep their connections", async (context) => {

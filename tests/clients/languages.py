@@ -3,6 +3,8 @@
 import argparse
 import array
 import asyncio
+import contextlib
+import contextvars
 import copy
 import io
 import logging
@@ -259,6 +261,94 @@ def threads_share_a_lock_or_hand_it_over(node: Node) -> None:
         same([cache.get(b"shared/\xff"), other.submit(lock.release).result()], [b"\xfe", True])
 
 
+def a_helper_never_acts_on_the_lock_of_a_later_holder(node: Node) -> None:
+    """The holders' threads either live on, or end after they have acquired the lock."""
+    def in_new_thread(call, *arguments):
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(call, *arguments).result()
+
+    cache = Cache(node.http, patience=PATIENCE)
+    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
+        for name, first, second in [
+                ("ended", in_new_thread, in_new_thread),
+                ("living", lambda call: a.submit(call).result(),
+                 lambda call: b.submit(call).result())]:
+            lock = Lock(cache, name, 3600)
+            first(lock.acquire)
+            lock.set("helped", "for the first")
+            cache.delete(lock.key)  # It expires.
+            second(lock.acquire)
+            raised(LockLost, lock.set, "helped", "for either")
+            raised(LockLost, lock.renew)
+            same([lock.release(), cache.get(lock.key)], [False, b""])
+        same([a.submit(lock.release).result(), cache.get("helped")], [False, b"for the first"])
+        lock.set("helped", "for the second")
+        same([lock.release(), cache.get(lock.key)], [True, None])
+
+
+def an_inherited_context_does_not_unfence_a_former_holder(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    with ThreadPoolExecutor(1) as other:
+        for name, start in [("thread", lambda *call: other.submit(*call).result()),
+                            ("task", lambda call, *arguments: call(*arguments))]:
+            with Lock(cache, name, 3600) as lock:
+                cache.delete(lock.key)  # It expires.
+                context = contextvars.copy_context()
+                start(context.run, lock.acquire)
+                raised(LockLost, lock.set, "fenced", "by the former holder")
+                if name == "thread":
+                    raised(LockLost, contextvars.Context().run, lock.set, "fenced", "by its helper")
+            same(start(context.run, lock.release), True)
+
+
+def a_lock_releases_after_an_abandoned_acquisition(node: Node) -> None:
+    async def jobs() -> None:
+        with Lock(cache, "job", 3600), contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(asyncio.to_thread(lock.acquire), 0.05)
+        expect(eventually(lambda: hasattr(lock, "pid")), "the task's thread does not get the lock")
+        cache.delete(lock.key)  # It expires.
+        for _ in range(20):
+            same(await asyncio.to_thread(lock.acquire, 0), True)
+            raised(LockLost, lock.set, "job", "perhaps for the expired holder")
+            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [True, None])
+
+    cache = Cache(node.http, patience=PATIENCE)
+    lock = Lock(cache, "job", 3600)
+    asyncio.run(jobs())
+
+
+def a_relative_token_file_outlasts_a_chdir(node: Node) -> None:
+    def token_after_chdir():
+        os.chdir(node.folder)
+        pathlib.Path("relative.token").write_text("old")
+        with Front(node) as front:
+            cache = Cache(front.url, token_file="relative.token", patience=PATIENCE)
+            os.chdir("/")
+            (node.folder / "relative.token").write_text("new")
+            cache.get("absent")
+            return front.requests[0].headers["Authorization"]
+
+    same(in_child(token_after_chdir)(), "Bearer new")
+
+
+def the_waiters_of_an_asynchronous_fill_share_a_result(node: Node) -> None:
+    async def compute() -> str:
+        while reads.call_count <= 100:  # All tasks miss the key.
+            await asyncio.sleep(0.01)
+        if failures:
+            raise failures.pop()
+        return "page"
+
+    async def herd():
+        return await asyncio.gather(*(cache.fill_once("herd", compute) for _ in range(100)),
+                                    return_exceptions=True)
+
+    cache, failures = AsyncCache(node.http, patience=PATIENCE), [KeyError()]
+    with mock.patch.object(cache.cache, "fill_once", wraps=cache.cache.fill_once) as fills, \
+            mock.patch.object(cache.cache, "get", wraps=cache.cache.get) as reads:
+        same((asyncio.run(herd()).count(b"page"), fills.call_count), (99, 2))
+
+
 def durations_may_be_timedeltas(node: Node) -> None:
     hour = timedelta(hours=1)
     cache = Cache([node.http], patience=timedelta(seconds=PATIENCE), timeout=timedelta(minutes=1))
@@ -459,6 +549,11 @@ CASES = [
     a_near_cache_reads_side_by_side,
     a_lock_can_be_tried_renewed_and_lost,
     threads_share_a_lock_or_hand_it_over,
+    a_helper_never_acts_on_the_lock_of_a_later_holder,
+    an_inherited_context_does_not_unfence_a_former_holder,
+    a_lock_releases_after_an_abandoned_acquisition,
+    a_relative_token_file_outlasts_a_chdir,
+    the_waiters_of_an_asynchronous_fill_share_a_result,
     durations_may_be_timedeltas,
     a_write_without_a_name_is_not_repeated,
     a_cluster_change_is_repeated_only_if_that_is_harmless,

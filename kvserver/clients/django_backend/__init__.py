@@ -4,8 +4,10 @@ Its folder has another name, since it would hide Django while the clients' folde
 """
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
+import json
 import logging
 import pickle
 import re
@@ -15,7 +17,8 @@ from asgiref.sync import sync_to_async
 from django.core.cache.backends import base  # type: ignore[import]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 
-from ..cache import _BATCH_OPERATIONS_MAX, Cache, RequestFailed, _change_index, _duration_text
+from ..cache import (_BATCH_OPERATIONS_MAX, Cache, RequestFailed, Response, Value, _change_index,
+                     _duration_text)
 
 __all__ = ["DjangoCache"]
 
@@ -28,10 +31,25 @@ _EXPIRED = "expired"  # In place of a time to live.
 T = TypeVar("T")
 
 
+class _Client(Cache):
+    """Fails fast during an outage, and names the cure for a full cluster."""
+
+    _fails_fast = True
+
+    def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
+        try:
+            return super().send(method, path, body, **parameters)
+        except RequestFailed as error:
+            if error.code == "memory_full":
+                error.detail += "; keys with timeout=None need the option evictable to be evicted"
+                error.args = (json.dumps({**json.loads(str(error)), "detail": error.detail}),)
+            raise
+
+
 @functools.lru_cache(maxsize=None)
 def _shared_cache(*nodes: str, **settings: Any) -> Cache:
     """Django makes a backend for each thread and task, and all of them share the connections."""
-    return Cache(*nodes, **settings)
+    return _Client(*nodes, **settings)
 
 
 def _is_counter(value: object) -> bool:
@@ -61,23 +79,33 @@ def _batches(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T
         yield batch
 
 
-def _asynchronous(name: str, *, thread_sensitive: bool = False) -> Callable[..., Awaitable[Any]]:
-    """Django's own versions share one thread, send a request per key, and lose increments."""
+def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
+    """Django's own versions send a request per key, and lose increments."""
     async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
-        method = sync_to_async(getattr(self, name), thread_sensitive=thread_sensitive)
-        return await method(*arguments, **named)
+        # The request's own thread runs the call, since `default` and pickling may use the ORM.
+        return await sync_to_async(getattr(self, name))(*arguments, **named)
 
     call.__name__ = call.__qualname__ = "a" + name
     return call
 
 
 class DjangoCache(base.BaseCache):  # type: ignore[misc]
-    """LOCATION has the nodes. OPTIONS has the settings of a Cache, and the `prefix` of all keys."""
+    """LOCATION has the nodes. OPTIONS has the settings of a Cache, and the `prefix` of all keys.
+
+    It also has the switches `evictable` and `ignore_exceptions`. Letter case does not matter.
+    """
 
     def __init__(self, location: str | Sequence[str], params: Mapping[str, Any]) -> None:
         super().__init__(params)
-        options = {name: value for name, value in params.get("OPTIONS", {}).items()
-                   if name not in ("MAX_ENTRIES", "CULL_FREQUENCY")}  # The cluster evicts keys.
+        options = {str(name).lower(): value for name, value in params.get("OPTIONS", {}).items()}
+        if len(options) < len(params.get("OPTIONS", {})):
+            raise ImproperlyConfigured("kvserver's OPTIONS has one option in two spellings")
+        for name in ("max_entries", "cull_frequency"):  # The cluster evicts keys.
+            options.pop(name, None)
+        self._is_evictable = options.pop("evictable", False)
+        self._ignores_failures = options.pop("ignore_exceptions", False)
+        if self._is_evictable not in (True, False) or self._ignores_failures not in (True, False):
+            raise ImproperlyConfigured("evictable and IGNORE_EXCEPTIONS are True or False")
         self.prefix = options.pop("prefix", "django/")
         if not isinstance(self.prefix, str) or not 0 < len(self.prefix.encode()) <= 1000:
             raise ImproperlyConfigured("the option prefix is a text of 1 to 1,000 bytes")
@@ -90,16 +118,21 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
             raise ImproperlyConfigured("no node of kvserver is known: set LOCATION or KV_URLS")
 
     def get(self, key: Any, default: Any = None, version: int | None = None) -> Any:
-        stored = self.client.get(self._key(key, version))
+        stored = None
+        with self._may_fail("get"):
+            stored = self.client.get(self._key(key, version))
         return default if stored is None else _loads(stored)
 
     def get_many(self, keys: Iterable[Any], version: int | None = None) -> dict[Any, Any]:
-        keys = list(keys)
-        values = self.client.get_many([self._key(key, version) for key in keys])
+        keys, values = list(keys), []
+        with self._may_fail("get_many"):
+            values = self.client.get_many([self._key(key, version) for key in keys])
         return {key: _loads(stored) for key, stored in zip(keys, values) if stored is not None}
 
     def has_key(self, key: Any, version: int | None = None) -> bool:
-        return self.client.ttl(self._key(key, version)) is not None
+        with self._may_fail("has_key"):
+            return self.client.ttl(self._key(key, version)) is not None
+        return False
 
     def add(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
             version: int | None = None) -> bool:
@@ -115,44 +148,50 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         if (value := self.get(key, missing, version)) is not missing:
             return value
         value = default() if callable(default) else default
-        try:
-            if not self.add(key, value, timeout, version):
-                return self.get(key, value, version)
-        except RequestFailed as error:
-            self._tolerate_no_room(error)
+        with self._may_fail("get_or_set"):
+            try:
+                if not self.add(key, value, timeout, version):
+                    return self.get(key, value, version)
+            except RequestFailed as error:
+                self._tolerate_no_room(error)
         return value
 
     def set(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
             version: int | None = None) -> None:
         name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
-        if ttl == _EXPIRED:
-            self.client.delete(name)
-        else:
-            self._put(name, stored, ttl)
+        with self._may_fail("set"):
+            if ttl == _EXPIRED:
+                self.client.delete(name)
+            else:
+                self._put(name, stored, ttl)
 
     def set_many(self, data: Mapping[Any, Any], timeout: Any = base.DEFAULT_TIMEOUT,
                  version: int | None = None) -> list[Any]:
-        """Returns the keys for which there was no room."""
+        """Returns the keys for which there was no room, or whose failure is ignored."""
         if (ttl := self._ttl(timeout)) == _EXPIRED:
             self.delete_many(data, version)
             return []
         keys = {self._key(key, version): key for key in data}
         values = {name: _dumps(data[key]) for name, key in keys.items()}
-        failed = []
-        for names in _batches(values, lambda name: len(name) + len(values[name])):
-            try:
-                self.client.batch({"op": "put", "key": name, "value": values[name], "ttl": ttl}
-                                  for name in names)
-            except RequestFailed as error:
-                if error.status not in _NO_ROOM:
-                    raise
-                failed += [keys[name] for name in names if not self._put(name, values[name], ttl)]
-        return failed
+        stored: set[bytes] = set()
+        with self._may_fail("set_many"):
+            for names in _batches(values, lambda name: len(name) + len(values[name])):
+                try:
+                    self.client.batch({"op": "put", "key": name, "value": values[name], "ttl": ttl}
+                                      for name in names)
+                    stored.update(names)
+                except RequestFailed as error:
+                    if error.status not in _NO_ROOM:
+                        raise
+                    stored.update(name for name in names if self._put(name, values[name], ttl))
+        return [key for name, key in keys.items() if name not in stored]
 
     def touch(self, key: Any, timeout: Any = base.DEFAULT_TIMEOUT,
               version: int | None = None) -> bool:
         name, ttl = self._key(key, version), self._ttl(timeout)
-        return self.client.remove(name) if ttl == _EXPIRED else self.client.touch(name, ttl)
+        with self._may_fail("touch"):
+            return self.client.remove(name) if ttl == _EXPIRED else self.client.touch(name, ttl)
+        return False
 
     def incr(self, key: Any, delta: Any = 1, version: int | None = None) -> Any:
         """Is atomic, and keeps the key's time to live."""
@@ -166,24 +205,28 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         while (response := self.client.send("GET", path)).status == 200:
             total = _loads(response.value) + delta
             left = response.headers.get("X-KV-TTL")
-            ttl = _duration_text(max(float(left), 0.001)) if left else "0"
+            ttl = self._ttl(max(float(left), 0.001)) if left else "0"
             if self.client.compare_and_swap(name, _dumps(total), _change_index(response), ttl):
                 return total
         raise ValueError(f"Key '{key}' not found")
 
     def delete(self, key: Any, version: int | None = None) -> bool:
-        return self.client.remove(self._key(key, version))
+        with self._may_fail("delete"):
+            return self.client.remove(self._key(key, version))
+        return False
 
     def delete_many(self, keys: Iterable[Any], version: int | None = None) -> None:
-        for names in _batches({self._key(key, version) for key in keys}, len):
-            self.client.batch({"op": "delete", "key": name} for name in names)
+        with self._may_fail("delete_many"):
+            for names in _batches({self._key(key, version) for key in keys}, len):
+                self.client.batch({"op": "delete", "key": name} for name in names)
 
     def clear(self) -> None:
         """Deletes the keys of this KEY_PREFIX, or all under `prefix` if their form is unknown."""
         has_usual_keys = (self.key_func is base.default_key_func
                           and type(self).make_key is base.BaseCache.make_key)
         own = f"{self.prefix}{self.key_prefix}:" if has_usual_keys else self.prefix
-        self.client.delete_prefix(own.encode()[:_KEY_BYTES_MAX])
+        with self._may_fail("clear"):
+            self.client.delete_prefix(own.encode()[:_KEY_BYTES_MAX])
 
     def close(self, **arguments: Any) -> None:
         """Django calls this after each request, so the connections stay open."""
@@ -192,7 +235,7 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
     aget_many = _asynchronous("get_many")
     ahas_key = _asynchronous("has_key")
     aadd = _asynchronous("add")
-    aget_or_set = _asynchronous("get_or_set", thread_sensitive=True)  # `default` may use the ORM.
+    aget_or_set = _asynchronous("get_or_set")
     aset = _asynchronous("set")
     aset_many = _asynchronous("set_many")
     atouch = _asynchronous("touch")
@@ -216,8 +259,8 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
     def _ttl(self, timeout: Any) -> str:
         """Django's None means for ever, which is the server's 0. Django's 0 means expired."""
         seconds = self.default_timeout if timeout is base.DEFAULT_TIMEOUT else timeout
-        if seconds is None:
-            return "0"
+        if seconds is None:  # The server evicts only keys that have a time to live.
+            return _duration_text(_TTL_MAX) if self._is_evictable else "0"
         return _duration_text(min(float(seconds), _TTL_MAX)) if seconds > 0 else _EXPIRED
 
     def _put(self, name: bytes, stored: bytes, ttl: str) -> bool:
@@ -228,6 +271,16 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
             self._tolerate_no_room(error)
         self.client.delete(name)  # The old value would be stale.
         return False
+
+    @contextlib.contextmanager
+    def _may_fail(self, call: str) -> Iterator[None]:
+        """`add` and `incr` always raise, since any answer could grant a lock or cause a loop."""
+        try:
+            yield
+        except RequestFailed as error:
+            if not self._ignores_failures:
+                raise
+            logging.getLogger("kvserver_client").warning("a failed %s is ignored: %s", call, error)
 
     @staticmethod
     def _tolerate_no_room(error: RequestFailed) -> None:

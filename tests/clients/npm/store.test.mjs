@@ -1,10 +1,11 @@
 // Checks what Keyv's suite leaves out. The nodes accept values of up to 64 KiB.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createCache } from "cache-manager";
 import Keyv from "keyv";
 import { Cache } from "kvserver-client";
 import Store from "kvserver-client/keyv";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 
 const cache = new Cache({ patience: 240 });
 beforeEach(async () => void await cache.deletePrefix("keyv/"));
@@ -14,6 +15,28 @@ function open(options = {}, prefix = undefined) {
   keyv.errors = [];
   keyv.on("error", (error) => keyv.errors.push(error.status));
   return keyv;
+}
+
+// Starts three made-up nodes, which answer with `status`. Each request takes `step` milliseconds
+// on the client's clock, which otherwise stands still.
+async function madeUpNodes() {
+  const nodes = { urls: [], requests: [], status: 503, body: "", now: 0, step: 0 };
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nodes.now);
+  onTestFinished(() => clock.mockRestore());
+  for (const number of [1, 2, 3]) {
+    const server = createServer(({ url }, response) => {
+      nodes.requests.push(`${number} ${url.split("timeout=")[1]}`);
+      nodes.now += nodes.step;
+      response.writeHead(nodes.status, { Connection: "close" }).end(nodes.body);
+    });
+    await once(server.listen(0, "127.0.0.1").unref(), "listening");
+    nodes.urls.push(`http://127.0.0.1:${server.address().port}`);
+  }
+  nodes.requestsOf = async (call) => {
+    await expect(call).rejects.toMatchObject({ status: 503 });
+    return nodes.requests.splice(0).sort();
+  };
+  return nodes;
 }
 
 async function entriesOf(keyv) {
@@ -35,6 +58,111 @@ test("every time to live reaches the server in a form that it accepts", async ()
   await keyv.set("a", 1, -1);
   expect(await cache.ttl("keyv/keyv:a")).toBe(null);
   expect(await keyv.set("a", 1, 1e-7)).toBe(true);
+});
+
+test("a time to live may be digits, and other text is refused", async () => {
+  const keyv = open();
+  await createCache({ stores: [keyv], ttl: "3600000" }).set("a", 1);
+  await keyv.setMany([{ key: "b", value: 1, ttl: "3600000" }]);
+  for (const key of "ab") expect(await cache.ttl(`keyv/keyv:${key}`)).toBeLessThanOrEqual(3600);
+  for (const ttl of ["1h", { ttl: 60 }, true]) expect(await keyv.set("c", 1, ttl)).toBe(false);
+  for (const ttl of ["0", "", null, NaN]) {
+    expect([await keyv.set("c", 1, ttl), await cache.ttl("keyv/keyv:c")]).toEqual([true, Infinity]);
+  }
+});
+
+test("with evictable, a key without a time to live gets the longest", async () => {
+  const store = new Store({ patience: 240, evictable: true });
+  await Promise.all([store.set("a", "1"), store.setMany([{ key: "b", value: "1", ttl: 0 }])]);
+  for (const key of "ab") expect(Math.round(await cache.ttl(`keyv/${key}`) / 31_536_000)).toBe(100);
+});
+
+test("writes of one key take effect in the order of the calls", async () => {
+  const store = new Store({ patience: 240 });
+  const calls = { set: (value) => store.set("a", value), delete: () => store.delete("a"),
+                  setMany: (value) => store.setMany([{ key: "a", value }]),
+                  clear: () => store.clear() };
+  let delay = 0;
+  for (const name of ["set", "batch", "remove", "deletePrefix"]) {
+    const call = store.cache[name].bind(store.cache);
+    store.cache[name] = async (...given) => {
+      const milliseconds = delay;
+      delay = 0;  // Only the first request is slow.
+      await new Promise((resolve) => setTimeout(resolve, milliseconds));
+      return call(...given);
+    };
+  }
+  for (const first of Object.keys(calls)) {
+    for (const second of Object.keys(calls)) {
+      delay = 50;
+      await Promise.all([calls[first]("first"), calls[second]("second")]);
+      expect([first, second, await store.get("a")])
+        .toEqual([first, second, second.startsWith("set") ? "second" : undefined]);
+    }
+  }
+  await Promise.all([calls.set("1"), calls.set("2"), calls.clear(), calls.set("3")]);
+  expect(await store.get("a")).toBe("3");
+});
+
+test("cache-manager's del wins over a set that it has not awaited", async () => {
+  const keyv = open();
+  const manager = createCache({ stores: [keyv], nonBlocking: true });
+  const writes = [vi.spyOn(keyv, "set"), vi.spyOn(keyv, "delete")];
+  keyv.store.cache.set = async (...given) => {  // It is as slow as a large value is.
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    return cache.set(...given);
+  };
+  await manager.set("page", "large");
+  await manager.del("page");
+  await Promise.all(writes.map(({ mock }) => mock.results[0].value));
+  expect(await keyv.has("page")).toBe(false);
+});
+
+test("the sets of a busy key do not pile up", async () => {
+  const store = new Store({ patience: 240 });
+  const sent = vi.spyOn(store.cache, "set");
+  await Promise.all(Array.from({ length: 500 }, (_, at) => store.set("a", `${at}`)));
+  expect([await store.get("a"), sent.mock.calls.length]).toEqual(["499", 1]);
+});
+
+test("after a call has used up its patience, further calls try each node once", async () => {
+  const nodes = await madeUpNodes();
+  const [store, plain] = [new Store(nodes.urls), new Cache(nodes.urls)];
+  const isPatient = async (client) => (await nodes.requestsOf(client.get("a"))).length > 3;
+  store.on("error", () => {});
+  nodes.step = 2000;
+  expect([await isPatient(plain), await isPatient(plain), await isPatient(store)])
+    .toEqual([true, true, true]);
+  nodes.step = 0;
+  // Once a minute the nodes get the full timeout, which a slow cluster needs.
+  for (const timeout of [...Array(6).fill("800ms"), "2s", "800ms"]) {
+    nodes.now += 9000;
+    expect(await nodes.requestsOf(store.get("a"))).toEqual([1, 2, 3].map((n) => `${n} ${timeout}`));
+  }
+  nodes.step = 2000;
+  nodes.now += 10_001;
+  expect(await isPatient(store)).toBe(true);
+  nodes.status = 404;
+  expect(await store.get("a")).toBe(undefined);
+  nodes.status = 503;
+  nodes.requests.length = 0;
+  expect(await isPatient(store)).toBe(true);
+});
+
+test("in an outage, the writes of one key do not wait for each other without end", async () => {
+  const nodes = await madeUpNodes();
+  const store = new Store(nodes.urls);
+  nodes.step = 2000;
+  const calls = await Promise.allSettled(Array.from({ length: 50 }, () => store.delete("a")));
+  expect(calls.map(({ reason }) => reason.applied)).toEqual(["unknown", ...Array(49).fill("no")]);
+});
+
+test("the error of a full cache names the option evictable", async () => {
+  const nodes = await madeUpNodes();
+  const store = new Store(nodes.urls);
+  store.cache.delete = async () => {};
+  [nodes.status, nodes.body] = [507, '{"code":"memory_full","detail":"full","applied":"no"}'];
+  await expect(store.set("a", "1")).rejects.toThrow("option evictable");
 });
 
 test("a value that is too large takes the old one with it", async () => {
@@ -106,7 +234,7 @@ test("a failed read is a miss and an error event", async () => {
 });
 
 test("unusable settings are refused at once", () => {
-  for (const options of [{ prefix: "" }, { prefix: 5 }, { url: "host:1" }]) {
+  for (const options of [{ prefix: "" }, { prefix: 5 }, { url: "host:1" }, { evictable: "no" }]) {
     expect(() => new Store("host:1", options)).toThrow(TypeError);
   }
   expect(new Store(["a:1", "b:2"]).cache.nodes).toEqual(new Store("a:1,b:2").cache.nodes);
