@@ -213,15 +213,32 @@ class Connection {
 
   // Shows the response to `goes_on` as it grows, and returns early if that returns false.
   Response receive(const std::function<bool(Response&)>& goes_on) {
+    std::string unparsed;
+    while (true) {  // A proxy may send interim responses, such as 103, before the final one.
+      Response response = receive_one(unparsed, goes_on);
+      if (response.result_int() >= 200) return response;
+    }
+  }
+
+ protected:
+  static std::size_t checked(std::size_t bytes, const error_code& error) {
+    if (error && error != asio::error::eof) throw Broken(error.message());
+    return bytes;
+  }
+
+ private:
+  Response receive_one(std::string& unparsed, const std::function<bool(Response&)>& goes_on) {
     http::response_parser<http::string_body> parser;
     parser.eager(true);
     parser.body_limit(UINT64_MAX);
-    for (std::string unparsed; !parser.is_done();) {
-      const std::size_t bytes = read(asio::buffer(part_));
-      if (bytes == 0 && parser.is_header_done() && parser.need_eof()) break;
-      if (bytes == 0) throw Broken("the connection closed before the response was complete");
-      has_received = true;
-      unparsed.append(part_.data(), bytes);
+    for (bool must_read = unparsed.empty(); !parser.is_done(); must_read = true) {
+      if (must_read) {
+        const std::size_t bytes = read(asio::buffer(part_));
+        if (bytes == 0 && parser.is_header_done() && parser.need_eof()) break;
+        if (bytes == 0) throw Broken("the connection closed before the response was complete");
+        has_received = true;
+        unparsed.append(part_.data(), bytes);
+      }
       error_code error;
       while (!error && !unparsed.empty() && !parser.is_done()) {
         unparsed.erase(0, parser.put(asio::buffer(unparsed), error));
@@ -232,13 +249,6 @@ class Connection {
     return parser.release();
   }
 
- protected:
-  static std::size_t checked(std::size_t bytes, const error_code& error) {
-    if (error && error != asio::error::eof) throw Broken(error.message());
-    return bytes;
-  }
-
- private:
   virtual std::size_t read(asio::mutable_buffer buffer) {
     error_code error;
     const std::size_t bytes = socket.read_some(buffer, error);
