@@ -19,7 +19,7 @@ function(raft_layer name)
   endif()
 endfunction()
 
-foreach(folder util protocol core wire storage legacy replica net node sandbox sim)
+foreach(folder util protocol core wire storage legacy replica server net node sandbox sim)
   add_subdirectory(src/${folder})
 endforeach()
 
@@ -55,10 +55,11 @@ target_include_directories(libraft_core INTERFACE
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/libraft-core>)
 
 # The simulator, for the tests of a user's own machine.
-raft_archive(sim raft-cpp-sim LAYERS util protocol core wire storage replica sandbox sim)
+raft_archive(sim raft-cpp-sim LAYERS util protocol core wire storage replica server sandbox sim)
 
 # The whole library. Debian has a C library named libraft, hence the name of the file.
-raft_archive(raft raft-cpp LAYERS util protocol core wire storage rocks legacy replica net node)
+raft_archive(raft raft-cpp
+  LAYERS util protocol core wire storage rocks legacy replica server net node)
 target_link_libraries(libraft_raft INTERFACE
   Boost::headers OpenSSL::SSL libraft::rocksdb Threads::Threads)
 

@@ -25,9 +25,11 @@ const std::map<std::string, Names, std::less<>>& layers() {
       {"legacy", {"util", "protocol", "storage"}},
       {"replica", {"util", "protocol", "core", "storage"}},
       {"net", {"util", "protocol", "wire"}},
-      {"node", {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "net"}},
+      {"server", {"util"}},
+      {"node",
+       {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "server", "net"}},
       {"sandbox", {"util", "core"}},
-      {"sim", {"util", "protocol", "core", "wire", "storage", "replica", "sandbox"}},
+      {"sim", {"util", "protocol", "core", "wire", "storage", "replica", "server", "sandbox"}},
   };
   return table;
 }

@@ -25,6 +25,9 @@ namespace raft {
 
 class Group;
 class Node;
+namespace detail {
+class ServerPort;
+}
 
 struct LIBRAFT_STD_ABI ServerOptions {
   std::uint64_t id = 0;    ///< This process's number among `members`.
@@ -65,8 +68,11 @@ struct LIBRAFT_STD_ABI ServerOptions {
 class Server {
  public:
   /// Opens the data directory and starts; does not wait for other processes. `machine` must outlive
-  /// the server, whose threads call it.
+  /// the server, whose threads call it. It must be a new object: the server rebuilds the state
+  /// from the data directory, and would apply commands twice to a machine that was used before.
   Server(ServerOptions options, StateMachine& machine);
+  /// For libraft itself: the same calls on any kind of node, such as one of sim::TestCluster.
+  explicit Server(std::unique_ptr<detail::ServerPort> port, Duration patience);
   /// Hands leadership over, completes pending work, and stops. No other call may be running.
   ~Server();
   Server(const Server&) = delete;
@@ -113,14 +119,17 @@ class Server {
 
   /// Adds the node that was started at `address` with wait_to_be_added(), and waits until it has
   /// caught up and votes. May be repeated. Errors: timed_out (no node answers there),
-  /// unknown_outcome (it may be a learner, and then becomes a voter once it has caught up), and
-  /// those of Group::async_add_member().
+  /// unknown_outcome (the leader was lost, or the node is still catching up; it may be no member,
+  /// or a learner that becomes a voter once it has caught up), and those of
+  /// Group::async_add_member().
   void add_member(std::uint64_t id, const std::string& address, Duration deadline = {});
   /// The same for a member that gets all commands and serves requests, but does not vote. Does not
   /// wait for it to catch up.
   void add_learner(std::uint64_t id, const std::string& address, Duration deadline = {});
   /// Removes a member, whether it runs or not; also the leader, or this node. All calls of a
-  /// removed node fail with `removed`. An id that is no member is no error. Errors: as below.
+  /// removed node fail with `removed`. An id that is no member is no error. If the leader hangs or
+  /// is lost before it answers, the call throws unknown_outcome: read the membership, and call
+  /// again if the node is still a member. Errors: as below.
   void remove_member(std::uint64_t id, Duration deadline = {});
   /// Promotes, demotes, updates and removes any number of members in one step.
   /// Errors: as Group::async_change_membership().

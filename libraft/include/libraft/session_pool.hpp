@@ -19,6 +19,9 @@ class SessionPool {
   /// No other pool, of this process or another one, gives the same names. They begin with a zero
   /// byte, so that clients who choose names from text never meet them.
   SessionPool();
+  /// For names that must be the same in each run. No other pool of the cluster may ever get the
+  /// same `name`, which has at most 40 bytes.
+  explicit SessionPool(BytesView name);
 
   Session take(Clock::time_point now = Clock::now());
   /// Only of a request that was carried out. Of any other it is not known whether the cluster has

@@ -7,6 +7,7 @@
 #include "node/group_impl.hpp"
 #include "node/node_impl.hpp"
 #include "node/read_call.hpp"
+#include "replica/members/admission.hpp"
 
 namespace raft {
 namespace {
@@ -94,9 +95,7 @@ void Group::Impl::to_strand(util::UniqueFunction<void()> function, bool must_que
 
 void Group::Impl::cancel(std::uint64_t ticket) {
   if (auto asking = introductions_.extract(ticket)) {
-    const std::string& address = asking.mapped().member.address;
-    return asking.mapped().call.complete(
-        Error{Errc::unknown_outcome, "no answer from " + address + " has come"});
+    return asking.mapped().call.complete(replica::no_introduction(asking.mapped().member.address));
   }
   if (auto early = early_.extract(ticket)) {
     return early.mapped().go_on(Error{Errc::timed_out, "cancelled"});
@@ -120,33 +119,17 @@ std::uint64_t Group::Impl::ask_for_introduction(Member member, node::Call<> call
   return number;
 }
 
-/// Checks that the right node has answered and belongs to no other cluster, then adds it with the
-/// instance that it has named.
 void Group::Impl::introduced(std::uint64_t number, const Result<Introduction>& introduction) {
   auto found = introductions_.extract(number);
   if (!found) return;  // Cancelled.
   Asking& asking = found.mapped();
   replica::Done done = done_changing(std::move(asking.call));
   if (!introduction) return done(introduction.error());
-  const Hello& peer = introduction->peer;
-  if (peer.node != asking.member.id) {
-    return done(Error{Errc::conflict, "node " + to_string(peer.node) + " answers at " +
-                                          asking.member.address + ", not node " +
-                                          to_string(asking.member.id)});
-  }
-  if (peer.cluster && peer.cluster != node_.identity().cluster) {
-    return done(Error{Errc::conflict, "node " + to_string(asking.member.id) + " at " +
-                                          asking.member.address + " belongs to another cluster"});
-  }
-  if (const auto& reply = introduction->reply; reply && reply->error != 0) {
-    return done(Error{Errc::conflict, reply->detail});
-  }
-  const ClusterVersion version = replica()->core().membership().membership->version;
-  if (const auto fits = replica::check_version(peer, version); !fits) return done(fits);
-  asking.member.instance = peer.instance;
-  MembershipChange change;
-  change.add_learners.push_back(std::move(asking.member));
-  const std::uint64_t request = replica()->change_membership(std::move(change), std::move(done));
+  Result<MembershipChange> change =
+      replica::change_to_add(std::move(asking.member), *introduction, node_.identity().cluster,
+                             replica()->core().membership().membership->version);
+  if (!change) return done(change.error());
+  const std::uint64_t request = replica()->change_membership(*std::move(change), std::move(done));
   if (asking.ticket) *asking.ticket = request;
 }
 

@@ -18,6 +18,8 @@ SessionPool::SessionPool() : prefix_(1, '\0') {
   for (int i = 0; i < 4; ++i) prefix_ += std::to_string(random()) + "/";
 }
 
+SessionPool::SessionPool(BytesView name) : prefix_('\0' + Bytes(name) + "/") {}
+
 Session SessionPool::take(Clock::time_point now) {
   // The last one given back is the youngest: if that is too old, all are.
   if (!free_.empty() && now - free_.back().since > unused_max) free_.clear();

@@ -1,0 +1,266 @@
+#include <libraft/server.hpp>
+
+#include <chrono>
+#include <exception>
+#include <string>
+#include <utility>
+
+#include <libraft/session_pool.hpp>
+#include "server/port.hpp"
+#include "util/mutex.hpp"
+
+namespace raft {
+namespace {
+
+using Time = detail::ServerPort::Time;
+
+constexpr Duration patience_max = std::chrono::minutes(30);  // A session is remembered for longer.
+constexpr Duration retry_pause = std::chrono::milliseconds(10);
+
+Failure invalid(const std::string& why) { return Failure({Errc::invalid_argument, why}); }
+
+/// The caller has cancelled nothing: the port has, at the deadline.
+Error without_cancellation(const Error& error) {
+  return error.detail == "cancelled" ? Error{error.code, "no answer within the deadline"} : error;
+}
+
+}  // namespace
+
+void detail::check_patience(Duration patience) {
+  if (patience <= Duration{0} || patience > patience_max) {
+    throw invalid("patience must be above 0 and at most half an hour");
+  }
+}
+
+class Server::Impl {
+ public:
+  Impl(std::unique_ptr<detail::ServerPort> port, Duration patience)
+      : patience_(patience), port_(std::move(port)), sessions_(port_->new_sessions()) {}
+
+  /// Checks that the caller may block, and returns the end of its call.
+  Time begin_call(Duration deadline);
+  /// Calls `attempt` again after each error that `may_pass`, for as long as there is time.
+  template <class Attempt, class MayPass = bool (*)(Errc)>
+  auto retried(Time until, Attempt attempt, MayPass may_pass = may_retry);
+  /// A whole call, whose `attempt` gets the port and the end of the call. Throws.
+  template <class Attempt>
+  auto call(Duration deadline, Attempt attempt);
+  template <class Value>
+  Value value_of(Result<Value> result) {
+    if (!result) throw explained(without_cancellation(result.error()));
+    return std::move(result).value();
+  }
+
+  Applied propose(const Bytes& command, ProposeOptions options);
+  void add(const Member& member, Duration deadline);
+  Status status() { return port_->status(patience_); }
+  detail::ServerPort& port() { return *port_; }
+
+ private:
+  Result<Applied> propose_in_own_session(const Bytes& command, ProposeOptions options);
+  Failure explained(const Error& error);
+
+  const Duration patience_;
+  const std::unique_ptr<detail::ServerPort> port_;
+
+  util::Mutex mutex_;
+  SessionPool sessions_ RAFT_GUARDED_BY(mutex_);
+};
+
+Time Server::Impl::begin_call(Duration deadline) {
+  if (port_->is_own_thread()) {
+    throw invalid("a call that blocks was made by a thread that answers it");
+  }
+  if (deadline < Duration{0} || deadline > patience_max) {
+    throw invalid("a deadline must not be negative or above half an hour");
+  }
+  return port_->now() + (deadline == Duration{0} ? patience_ : deadline);
+}
+
+template <class Attempt, class MayPass>
+auto Server::Impl::retried(Time until, Attempt attempt, MayPass may_pass) {
+  while (true) {
+    auto result = attempt();
+    if (result || !may_pass(result.code()) || port_->time_until(until) <= 2 * retry_pause) {
+      return result;
+    }
+    port_->sleep(retry_pause);
+  }
+}
+
+template <class Attempt>
+auto Server::Impl::call(Duration deadline, Attempt attempt) {
+  const Time until = begin_call(deadline);
+  return value_of(retried(until, [&] { return attempt(*port_, until); }));
+}
+
+Applied Server::Impl::propose(const Bytes& command, ProposeOptions options) {
+  const Time until = begin_call(options.deadline);
+  const bool has_session = !options.session.client.empty();
+  const auto attempt = [&] {
+    options.deadline = port_->time_until(until);
+    if (!has_session) return propose_in_own_session(command, options);
+    return port_->propose(command, options);
+  };
+  return value_of(retried(until, attempt, [&](Errc code) {
+    if (code == Errc::session_expired) return !has_session;  // The next attempt has a new one.
+    return may_retry(code) && (code != Errc::not_leader || options.term == Term{});
+  }));
+}
+
+Result<Applied> Server::Impl::propose_in_own_session(const Bytes& command, ProposeOptions options) {
+  {
+    const util::MutexLock lock(mutex_);
+    options.session = sessions_.take(port_->now());
+  }
+  Result<Applied> applied = port_->propose(command, options);
+  if (applied) {
+    const util::MutexLock lock(mutex_);
+    sessions_.give_back(std::move(options.session), port_->now());
+  }
+  return applied;
+}
+
+void Server::Impl::add(const Member& member, Duration deadline) {
+  const Time until = begin_call(deadline);
+  if (!member.id) throw invalid("0 is no id of a node");
+  // With timed_out, the new node may still be starting.
+  value_of(retried(
+      until, [&] { return port_->add_member(member, until); },
+      [](Errc code) { return may_retry(code) || code == Errc::timed_out; }));
+  if (!member.promote) return;
+  const auto not_voting = [&](const Error& error) {
+    const std::string why = without_cancellation(error).detail;
+    return explained({Errc::unknown_outcome, "node " + to_string(member.id) +
+                                                 " was added, but does not vote yet" +
+                                                 (why.empty() ? "" : ": " + why)});
+  };
+  // The leader's answer may reach a follower before the entry that adds the member.
+  const auto current =
+      retried(until, [&] { return port_->read(ReadLevel::linearizable, until, {}); });
+  if (!current) throw not_voting(current.error());
+  for (Index known = status().membership.index.prev();;) {
+    const auto next = port_->await_membership(known, until);
+    if (!next) throw not_voting(next.error());
+    const Membership& members = *next->membership;
+    if (members.is_voter(member.id) && !members.is_joint()) return;
+    if (members.find(member.id) == nullptr) {
+      throw Failure({Errc::conflict, "node " + to_string(member.id) + " was removed meanwhile"});
+    }
+    known = next->index;
+  }
+}
+
+/// The code says whether the request was carried out; the text adds why it failed, for example
+/// which nodes cannot be reached.
+Failure Server::Impl::explained(const Error& error) {
+  const Status now = port_->status(std::chrono::milliseconds(100));
+  if (now.failure) {
+    const bool is_open = error.code == Errc::unknown_outcome;
+    return Failure(
+        {error.code, now.failure->detail + (is_open ? "; this request may be executed" : "")});
+  }
+  std::string text = message(error.code);
+  if (!error.detail.empty()) {
+    // The messages of these codes would only guess at the cause.
+    const bool is_vague = error.code == Errc::conflict || error.code == Errc::invalid_argument;
+    text = is_vague ? error.detail : text + " (" + error.detail + ")";
+  }
+  if (error.code == Errc::version_too_old) {
+    text += "; the cluster has version " + to_string(now.version);
+    if (!now.version_waits_for.empty()) text += ", and " + now.version_waits_for;
+  } else if (!now.waiting_for.empty()) {
+    if (!error.detail.starts_with("waiting for ")) text += "; waiting for " + now.waiting_for;
+  } else if (now.voters_reached < now.voters_needed) {
+    for (const TransportStatus::Peer& peer : port_->peers()) {
+      if (peer.connected) continue;
+      text += "; node " + to_string(peer.id) + " at " + peer.address + " is not connected";
+      if (!peer.last_error.empty()) text += ": " + peer.last_error;
+    }
+  }
+  return Failure({error.code, text});
+}
+
+// --- the handle ---
+
+Server::Server(std::unique_ptr<detail::ServerPort> port, Duration patience)
+    : impl_(std::make_unique<Impl>(std::move(port), patience)) {}
+Server::~Server() = default;
+
+Bytes Server::execute(const Bytes& command) { return propose(command).reply; }
+
+Bytes Server::execute_at_version(std::uint32_t machine_version, const Bytes& command) {
+  ProposeOptions options;
+  options.machine_version = machine_version;
+  return propose(command, options).reply;
+}
+
+Applied Server::propose(const Bytes& command, const ProposeOptions& options) {
+  return impl_->propose(command, options);
+}
+
+void Server::run_read(ReadLevel level, Duration deadline,
+                      const std::function<void(Index)>& function) {
+  std::exception_ptr thrown;
+  const std::function<void(Index)> guarded = [&](Index applied) {
+    try {
+      thrown = nullptr;  // An earlier attempt may have run the function, and then failed.
+      function(applied);
+    } catch (...) {
+      thrown = std::current_exception();
+    }
+  };
+  impl_->call(deadline, [&](auto& port, Time until) { return port.read(level, until, guarded); });
+  if (thrown) std::rethrow_exception(thrown);
+}
+
+LogPage Server::read_log(Index from, std::size_t bytes_max, Duration deadline) {
+  return impl_->call(deadline,
+                     [&](auto& port, Time until) { return port.read_log(from, bytes_max, until); });
+}
+
+void Server::await_applied(Index index, Duration deadline) {
+  impl_->call(deadline, [&](auto& port, Time until) { return port.await_applied(index, until); });
+}
+
+Term Server::await_leadership(Duration deadline) {
+  return impl_->call(deadline, [](auto& port, Time until) { return port.await_leadership(until); });
+}
+
+Status Server::status() const { return impl_->status(); }
+std::string Server::address() const { return impl_->port().address(); }
+
+void Server::add_member(std::uint64_t id, const std::string& address, Duration deadline) {
+  Member member(NodeId{id}, address);
+  member.promote = true;
+  impl_->add(member, deadline);
+}
+
+void Server::add_learner(std::uint64_t id, const std::string& address, Duration deadline) {
+  impl_->add(Member(NodeId{id}, address), deadline);
+}
+
+void Server::remove_member(std::uint64_t id, Duration deadline) {
+  MembershipChange change;
+  change.remove.push_back({id});
+  change_membership(change, deadline);
+}
+
+void Server::change_membership(const MembershipChange& change, Duration deadline) {
+  impl_->call(deadline,
+              [&](auto& port, Time until) { return port.change_membership(change, until); });
+}
+
+void Server::transfer_leadership(std::uint64_t id, Duration deadline) {
+  impl_->call(deadline,
+              [&](auto& port, Time until) { return port.transfer_leadership(NodeId{id}, until); });
+}
+
+Index Server::backup(const std::string& path, Duration deadline) {
+  return impl_->call(deadline, [&](auto& port, Time until) { return port.backup(path, until); });
+}
+
+Group& Server::group() { return impl_->port().group(); }
+Node& Server::node() { return impl_->port().node(); }
+
+}  // namespace raft
