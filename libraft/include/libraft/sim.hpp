@@ -121,7 +121,7 @@ struct Subject {
   /// `durable_machine`. Some runs wrap it in a simulated store, which may lose unsynced data at a
   /// power cut.
   std::function<std::unique_ptr<StateMachine>()> machine{};
-  /// Makes a client's next command. `number` is unique within the run.
+  /// Makes a client's next command. `number` is unique within the run. A TestCluster needs none.
   std::function<Bytes(const Draw& draw, std::uint64_t number)> command{};
   /// Optional: a client's read. It is called on every node after the same commands and with the
   /// same draws: it must return the same result everywhere, and not change the machine.
@@ -237,16 +237,17 @@ std::ostream& operator<<(std::ostream& out, const Summary& summary);
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject);
 
 /// What simulate() prints for a violation that run() has found with these options, in less than 30
-/// lines. If the violation has no example, this shrinks the run for some seconds, and names the
-/// faults that it needs.
+/// lines. If the violation has no example and is none of S1 to S3, this shrinks the run for some
+/// seconds, and names the faults that it needs.
 std::string report_of(const Summary::Violation& violation, const Options& options,
                       const Subject& subject);
 
 /// The same run as a script for replay() and shrink().
 std::string script_of(std::uint64_t seed, const Options& options);
 
-/// Runs a script. Of the options it takes only those of the trace and the timeline. Errors:
-/// invalid_argument names the line.
+/// Runs a script of script_of() or shrink(); to choose faults by hand, use a TestCluster. Of the
+/// options it takes only those of the trace and the timeline. Errors: invalid_argument names the
+/// line.
 Result<Summary> replay(std::string_view script, const Options& options, const Subject& subject);
 
 /// Runs a script wherever it likes and returns the id of the invariant that is violated, if any.

@@ -1,3 +1,3 @@
 raft_layer(sandbox
-  SOURCES date.cpp folder.cpp image.cpp probe.cpp space.cpp system_calls.cpp wait.cpp
+  SOURCES coroutine.cpp date.cpp folder.cpp image.cpp probe.cpp space.cpp system_calls.cpp wait.cpp
   USES raft_util)

@@ -19,20 +19,25 @@ raft_layer(sim TOGETHER SOURCES
   machine/transcript.cpp
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
   network/simulated_transport.cpp network/stream.cpp
-  report/summary.cpp report/timeline.cpp
+  report/summary.cpp report/timeline.cpp report/trace_text.cpp
   run/liveness.cpp run/profile.cpp run/script.cpp run/shrink.cpp run/simulation.cpp
+  test_cluster/controls.cpp test_cluster/fault_injector.cpp test_cluster/progress.cpp
+  test_cluster/simulated_port.cpp test_cluster/tasks.cpp test_cluster/test_cluster.cpp
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
-  USES raft_sandbox raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
+  USES raft_sandbox raft_server raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
 libraft_precompile(raft_sim ${libraft_first_less_optimised})
 target_compile_options(raft_sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
 
-# Three units, so that several cores share the work.
+# Four units, so that several cores share the work.
 set_target_properties(raft_sim PROPERTIES UNITY_BUILD_MODE GROUP)
 get_target_property(sources raft_sim SOURCES)
 set_source_files_properties(${sources} PROPERTIES UNITY_GROUP world)
 set(front ${sources})
 list(FILTER front INCLUDE REGEX "^(explain/|sim\\.cpp|simulate\\.cpp)")
 set_source_files_properties(${front} PROPERTIES UNITY_GROUP front)
+set(tests ${sources})
+list(FILTER tests INCLUDE REGEX "^test_cluster/")
+set_source_files_properties(${tests} PROPERTIES UNITY_GROUP test_cluster)
 list(FILTER sources INCLUDE REGEX "^(checkers|disk|network|report)/")
 set_source_files_properties(${sources} PROPERTIES UNITY_GROUP parts)

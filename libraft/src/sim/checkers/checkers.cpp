@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sim/checkers/checks.hpp"
+#include "sim/world/digest.hpp"
 #include "util/assert.hpp"
 
 namespace raft::sim {
@@ -263,6 +264,14 @@ void Checkers::acknowledged(std::uint64_t request, EntryId id, std::uint64_t rep
 }
 
 void Checkers::refused_for_good(std::uint64_t request) { check_refused(ghost_, request); }
+
+void Checkers::answered(std::uint64_t request, const Result<Applied>& result) {
+  if (result) {
+    acknowledged(request, result->id, digest_of(result->reply));
+  } else if (result.code() != Errc::unknown_outcome && result.code() != Errc::session_expired) {
+    refused_for_good(request);
+  }
+}
 
 Checkers::ReadToken Checkers::read_invoked() {
   const ReadToken read{++ghost_.last_read};

@@ -8,6 +8,7 @@
 #include <string>
 
 #include <libraft/membership.hpp>
+#include <libraft/request.hpp>
 #include <libraft/state_machine.hpp>
 #include "core/core.hpp"
 #include "protocol/message.hpp"
@@ -87,6 +88,10 @@ class Checkers {
   // --- machines ---
   /// The user's machine was given a command and has replied. Hashes are the caller's own.
   void applied(NodeId node, Index index, std::uint64_t command_hash, std::uint64_t reply_hash);
+  /// What the session keeps of that reply, and gives to a repetition of the request.
+  void remembered(Index index, std::uint64_t reply_hash) {
+    ghost_.effects.at(index).remembered = reply_hash;
+  }
   /// That reply allows another attempt: see Subject::next_attempt.
   void put_off(Index index) { ghost_.put_off.insert(index); }
   /// It is about to be given a command that was proposed for version `needed` of the machine.
@@ -108,6 +113,8 @@ class Checkers {
   void acknowledged(std::uint64_t request, EntryId id, std::uint64_t reply_hash);
   /// Every attempt was refused as certainly not applied, and there will be no more.
   void refused_for_good(std::uint64_t request);
+  /// One of the two, as far as the answer to the only attempt of a request allows.
+  void answered(std::uint64_t request, const Result<Applied>& result);
 
   /// The deadline of the command's last attempt has passed, and its client was told so.
   void timed_out(const Command& command) { timed_out_.insert(fingerprint(command)); }

@@ -39,7 +39,8 @@ void check_acknowledged(Ghost& ghost, std::uint64_t request, EntryId id, std::ui
     }
   }
   const auto effect = ghost.effects.find(executed);
-  if (effect == ghost.effects.end() || effect->second.reply != reply) {
+  if (effect == ghost.effects.end() ||
+      (executed == id.index ? effect->second.reply : effect->second.remembered) != reply) {
     ghost.report.violated(
         "D6", name(request) + " gets a reply that no machine gave at " + to_string(executed));
   }

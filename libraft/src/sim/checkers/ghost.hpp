@@ -126,6 +126,7 @@ struct Ghost {
   struct Effect {
     std::uint64_t command;
     std::uint64_t reply;
+    std::uint64_t remembered = reply;
   };
   std::map<Index, Effect> effects;
   std::map<std::uint64_t, std::set<Index>> executed;  ///< Where each session's request ran.

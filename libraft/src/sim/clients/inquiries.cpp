@@ -334,12 +334,7 @@ void Inquiries::propose(NodeId node, const replica::Proposal& proposal, const An
   ask(
       node, what, call,
       [this, request, answer](const Result<Applied>& result) {
-        if (result) {
-          checkers_.acknowledged(request, result->id, digest_of(result->reply));
-        } else if (result.code() != Errc::unknown_outcome &&
-                   result.code() != Errc::session_expired) {
-          checkers_.refused_for_good(request);
-        }
+        checkers_.answered(request, result);
         if (answer) answer(result);
       },
       patience);

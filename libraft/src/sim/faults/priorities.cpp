@@ -9,7 +9,7 @@
 namespace raft::sim {
 
 std::uint32_t priority_of(const Profile& profile, NodeId id) {
-  if (!profile.has(Fault::priorities)) return 1;
+  if (!profile.has(Fault::priorities)) return profile.group.priority;
   return static_cast<std::uint32_t>(core::Random(profile.seed * 100 + id.value).between(0, 3));
 }
 

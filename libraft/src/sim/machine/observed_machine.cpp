@@ -47,7 +47,8 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
 
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
                                  const Subject& subject, Checkers& checkers, Executions& executions,
-                                 Comparison* comparison, Recorder recorder, bool may_block)
+                                 Comparison* comparison, Recorder recorder,
+                                 std::optional<bool> may_block)
     : node_(node),
       subject_(subject),
       checkers_(checkers),
@@ -66,7 +67,10 @@ void ObservedMachine::expect(std::span<const BytesView> commands) {
 }
 
 Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView reply) const {
-  return is_own_command(entry.command) ? Bytes(reply) : machine_->reply_to_remember(entry, reply);
+  if (is_own_command(entry.command)) return Bytes(reply);
+  Bytes remembered = machine_->reply_to_remember(entry, reply);
+  checkers_.remembered(entry.index, digest_of(remembered));
+  return remembered;
 }
 
 bool ObservedMachine::applies_again(const AppliedEntry& entry, BytesView remembered) const {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include <libraft/sim.hpp>
 #include "sim/checkers/checkers.hpp"
@@ -29,7 +30,7 @@ class ObservedMachine final : public StateMachine {
   /// nothing but applied() may be called.
   ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine, const Subject& subject,
                   Checkers& checkers, Executions& executions, Comparison* comparison,
-                  Recorder recorder, bool may_block);
+                  Recorder recorder, std::optional<bool> may_block);
 
   StateMachine& inner() { return *machine_; }
   const StateMachine& inner() const { return *machine_; }
@@ -68,7 +69,7 @@ class ObservedMachine final : public StateMachine {
   bool applies_again(const AppliedEntry& entry, BytesView remembered) const override;
   void on_restored(Index last) override;
   Result<void> restore(SnapshotReader& snapshot) override;
-  bool may_block() const override { return may_block_; }
+  bool may_block() const override { return may_block_ ? *may_block_ : machine_->may_block(); }
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
@@ -82,7 +83,7 @@ class ObservedMachine final : public StateMachine {
   Executions& executions_;
   Comparison* const comparison_;
   Recorder recorder_;
-  const bool may_block_;
+  const std::optional<bool> may_block_;  ///< Absent: as the machine says.
   Damage* damage_ = nullptr;
   Index applied_;
   std::uint64_t flaw_ = 0;

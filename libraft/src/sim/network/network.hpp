@@ -57,6 +57,8 @@ class Network {
   void silence(NodeId a, NodeId b);
   /// Limits the bytes per second from one node to another, over all connections; 0: no limit.
   void limit(NodeId from, NodeId to, std::uint64_t bytes_per_second);
+  /// Each packet that is sent from now on takes so much longer, until the next call.
+  void delay(NodeId from, NodeId to, Duration by) { path(from, to).delay = by; }
   /// Ends all blocks, cuts and limits of the two, or of all nodes. The weather stays.
   void heal(NodeId a, NodeId b);
   void heal_all();

@@ -29,6 +29,7 @@ struct Path {
   bool is_bridged = false;             ///< While blocked: there is a way around.
   std::uint64_t bytes_per_second = 0;  ///< 0: no limit.
   Duration busy_until{0};              ///< Under a limit: what is sent now has to wait so long.
+  Duration delay{0};                   ///< What each packet takes on top of its latency.
   OldFrames old_frames;
 };
 

@@ -59,7 +59,7 @@ void Stream::ship(Side to, Bytes frame) {
   Pipe& pipe = end(to).arriving;
   Packet packet;
   packet.is_message = type_of(frame) == wire::FrameType::message;
-  packet.due = departure(to, frame.size(), packet.marks) + fate.latency;
+  packet.due = departure(to, frame.size(), packet.marks) + fate.latency + path.delay;
   if (packet.is_message && weather.late_replay > 0) path.old_frames.saw(frame, dice);
   if (fate.is_delayed) packet.marks.add(Fault::delay);
   const Duration due = packet.due;

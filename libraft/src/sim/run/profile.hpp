@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 
 #include <libraft/options.hpp>
@@ -19,7 +20,7 @@ struct Profile {
 
   GroupOptions group;
   bool is_durable = false;
-  bool machine_blocks = true;
+  std::optional<bool> machine_blocks = true;  ///< Absent: as the machine itself says.
   bool has_initial_members =
       false;                        ///< All start with the same list; else one founds, others join.
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.

@@ -1,11 +1,10 @@
 #include "sim/run/simulation.hpp"
 
 #include <algorithm>
-#include <array>
-#include <iomanip>
 #include <ostream>
 
 #include "sim/clients/linearizability.hpp"
+#include "sim/report/trace_text.hpp"
 
 namespace raft::sim {
 namespace {
@@ -19,28 +18,6 @@ constexpr std::size_t search_steps_max = 200'000;
 /// Long histories are checked in parts of so many operations.
 constexpr std::size_t operations_per_check = 1000;
 
-char letter_of(RoleNow role) {
-  switch (role) {
-    case RoleNow::follower:
-      return 'f';
-    case RoleNow::pre_candidate:
-      return 'p';
-    case RoleNow::candidate:
-      return 'c';
-    default:
-      return 'L';
-  }
-}
-
-/// Whether a line of the trace tells of the state machine, a fault, or a node's start or end.
-bool is_for_author(std::string_view line) {
-  constexpr std::array beginnings = {"machine ", "nemesis ",     "starts ",     "crashes ",
-                                     "stops ",   "cannot start", "is upgraded", "is downgraded"};
-  if (line.starts_with("nemesis ") && line.find(" set-rate ") != std::string_view::npos)
-    return false;
-  return std::ranges::any_of(beginnings, [&](const char* word) { return line.starts_with(word); });
-}
-
 }  // namespace
 
 Simulation::Simulation(const Profile& profile, const Options& options, const Subject& subject,
@@ -52,25 +29,10 @@ Simulation::Simulation(const Profile& profile, const Options& options, const Sub
   if (picture_ != nullptr) world_.timeline = &timeline_;
 }
 
-/// time node role term commit/applied event
 Trace::Sink Simulation::printer(std::ostream* out, bool shows_packets) {
   if (out == nullptr) return {};
   return [this, out, shows_packets](NodeId node, const std::string& text) {
-    if (!shows_packets && !is_for_author(text)) return;
-    const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(world_.now()).count();
-    *out << std::setw(10) << micros << " n" << to_string(node) << ' ';
-    const replica::Replica* replica = world_.replica(node);
-    if (replica == nullptr) {
-      *out << "-    -     -/-    ";
-    } else {
-      const core::Core& core = replica->core();
-      *out << letter_of(core.role()) << std::setw(5) << core.term().value << std::setw(6)
-           << core.commit().value << '/' << std::left << std::setw(6) << core.applied_index().value
-           << std::right;
-    }
-    *out << ' ' << text << '\n';
-    // The user's code runs next, and may end the process.
-    if (text.starts_with("machine ")) out->flush();
+    print_event(*out, world_, node, text, shows_packets);
   };
 }
 

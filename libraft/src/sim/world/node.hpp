@@ -18,6 +18,7 @@
 #include "sim/machine/machine_faults.hpp"
 #include "sim/machine/stored_machine.hpp"
 #include "sim/world/clock.hpp"
+#include "sim/world/events.hpp"
 
 namespace raft::sim {
 
@@ -46,10 +47,11 @@ struct Node {
   /// For each group that it has erased, the index of the membership that was committed then.
   std::map<GroupId, Index> erased_under;
   std::shared_ptr<DiskWeather> disk_weather = std::make_shared<DiskWeather>();
-  Duration paused_until{0};  ///< Handles no event before.
-  Duration held_until{0};    ///< Its loop waits for a sync; its other threads go on.
-  Duration last_start{-1};   ///< Of a group.
-  Duration starts_until{0};  ///< Its loop is held by the syncs of that start.
+  Duration paused_until{0};                 ///< Handles no event before.
+  std::vector<Events::Function> postponed;  ///< The events of a pause without a known end.
+  Duration held_until{0};                   ///< Its loop waits for a sync; its other threads go on.
+  Duration last_start{-1};                  ///< Of a group.
+  Duration starts_until{0};                 ///< Its loop is held by the syncs of that start.
   /// After a jump of its clock: the next tick notices it, and the turn behind that may be late.
   unsigned ticks_after_jump = 0;
 

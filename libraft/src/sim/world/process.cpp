@@ -222,8 +222,8 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
   }
   options.priority = priority_of(world_.profile(), node_.id);
   // An earlier libraft is this one, with an older hello and held at its version.
-  options.hold_version = world_.release_of(node_);
-  options.machine_version = options.hold_version->machine;
+  if (!options.hold_version) options.hold_version = world_.release_of(node_);
+  options.machine_version = world_.release_of(node_).machine;
   const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_, ended_runs_};
   GroupLife& group = *(groups_[id] = std::make_unique<GroupLife>(parts, options));
   if (const auto opened = group.open(); !opened) return opened;

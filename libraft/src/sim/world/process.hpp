@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include <libraft/options.hpp>
 #include <libraft/sim.hpp>
@@ -56,6 +57,7 @@ class Process final : public Loop,
   bool turn_is_late = false;  ///< The turn is delayed, to serve several events.
 
   replica::Host& host() { return *host_; }
+  std::vector<wire::PeerLink> peers() const { return transport_->peers(); }
   const Voice& voice() const { return voice_; }
   /// Null if the group is stopped, or the process ended before it opened it.
   GroupLife* group(GroupId id);

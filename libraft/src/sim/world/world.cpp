@@ -44,6 +44,7 @@ World::~World() {
   for (auto& [id, node] : nodes_) {
     node->disk->faults().power_off();
     node->process.reset();
+    node->postponed.clear();
   }
   events_.clear();
 }
@@ -67,6 +68,12 @@ void World::run_on(NodeId id, std::uint64_t life, Events::Function& function, Th
   if (!node.process || node.lives != life) return;
   if (node.paused_until > now()) {
     effects_.hit(Fault::pause);
+    if (node.paused_until == Duration::max()) {
+      return node.postponed.push_back(
+          [this, id, life, thread, function = std::move(function)]() mutable {
+            run_on(id, life, function, thread);
+          });
+    }
     return on_node(id, life, node.paused_until - now(), std::move(function), thread);
   }
   if (thread == Thread::other) {
@@ -250,6 +257,18 @@ void World::crash(NodeId id) {
   check_files(node);
 }
 
+// The destructors of the process must not reach the disk, as those of a killed process do not run.
+void World::kill(NodeId id) {
+  Node& node = *nodes_.at(id);
+  trace_.event(id, "is killed", {node.lives});
+  node.disk->faults().power_off();
+  for (auto& [group, store] : node.stores) store.left = store.folder->after_kill();
+  end_life(node);
+  node.disk->faults().power_on();
+  for (auto& [group, store] : node.stores) store.power_on();
+  keep_writes(node);
+}
+
 void World::check_files(const Node& node) {
   if (node.is_lost || node.has_rotten_file) return;
   const SimulatedFiles& files = node.disk->files();
@@ -276,8 +295,12 @@ void World::stop(NodeId id) {
 
 void World::end_in_order(Node& node) {
   end_life(node);
-  // The engine, when it is opened again, writes what the operating system has kept; but not what a
-  // sync that lied has reported as written.
+  keep_writes(node);
+}
+
+// The engine, when it is opened again, writes what the operating system has kept; but not what a
+// sync that lied has reported as written.
+void World::keep_writes(Node& node) {
   const bool is_written =
       node.disk->engine().write({}, true) && !node.disk->engine().do_syncs_lie();
   if (!is_written) node.ledger.lost(node.disk->power_on(disk_random_));
@@ -318,7 +341,7 @@ void World::end_life(Node& node) {
   }
   node.process.reset();
   node.new_failures.clear();
-  node.paused_until = Duration{0};
+  resume(node.id);
   node.held_until = node.starts_until = Duration{0};
   node.ticks_after_jump = 0;
   if (life_ended) life_ended(node.id);
@@ -329,6 +352,12 @@ void World::pause(NodeId id, Duration duration) {
   // Overlapping pauses end with the later one, since timers were postponed to it.
   Node& node = *nodes_.at(id);
   node.paused_until = std::max(node.paused_until, now() + duration);
+}
+
+void World::resume(NodeId id) {
+  Node& node = *nodes_.at(id);
+  node.paused_until = Duration{0};
+  for (Events::Function& event : std::exchange(node.postponed, {})) later({}, std::move(event));
 }
 
 void World::cut_off(NodeId id) {

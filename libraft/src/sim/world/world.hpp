@@ -52,6 +52,8 @@ class World {
   /// Both stop at the first violation.
   void run_for(Duration duration);
   bool run_until(const std::function<bool()>& is_so, Duration at_most);
+  /// Runs one event; there must be one.
+  void run_next();
   std::uint64_t steps() const { return steps_; }
   /// A run with more steps is endless. The default is many times what the longest runs need.
   std::uint64_t steps_max = 20'000'000;
@@ -70,11 +72,17 @@ class World {
   void start(NodeId id, const Founding& founding = {});
   /// Ends the process and cuts the power.
   void crash(NodeId id);
+  /// Ends the process at once; the disk keeps all writes.
+  void kill(NodeId id);
   /// Shuts the process down in order; the disk keeps all writes.
   void stop(NodeId id);
   /// The same once no request is pending, or after the grace period.
   void wind_down(NodeId id, Duration grace);
   void pause(NodeId id, Duration duration);
+  void pause_until_resumed(NodeId id) { nodes_.at(id)->paused_until = Duration::max(); }
+  /// Ends a pause of pause_until_resumed().
+  void resume(NodeId id);
+  bool is_paused(NodeId id) const { return nodes_.at(id)->paused_until > now(); }
   /// No packet passes between the node and the others, until the network heals.
   void cut_off(NodeId id);
   void jump_clock(NodeId id, Duration by);
@@ -183,7 +191,6 @@ class World {
     bool has_copied_flaw = false;
   };
 
-  void run_next();
   void run_on(NodeId id, std::uint64_t life, Events::Function& function, Thread thread);
   template <class Call>
   void charge(Node& node, Call&& call);
@@ -193,6 +200,7 @@ class World {
   void judge_failure(Node& node, GroupId group);
   void end_life(Node& node);
   void end_in_order(Node& node);
+  void keep_writes(Node& node);
   void check_files(const Node& node);
   void schedule_tick(NodeId id, bool is_first);
   void rot_record(Node& node);

@@ -1,0 +1,187 @@
+// A simulated cluster that a test drives: it cuts links, kills nodes, makes calls, runs the
+// application's own code, and says what it expects. The same seed gives the same run.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <iosfwd>
+#include <memory>
+#include <stdexcept>
+#include <vector>
+
+#include <libraft/abi.hpp>
+#include <libraft/options.hpp>
+#include <libraft/server.hpp>
+#include <libraft/sim.hpp>
+#include <libraft/types.hpp>
+
+namespace raft::sim {
+
+/// A violated invariant, an exception that has left a task, a wait that did not end, or a call that
+/// cannot have its effect. what() names the seed. After one of the first two, the cluster stands
+/// still, and each further action or wait throws the same report.
+class TestFailure : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+struct LIBRAFT_STD_ABI TestOptions {
+  std::uint64_t nodes = 3;  ///< Their ids begin with 1.
+  /// Of all nodes. The cluster sets `group` and `founding` itself.
+  GroupOptions group{};
+  /// As ServerOptions::patience.
+  Duration patience = ServerOptions{}.patience;
+  /// Receives a line for each action, fault, call and applied command.
+  std::ostream* trace = nullptr;
+  /// The trace also shows packets, disk writes and libraft's log.
+  bool shows_packets = false;
+  /// Receives a picture of the run as SVG, when the cluster is destroyed.
+  std::ostream* timeline = nullptr;
+};
+
+/// The kinds of faults that TestCluster::start_faults() draws.
+struct RandomFaults {
+  bool network = true;  ///< Partitions, one-way cuts, broken connections, late and lost packets.
+  bool crashes = true;  ///< Kills and power cuts, each with a restart.
+  bool pauses = true;
+  bool slow_disks = true;
+};
+
+class Task;
+
+/// Nodes with the subject's machine and libraft's production code, on a simulated network, disk and
+/// clock. Time passes only while the test waits: in a call of a Server, in run_for() or in one of
+/// the await functions. libraft's safety invariants and Subject::check are checked at every step.
+///
+/// Only the thread that has made the cluster, and its tasks, may use it and its servers. A read's
+/// function, a wait's condition and the machine may look at it, but must not act or wait.
+///
+/// Errors are thrown as TestFailure. The servers throw Failure, as real ones do.
+class TestCluster {
+ public:
+  using Function = std::function<void(Task&)>;
+  /// How much simulated time a wait takes at most, unless the test gives a limit.
+  static constexpr Duration default_wait = std::chrono::minutes(1);
+
+  /// Founds the cluster, and returns once all nodes agree. The subject needs only `machine` or
+  /// `durable_machine`.
+  TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
+  /// Ends the tasks, and compares the machines. Throws a violation that no other function of the
+  /// cluster has thrown, since the test may have taken it for an error of a Server's call.
+  ~TestCluster() noexcept(false);
+  TestCluster(const TestCluster&) = delete;
+  TestCluster& operator=(const TestCluster&) = delete;
+
+  // --- looking ---
+
+  /// The node's server, which stays valid across restarts. A partition does not keep a caller from
+  /// it. While the node is down, calls fail with `stopped`. A write that is under way when the node
+  /// dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
+  /// group(), node() and backup() throw.
+  Server& node(NodeId id);
+  /// The machine of a node that is up. Each start of the node makes a new one.
+  template <class Machine>
+  Machine& machine(NodeId id) {
+    return dynamic_cast<Machine&>(machine_of(id));
+  }
+  /// Whether the node has a process, which may be paused.
+  bool is_up(NodeId id) const;
+  std::vector<NodeId> nodes() const;
+  /// All nodes but this one.
+  std::vector<NodeId> others(NodeId id) const;
+  /// The simulated time since the cluster was made.
+  Duration elapsed() const;
+  /// A number in [low, high) that the seed decides.
+  std::uint64_t draw(std::uint64_t low, std::uint64_t high);
+
+  // --- the network; its faults add up until heal() ---
+
+  /// No packet passes between this node and the others.
+  void isolate(NodeId id);
+  /// No packet passes between `side` and `other_side`, which by default is all other nodes.
+  void partition(const std::vector<NodeId>& side, const std::vector<NodeId>& other_side = {});
+  /// No packet passes in this direction. As with TCP, the connection ends after five seconds.
+  void cut_link(NodeId from, NodeId to);
+  /// Each packet in this direction takes so much longer.
+  void delay_link(NodeId from, NodeId to, Duration delay);
+  /// Ends the test's partitions, cuts and delays.
+  void heal();
+
+  // --- processes ---
+
+  /// As kill -9: the node is down, and its disk keeps all that was written.
+  void kill(NodeId id);
+  /// The node is down, and its disk may lose what was not synced.
+  void cut_power(NodeId id);
+  /// The same for all nodes at one instant.
+  void cut_power();
+  /// As SIGSTOP: the node and its tasks stand still, while its clock goes on.
+  void pause(NodeId id);
+  void resume(NodeId id);
+  /// Starts a node that is down. A running node first shuts down in order, which takes time.
+  void restart(NodeId id);
+  /// Starts a new node, which joins the cluster and votes once it has caught up. With
+  /// wait_to_be_added(), it waits for Server::add_member() instead.
+  NodeId add_node(Founding founding = {});
+
+  // --- random faults ---
+
+  /// From now on a fault begins about once a second, and lasts between 10 ms and 10 s. These faults
+  /// undo none of the test's own.
+  void start_faults(const RandomFaults& kinds = {});
+  /// Ends all random faults, and starts the nodes that they have crashed.
+  void stop_faults();
+
+  // --- tasks ---
+
+  /// Runs a function as a client on no node. Tasks run while the test waits.
+  void spawn(Function function);
+  /// Runs a function on a node, until it returns or the node goes down.
+  void spawn(NodeId id, Function function);
+  /// Runs a function on every node that is up, and anew at each start of any node.
+  void spawn_at_each_start(Function function);
+
+  // --- waiting; a wait that does not end in time throws, and the test may go on ---
+
+  void run_for(Duration duration);
+  /// Asks the condition after every event, so the test continues at the moment when it holds.
+  void await(const std::function<bool()>& condition, Duration at_most = default_wait);
+  /// Waits for a leader that has committed an entry of its term, and that a majority follows over
+  /// links that work.
+  NodeId await_leader(Duration at_most = default_wait);
+  /// Waits for such a leader, and until the other members and the joining nodes have applied its
+  /// whole log. Leaves out the nodes that the test has paused or brought down.
+  void await_agreement(Duration at_most = default_wait);
+  /// Waits until the other tasks of spawn() have ended.
+  void await_tasks(Duration at_most = 10 * default_wait);
+
+ private:
+  StateMachine& machine_of(NodeId id);
+
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+/// What a blocking function of the application gets in a TestCluster. Each task has a thread, but
+/// only one runs at a time, until it sleeps or calls a Server; the seed chooses the next. So tasks
+/// may share plain variables, which must outlive the cluster. A task must not wait for anything
+/// real, such as a mutex that another task holds, and must use no real clock or randomness.
+///
+/// A task whose node goes down unwinds by an exception that is no std::exception, and calls from
+/// its destructors do nothing. So do all tasks at the end of the cluster. Any other exception that
+/// leaves a task fails the test.
+class Task {
+ public:
+  virtual ~Task() = default;
+
+  /// The task's node; 0 for a client.
+  virtual NodeId node() const = 0;
+  /// The server of that node.
+  virtual Server& server() = 0;
+  /// A monotonic clock. That of each node has an origin of its own; all clients share one.
+  virtual std::chrono::steady_clock::time_point now() const = 0;
+  virtual void sleep(Duration duration) = 0;
+};
+
+}  // namespace raft::sim

@@ -1,0 +1,100 @@
+#include "sandbox/coroutine.hpp"
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdint>
+#include <cstdlib>
+#include <exception>
+#include <mutex>
+#include <thread>
+#include <utility>
+
+#include <unistd.h>
+
+#include "util/assert.hpp"
+
+namespace raft::sandbox {
+namespace {
+
+thread_local Coroutine* own = nullptr;
+std::atomic<Coroutine*> unwinding{nullptr};
+std::atomic<std::terminate_handler> programs_handler{nullptr};
+
+[[noreturn]] void on_terminate() {
+  if (own != nullptr && own == unwinding) own->abandon();
+  if (const std::terminate_handler handler = programs_handler) handler();
+  std::abort();
+}
+
+}  // namespace
+
+struct Coroutine::State {
+  enum class Phase : std::uint8_t { fresh, running, suspended, returned, abandoned };
+
+  void enter(Phase next) {
+    const std::lock_guard lock(mutex);
+    phase = next;
+    changed.notify_one();
+  }
+  void wait_while(Phase present) {
+    std::unique_lock lock(mutex);
+    changed.wait(lock, [&] { return phase != present; });
+  }
+
+  std::function<void()> function;
+  std::mutex mutex;
+  std::condition_variable changed;
+  Phase phase = Phase::fresh;  ///< Only the holder of the baton changes it.
+  std::thread thread;
+};
+
+Coroutine::Coroutine(std::function<void()> function) : state_(std::make_shared<State>()) {
+  state_->function = std::move(function);
+}
+
+Coroutine::~Coroutine() {
+  if (!has_begun()) return;
+  RAFT_ASSERT(has_ended());
+  state_->phase == State::Phase::abandoned ? state_->thread.detach() : state_->thread.join();
+}
+
+void Coroutine::resume() {
+  const bool is_first = !has_begun();
+  state_->enter(State::Phase::running);
+  if (is_first) {
+    state_->thread = std::thread([this, state = state_] {
+      own = this;
+      state->function();
+      state->enter(State::Phase::returned);
+    });
+  }
+  state_->wait_while(State::Phase::running);
+}
+
+// An exception that meets a noexcept function calls std::terminate(). The handler belongs to the
+// whole process, so simulations on other threads take turns here.
+void Coroutine::resume_to_unwind() {
+  static std::mutex one_at_a_time;
+  const std::lock_guard lock(one_at_a_time);
+  unwinding = this;
+  programs_handler = std::set_terminate(on_terminate);
+  resume();
+  std::set_terminate(programs_handler);
+  unwinding = nullptr;
+}
+
+bool Coroutine::has_begun() const { return state_->thread.joinable(); }
+
+bool Coroutine::has_ended() const { return state_->phase >= State::Phase::returned; }
+
+void Coroutine::yield() {
+  state_->enter(State::Phase::suspended);
+  state_->wait_while(State::Phase::suspended);
+}
+
+void Coroutine::abandon() {
+  state_->enter(State::Phase::abandoned);
+  while (true) ::pause();
+}
+
+}  // namespace raft::sandbox

@@ -1,0 +1,116 @@
+#include "sim/test_cluster/controls.hpp"
+
+#include <algorithm>
+
+#include "server/port.hpp"
+
+namespace raft::sim {
+namespace {
+
+bool separates(const Controls::Cut& cut, NodeId from, NodeId to) {
+  const auto leads_out = [&cut](NodeId inside, NodeId outside) {
+    return cut.side.contains(inside) && (cut.other_side.empty() ? !cut.side.contains(outside)
+                                                                : cut.other_side.contains(outside));
+  };
+  return leads_out(from, to) || (!cut.is_one_way && leads_out(to, from));
+}
+
+}  // namespace
+
+std::string names_of(const std::set<NodeId>& nodes) {
+  std::string names;
+  for (const NodeId id : nodes) names += (names.empty() ? "" : " ") + to_string(id);
+  return names;
+}
+
+void Controls::tell(NodeId id, Cause cause, const std::string& what) {
+  world_.trace().event(id, cause == by_test ? "test" : "nemesis", {cause}, [&] { return what; });
+  world_.mark(id, what.c_str());
+}
+
+// --- nodes ---
+
+void Controls::start_new(NodeId id, Founding founding) {
+  nodes_[id].founding = std::move(founding);
+  update_links();
+  revive(id);
+}
+
+void Controls::enter(NodeId id, State state, Cause cause) {
+  nodes_.at(id).state = state;
+  nodes_.at(id).cause = cause;
+  if (state == State::down) tasks_.end_on(id);
+}
+
+void Controls::kill(NodeId id, Cause cause) {
+  tell(id, cause, "kill");
+  enter(id, State::down, cause);
+  if (world_.is_up(id)) world_.kill(id);
+}
+
+void Controls::cut_power(NodeId id, Cause cause) {
+  tell(id, cause, "power cut");
+  enter(id, State::down, cause);
+  world_.crash(id);
+}
+
+void Controls::pause(NodeId id, Cause cause) {
+  tell(id, cause, "pause");
+  enter(id, State::paused, cause);
+  world_.pause_until_resumed(id);
+}
+
+void Controls::shut_down(NodeId id) {
+  tell(id, by_test, "stop");
+  enter(id, State::down, by_test);
+  world_.wind_down(id, detail::stop_grace);
+}
+
+void Controls::revive(NodeId id) {
+  Control& control = nodes_.at(id);
+  const State before = std::exchange(control.state, State::running);
+  if (before == State::paused) {
+    tell(id, control.cause, "resume");
+    world_.resume(id);
+  }
+  if (before != State::down) return;
+  world_.start(id, control.founding);
+  world_.is_up(id) ? started_(id) : enter(id, State::down, by_test);
+}
+
+// --- links ---
+
+void Controls::cut(Cut cut, Cause cause) {
+  const std::string others = cut.other_side.empty() ? "the rest" : names_of(cut.other_side);
+  tell(cut.side.size() == 1 ? *cut.side.begin() : NodeId{}, cause,
+       (cut.is_one_way ? "cut " : "partition ") + names_of(cut.side) +
+           (cut.is_one_way ? " to " : " from ") + others);
+  cuts_.emplace(cause, std::move(cut));
+  update_links();
+}
+
+void Controls::heal(Cause cause) {
+  if (cuts_.erase(cause) == 0) return;
+  tell({}, cause, "heal");
+  update_links();
+}
+
+void Controls::update_links() {
+  for (const NodeId from : world_.ids()) {
+    for (const NodeId to : world_.ids()) {
+      const bool is_wanted = std::ranges::any_of(
+          cuts_, [&](const auto& item) { return separates(item.second, from, to); });
+      if (is_wanted && blocked_.emplace(from, to).second) world_.network().block(from, to);
+      if (!is_wanted && blocked_.erase({from, to}) > 0) world_.network().unblock(from, to);
+    }
+  }
+}
+
+void Controls::undo(Cause cause) {
+  heal(cause);
+  for (const auto& [id, control] : nodes_) {
+    if (control.cause == cause) revive(id);
+  }
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,83 @@
+// The state of each node and link of a test's cluster, and what has caused it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sim/test_cluster/tasks.hpp"
+
+namespace raft::sim {
+
+/// The number of a random fault, or `by_test`.
+using Cause = std::uint64_t;
+inline constexpr Cause by_test = 0;
+
+class Controls {
+ public:
+  enum class State : std::uint8_t { running, paused, down };
+  /// No packet passes from `side` to `other_side`.
+  struct Cut {
+    std::set<NodeId> side;
+    std::set<NodeId> other_side{};  ///< Empty: all other nodes, also those that are added later.
+    bool is_one_way = false;
+  };
+
+  /// `started` is called after each start of a node.
+  Controls(World& world, Tasks& tasks, std::function<void(NodeId)> started)
+      : world_(world), tasks_(tasks), started_(std::move(started)) {}
+
+  // --- nodes ---
+  /// Starts a node that the world has just added. All its starts get this founding.
+  void start_new(NodeId id, Founding founding);
+  void kill(NodeId id, Cause cause);
+  void cut_power(NodeId id, Cause cause);
+  /// The node must be running.
+  void pause(NodeId id, Cause cause);
+  /// Begins to shut a running node down in order, as the destructor of a Server does.
+  void shut_down(NodeId id);
+  /// Resumes or starts the node, unless it runs.
+  void revive(NodeId id);
+  State state(NodeId id) const { return nodes_.at(id).state; }
+  /// Whether the test has put the node into this state.
+  bool is_by_test(NodeId id, State state) const {
+    return nodes_.at(id).state == state && nodes_.at(id).cause == by_test;
+  }
+  bool joins_by_itself(NodeId id) const { return !nodes_.at(id).founding.join.empty(); }
+
+  // --- links ---
+  void cut(Cut cut, Cause cause);
+  void heal(Cause cause);
+  bool is_cut(NodeId from, NodeId to) const { return blocked_.contains({from, to}); }
+
+  /// Ends all that a random fault has caused and the test has not taken over.
+  void undo(Cause cause);
+  /// Shows an action in the trace and the timeline. Node 0: it concerns several.
+  void tell(NodeId id, Cause cause, const std::string& what);
+
+ private:
+  struct Control {
+    Founding founding;
+    State state = State::down;
+    Cause cause = by_test;  ///< Of a state other than `running`.
+  };
+
+  void enter(NodeId id, State state, Cause cause);
+  void update_links();
+
+  World& world_;
+  Tasks& tasks_;
+  const std::function<void(NodeId)> started_;
+  std::map<NodeId, Control> nodes_;
+  std::multimap<Cause, Cut> cuts_;
+  std::set<std::pair<NodeId, NodeId>> blocked_;  ///< As the network has them: from, to.
+};
+
+/// "1 2 3"
+std::string names_of(const std::set<NodeId>& nodes);
+
+}  // namespace raft::sim

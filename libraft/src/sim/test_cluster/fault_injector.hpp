@@ -1,0 +1,49 @@
+// Random faults for a test's cluster, for as long as the test wants them.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <vector>
+
+#include <libraft/test_cluster.hpp>
+#include "core/random.hpp"
+#include "sim/test_cluster/controls.hpp"
+
+namespace raft::sim {
+
+class FaultInjector {
+ public:
+  FaultInjector(World& world, Controls& controls)
+      : world_(world), controls_(controls), random_(world.profile().seed * 16 + 15) {}
+
+  /// Replaces the kinds of an earlier call, whose faults end.
+  void start(const RandomFaults& kinds);
+  void stop();
+
+ private:
+  /// Begins a fault at a node, and returns what ends it beyond Controls::undo().
+  using Ending = std::function<void()>;
+  using Strike = Ending (FaultInjector::*)(NodeId, Cause);
+
+  void schedule();
+  void strike();
+  void end(Cause cause);
+  NodeId any_node();
+
+  Ending cut_links(NodeId id, Cause cause);
+  Ending spoil_packets(NodeId id, Cause cause);
+  Ending crash(NodeId id, Cause cause);
+  Ending pause(NodeId id, Cause cause);
+  Ending slow_disk(NodeId id, Cause cause);
+
+  World& world_;
+  Controls& controls_;
+  core::Random random_;
+  std::vector<Strike> strikes_;  ///< To draw from.
+  std::map<Cause, Ending> active_;
+  Cause last_cause_ = by_test;
+  std::uint64_t stops_ = 0;  ///< A strike that was scheduled before the last stop does nothing.
+};
+
+}  // namespace raft::sim

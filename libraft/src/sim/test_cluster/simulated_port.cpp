@@ -1,0 +1,291 @@
+#include "sim/test_cluster/simulated_port.hpp"
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "replica/members/admission.hpp"
+#include "sim/world/digest.hpp"
+
+namespace raft::sim {
+namespace {
+
+/// A loop of retries would else make thousands of calls in each second of an outage.
+constexpr Duration refusal_time = std::chrono::milliseconds(10);
+
+class SimulatedPort final : public detail::ServerPort {
+ public:
+  SimulatedPort(World& world, Calls& calls, Tasks& tasks, NodeId id)
+      : world_(world), calls_(calls), tasks_(tasks), id_(id) {}
+
+  Time now() const override { return time_on(world_, id_); }
+  void sleep(Duration duration) override { tasks_.sleep(duration); }
+  bool is_own_thread() const override { return tasks_.is_within_step(); }
+  SessionPool new_sessions() override {
+    return SessionPool(std::to_string(world_.profile().seed) + "/" + to_string(id_));
+  }
+
+  Result<Applied> propose(const Bytes& command, const ProposeOptions& options) override;
+  Result<void> read(ReadLevel level, Time until,
+                    const std::function<void(Index)>& function) override;
+  Result<Index> backup(const std::string&, Time) override { throw not_simulated("backup()"); }
+
+  Result<LogPage> read_log(Index from, std::size_t bytes_max, Time until) override;
+  Result<void> await_applied(Index index, Time until) override;
+  Result<Term> await_leadership(Time until) override;
+  Result<LoggedMembership> await_membership(Index after, Time until) override;
+  Result<void> add_member(const Member& member, Time until) override;
+  Result<void> change_membership(const MembershipChange& change, Time until) override;
+  Result<void> transfer_leadership(NodeId target, Time until) override;
+
+  Status status(Duration wait) override;
+  std::vector<TransportStatus::Peer> peers() override;
+  std::string address() override { return world_.node(id_).address; }
+  Group& group() override { throw not_simulated("group()"); }
+  raft::Node& node() override { throw not_simulated("node()"); }
+
+ private:
+  /// Whether a request may change something, although its caller gets no answer.
+  enum class Kind : std::uint8_t { read, write };
+  template <class Value>
+  using Answer = std::function<void(const Result<Value>&)>;
+  /// Makes a request on the node's loop. It may run after its caller has given up.
+  template <class Value>
+  using Start = std::function<void(GroupLife&, const Answer<Value>&)>;
+
+  template <class Value>
+  Result<Value> call(const char* what, Kind kind, Time until, const Start<Value>& start);
+  /// For the requests without a deadline: `start` returns the ticket, which is cancelled at
+  /// `until`.
+  template <class Value, class Request>
+  Result<Value> cancellable(const char* what, Kind kind, Time until, Request start);
+  std::optional<Error> await_replica(Time until);
+  Result<Introduction> introduce(const std::string& address, Time until);
+  Error down() const { return {Errc::stopped, node_name(id_) + " is down"}; }
+  static Failure not_simulated(const std::string& call) {
+    return Failure({Errc::invalid_argument, "a simulated Server has no " + call});
+  }
+
+  World& world_;
+  Calls& calls_;
+  Tasks& tasks_;
+  const NodeId id_;
+  std::uint64_t last_request_ = 0;
+};
+
+// --- the way of a request ---
+
+template <class Value>
+Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
+                                  const Start<Value>& start) {
+  if (!tasks_.may_act()) {
+    if constexpr (std::is_void_v<Value>) {
+      return {};
+    } else {
+      return Value{};
+    }
+  }
+  tasks_.sleep({});
+  if (auto refusal = await_replica(until)) return *std::move(refusal);
+  const auto answer = std::make_shared<std::optional<Result<Value>>>();
+  const std::uint64_t number = calls_.begin(id_, what, [this, kind, answer] {
+    *answer = Error{kind == Kind::write ? Errc::unknown_outcome : Errc::stopped, down().detail};
+  });
+  world_.on_node(id_, Duration{0}, [this, start, number, answer] {
+    start(*world_.node(id_).process->group({}),
+          [this, number, answer](const Result<Value>& result) {
+            if (calls_.answered(number)) *answer = result;
+          });
+  });
+  // A paused node keeps no deadline, so a caller outside it gives up by itself.
+  world_.later(time_until(until) + std::chrono::microseconds(1), [] {});
+  tasks_.wait([&] { return *answer || (world_.is_paused(id_) && now() >= until); });
+  const Errc silence = kind == Kind::write ? Errc::unknown_outcome : Errc::timed_out;
+  Result<Value> result = answer->value_or(Error{silence, node_name(id_) + " is paused"});
+  world_.trace().event(
+      id_, "call", {number, result ? 0U : static_cast<unsigned>(result.code())},
+      [&] { return what + (": " + std::string(result ? "ok" : to_string(result.code()))); });
+  return result;
+}
+
+template <class Value, class Request>
+Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until, Request start) {
+  return call<Value>(what, kind, until, [=, this](GroupLife& life, const Answer<Value>& answer) {
+    const replica::Ticket ticket = start(*life.replica(), answer);
+    life.cancel_later(time_until(until), ticket);
+  });
+}
+
+/// A founder has no replica until the other nodes have agreed.
+std::optional<Error> SimulatedPort::await_replica(Time until) {
+  const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
+  if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until))) {
+    return Error{Errc::no_leader, "waiting for other nodes"};
+  }
+  if (world_.is_up(id_)) return std::nullopt;
+  tasks_.sleep(refusal_time);
+  return down();
+}
+
+// --- the requests ---
+
+Result<Applied> SimulatedPort::propose(const Bytes& command, const ProposeOptions& options) {
+  const Time until = now() + options.deadline;
+  const replica::Proposal proposal{{options.session.client, options.session.sequence, command},
+                                   nullptr,
+                                   options.machine_version,
+                                   options.term,
+                                   options.frees_space};
+  const std::uint64_t request = id_.value << 40 | ++last_request_;
+  const auto start = [=, this](GroupLife& life, const Answer<Applied>& answer) {
+    Checkers& checkers = world_.checkers();
+    checkers.proposed(request, proposal.command);
+    life.replica()->submit(replica::Proposal(proposal), Instant(until.time_since_epoch()),
+                           [&checkers, request, answer](const Result<Applied>& result) {
+                             checkers.answered(request, result);
+                             answer(result);
+                           });
+  };
+  return call<Applied>("propose", Kind::write, until, start);
+}
+
+Result<void> SimulatedPort::read(ReadLevel level, Time until,
+                                 const std::function<void(Index)>& function) {
+  if (!tasks_.may_act()) {
+    // Server::read() must return a value, even to a destructor.
+    if (world_.replica(id_) == nullptr) tasks_.abandon_caller();
+    if (function) function(world_.replica(id_)->core().applied_index());
+    return {};
+  }
+  // The function uses its caller's objects, so it must not run once the caller has left.
+  const auto wanted = std::make_shared<std::function<void(Index)>>(function);
+  const auto start = [this, level, until, wanted = std::weak_ptr(wanted)](
+                         GroupLife& life, const Answer<void>& answer) {
+    const bool is_stale = level == ReadLevel::stale;
+    const Checkers::ReadToken token = world_.checkers().read_invoked();
+    life.stale_reads += is_stale ? 1 : 0;
+    const auto run = [this, &life, is_stale, token, wanted](Index granted) {
+      life.is_read();
+      if (!is_stale) world_.checkers().read_served(id_, token, life.observed().applied(), granted);
+      const auto present = wanted.lock();
+      if (present && *present) (*present)(life.replica()->index_of_read());
+    };
+    life.replica()->read(level, Instant(until.time_since_epoch()), run,
+                         [&life, is_stale, answer](const Result<void>& result) {
+                           life.stale_reads -= is_stale ? 1 : 0;
+                           answer(result);
+                         });
+  };
+  return call<void>("read", Kind::read, until, start);
+}
+
+Result<LogPage> SimulatedPort::read_log(Index from, std::size_t bytes_max, Time until) {
+  const auto start = [=](replica::Replica& replica, const Answer<LogPage>& answer) {
+    const auto page = std::make_shared<LogPage>();
+    return replica.read_log(from, bytes_max, page, [page, answer](const Result<void>& result) {
+      answer(result ? Result<LogPage>(std::move(*page)) : result.error());
+    });
+  };
+  return cancellable<LogPage>("read_log", Kind::read, until, start);
+}
+
+Result<void> SimulatedPort::await_applied(Index index, Time until) {
+  return cancellable<void>("await_applied", Kind::read, until,
+                           [=](replica::Replica& replica, const Answer<void>& answer) {
+                             return replica.await_applied(index, answer);
+                           });
+}
+
+Result<Term> SimulatedPort::await_leadership(Time until) {
+  const auto start = [](replica::Replica& replica, const Answer<Term>& answer) {
+    return replica.await_leadership([answer](const Result<Applied>& result) {
+      answer(result ? Result<Term>(result->id.term) : result.error());
+    });
+  };
+  return cancellable<Term>("await_leadership", Kind::read, until, start);
+}
+
+Result<LoggedMembership> SimulatedPort::await_membership(Index after, Time until) {
+  if (!tasks_.may_act()) tasks_.abandon_caller();  // Its caller would ask for ever.
+  const auto start = [=](replica::Replica& replica, const Answer<LoggedMembership>& answer) {
+    return replica.await_membership(after, [&replica, answer](const Result<void>& result) {
+      answer(result ? Result<LoggedMembership>(replica.applied_membership()) : result.error());
+    });
+  };
+  return cancellable<LoggedMembership>("await_membership", Kind::read, until, start);
+}
+
+Result<void> SimulatedPort::add_member(const Member& member, Time until) {
+  if (!tasks_.may_act()) return {};
+  const Result<Introduction> introduction = introduce(member.address, until);
+  if (!introduction) return introduction.error();
+  if (auto refusal = await_replica(until)) return *std::move(refusal);
+  const Result<MembershipChange> change =
+      replica::change_to_add(member, *introduction, world_.node(id_).process->identity()->cluster,
+                             world_.replica(id_)->core().membership().membership->version);
+  return change ? change_membership(*change, until) : change.error();
+}
+
+Result<Introduction> SimulatedPort::introduce(const std::string& address, Time until) {
+  const auto start = [=, this](GroupLife& life, const Answer<Introduction>& answer) {
+    const auto once = [answer,
+                       is_open = std::make_shared<bool>(true)](const Result<Introduction>& result) {
+      if (std::exchange(*is_open, false)) answer(result);
+    };
+    Process& process = *world_.node(id_).process;
+    process.host().driver().transport().introduce(
+        address, {}, AdmissionRequest{{process.identity()->boot, ++last_request_}}, once);
+    life.later(time_until(until), [once, address] { once(replica::no_introduction(address)); });
+  };
+  return call<Introduction>("introduce", Kind::read, until, start);
+}
+
+Result<void> SimulatedPort::change_membership(const MembershipChange& change, Time until) {
+  return cancellable<void>("change_membership", Kind::write, until,
+                           [=](replica::Replica& replica, const Answer<void>& answer) {
+                             return replica.change_membership(change, answer);
+                           });
+}
+
+Result<void> SimulatedPort::transfer_leadership(NodeId target, Time until) {
+  return cancellable<void>("transfer_leadership", Kind::write, until,
+                           [=](replica::Replica& replica, const Answer<void>& answer) {
+                             return replica.transfer_leadership(target, answer);
+                           });
+}
+
+// --- the state ---
+
+Status SimulatedPort::status(Duration) {
+  if (tasks_.caller() != 0) tasks_.sleep({});  // Else a task that polls would stop the clock.
+  if (world_.is_up(id_)) return world_.node(id_).process->group({})->hosted().status();
+  Status status;
+  status.id = id_;
+  status.failure = down();
+  return status;
+}
+
+std::vector<TransportStatus::Peer> SimulatedPort::peers() {
+  std::vector<TransportStatus::Peer> peers;
+  for (const wire::PeerLink& link : world_.node(id_).process->peers()) {
+    peers.push_back({link.node, link.address, link.is_connected, link.last_error});
+  }
+  return peers;
+}
+
+}  // namespace
+
+std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
+                                                   NodeId node) {
+  return std::make_unique<SimulatedPort>(world, calls, tasks, node);
+}
+
+detail::ServerPort::Time time_on(const World& world, NodeId node) {
+  const Duration now = world.now();
+  return detail::ServerPort::Time(node ? world.node(node).clock.at(now).time_since_epoch() : now);
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,90 @@
+// Lets a test and its tasks block in simulated time.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <string>
+#include <utility>
+
+#include "core/random.hpp"
+#include "sandbox/coroutine.hpp"
+#include "sim/world/world.hpp"
+
+namespace raft::sim {
+
+/// The name of the violation that an exception of a task is.
+inline constexpr const char* task_failure = "task";
+
+/// The caller of a function is the test or one task. A task that waits passes control to the test,
+/// and the test that waits runs events and tasks.
+class Tasks {
+ public:
+  /// `report` describes the world's violation.
+  Tasks(World& world, std::function<std::string()> report);
+  ~Tasks() { end_all(); }
+  Tasks(const Tasks&) = delete;
+  Tasks& operator=(const Tasks&) = delete;
+
+  /// Node 0: a client.
+  void spawn(NodeId node, bool is_awaited, std::function<void()> function);
+  /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
+  void end_on(NodeId node);
+  void end_all();
+  /// The names of the awaited tasks other than the caller; empty: there is none.
+  std::string awaited() const;
+  /// Whether any of them is left. Within a condition, `caller` is the number of the waiting task.
+  bool has_awaited_but(std::uint64_t caller) const;
+
+  // --- for the caller ---
+  /// False if it is a destructor of a task that unwinds: its call must then do nothing.
+  bool may_act();
+  /// Blocks until the condition holds. To the test it throws the world's violation.
+  void wait(const std::function<bool()>& is_over);
+  /// False: the condition has not held within that time.
+  bool wait_for(const std::function<bool()>& is_over, Duration at_most);
+  /// Sleeps a little longer than asked, as a real thread does.
+  void sleep(Duration duration);
+  /// After an action: throws its violation to the test, and halts a task that has killed or
+  /// paused its own node.
+  void after_action();
+  /// Ends a task whose destructor has asked for something that does not exist any more.
+  [[noreturn]] void abandon_caller() { current_->coroutine.abandon(); }
+  /// 0: the test.
+  std::uint64_t caller() const { return current_ == nullptr ? 0 : current_->number; }
+  NodeId node_of_caller() const { return current_ == nullptr ? NodeId{} : current_->node; }
+  /// Whether the caller is an event or a condition, and so cannot wait.
+  bool is_within_step() const { return current_ == nullptr && is_stepping_; }
+
+ private:
+  struct Entry {
+    std::uint64_t number;
+    NodeId node;
+    bool is_awaited;
+    sandbox::Coroutine coroutine;
+    const std::function<bool()>* is_over = nullptr;  ///< Null until its first wait.
+    bool is_ending = false;
+    std::size_t calls_while_ending = 0;
+
+    Entry(std::uint64_t own, NodeId on, bool awaited, std::function<void()> function)
+        : number(own), node(on), is_awaited(awaited), coroutine(std::move(function)) {}
+    std::string name() const;
+  };
+
+  void run(const std::function<void()>& function);
+  void step();
+  bool is_ready(const Entry& task) const;
+  void unwind_ending();
+  void throw_violation() const;
+
+  World& world_;
+  const std::function<std::string()> report_;
+  core::Random random_;
+  std::list<Entry> tasks_;
+  Entry* current_ = nullptr;  ///< Null: the test runs.
+  bool is_stepping_ = false;
+  std::uint64_t last_number_ = 0;
+};
+
+}  // namespace raft::sim

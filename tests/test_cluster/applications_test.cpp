@@ -1,0 +1,197 @@
+// Four mistakes of applications, outside their state machines. Random faults must find each within
+// 200 seeds, and must let its correction pass. The hidden case "[thousand]" tries more seeds.
+#include <catch2/catch.hpp>
+#include <sstream>
+
+#include "test_cluster/counter.hpp"
+
+namespace cluster_test::applications {
+namespace {
+
+enum class Version : std::uint8_t { buggy, correct };
+using Application = void (*)(Version, std::uint64_t seed);
+
+void expect(bool is_so, const char* what) {
+  if (!is_so) throw std::runtime_error(what);
+}
+
+void run_under_faults(TestCluster& cluster, raft::Duration duration) {
+  cluster.start_faults();
+  cluster.run_for(duration);
+  cluster.stop_faults();
+  cluster.await_tasks();
+}
+
+/// Makes a call on one node after the other, until it succeeds.
+void until_done(TestCluster& cluster, const std::function<void(NodeId)>& call) {
+  while (error_of([&] { call({cluster.draw(1, 4)}); })) continue;
+}
+
+// --- a second attempt after unknown_outcome ---
+
+void count_to_fifty(Version version, std::uint64_t seed) {
+  TestCluster cluster(counter(), seed);
+  cluster.spawn([&](Task& task) {
+    for (std::uint64_t number = 1; number <= 50; ++number) {
+      raft::ProposeOptions options(1s);
+      if (version == Version::correct) options.session = {"client", number};
+      until_done(cluster, [&](NodeId id) { cluster.node(id).propose("up", options); });
+      task.sleep(100ms);
+    }
+  });
+  run_under_faults(cluster, 10s);
+  expect(cluster.node({1}).execute("up") == "51", "a command is applied twice");
+}
+
+// --- a decision on a stale read ---
+
+void take_only_what_is_there(Version version, std::uint64_t seed) {
+  const auto level =
+      version == Version::correct ? raft::ReadLevel::linearizable : raft::ReadLevel::stale;
+  TestCluster cluster(counter(), seed);
+  cluster.spawn([&](Task& task) {
+    for (std::uint64_t number = 1; number <= 50; ++number) {
+      long count = 0;
+      until_done(cluster, [&](NodeId id) { count = count_on(cluster, id, level); });
+      const raft::ProposeOptions options({"client", number}, 1s);
+      const char* const command = count > 0 ? "down" : "up";
+      until_done(cluster, [&](NodeId id) { cluster.node(id).propose(command, options); });
+      task.sleep(100ms);
+    }
+  });
+  run_under_faults(cluster, 10s);
+}
+
+// --- a lease without fencing ---
+
+/// Grants a lease of a second, and replies with its fencing token, or with nothing while it is
+/// held.
+struct Lease final : raft::MemoryMachine {
+  std::string apply(const raft::AppliedEntry& entry) override {
+    if (entry.time.since_founding.count() < ends) return "";
+    ends = (entry.time.since_founding + 1s).count();
+    return std::to_string(entry.index.value);
+  }
+  std::string save() const override { return std::to_string(ends); }
+  void load(const std::string& saved) override { ends = std::stol(saved); }
+
+  raft::Duration::rep ends = 0;
+};
+
+/// A service outside the cluster, which the lease protects.
+struct Storage {
+  bool admits(long token) {
+    newest_token = std::max(newest_token, token);
+    return !fences || token == newest_token;
+  }
+
+  bool fences = false;
+  long newest_token = 0;
+  long value = 0;
+  long increments = 0;
+};
+
+void increment_under_a_lease(Task& task, Storage& storage) {
+  const auto asked = task.now();
+  const std::string reply = task.server().propose("acquire", raft::Duration(1s)).reply;
+  if (reply.empty()) return;
+  const long token = std::stol(reply);
+  while (task.now() - asked < 800ms && storage.admits(token)) {
+    const long value = storage.value;
+    task.sleep(100ms);
+    if (!storage.admits(token)) return;
+    storage.value = value + 1;
+    ++storage.increments;
+  }
+}
+
+void share_a_storage(Version version, std::uint64_t seed) {
+  Storage storage{.fences = version == Version::correct};
+  TestCluster cluster({.machine = [] { return std::make_unique<Lease>(); }}, seed);
+  cluster.spawn_at_each_start([&](Task& task) {
+    while (true) {
+      error_of([&] { increment_under_a_lease(task, storage); });
+      task.sleep(200ms);
+    }
+  });
+  run_under_faults(cluster, 10s);
+  const long before = storage.increments;
+  cluster.await([&] { return storage.increments > before; });
+  expect(storage.value == storage.increments, "an increment is lost");
+}
+
+// --- a leader's job without its term ---
+
+/// Each command is the number of an invoice, and must be the next one.
+struct Invoices final : Counter {
+  std::string apply(const raft::AppliedEntry& entry) override {
+    count = entry.command == std::to_string(count + 1) ? count + 1 : -1;
+    return {};
+  }
+};
+
+void write_invoices_while_leading(TestCluster& cluster, Task& task, Version version) {
+  const raft::Term term = task.server().await_leadership();
+  raft::ProposeOptions options({"job " + to_string(term) + " " + to_string(task.node()), 0});
+  if (version == Version::correct) options.term = term;
+  for (long last = cluster.machine<Invoices>(task.node()).count;; ++last) {
+    task.sleep(200ms);
+    ++options.session.sequence;
+    task.server().propose(std::to_string(last + 1), options);
+  }
+}
+
+void number_invoices(Version version, std::uint64_t seed) {
+  raft::sim::Subject subject = counter();
+  subject.machine = [] { return std::make_unique<Invoices>(); };
+  TestCluster cluster(subject, seed);
+  cluster.spawn_at_each_start([&](Task& task) {
+    while (true) error_of([&] { write_invoices_while_leading(cluster, task, version); });
+  });
+  run_under_faults(cluster, 10s);
+  const long before = cluster.machine<Invoices>({1}).count;
+  cluster.await([&] { return cluster.machine<Invoices>({1}).count > before; });
+}
+
+// --- the cases ---
+
+struct Case {
+  const char* name;
+  Application run;
+  const char* symptom;
+};
+
+const std::vector<Case> cases = {
+    {"a second attempt without a session", count_to_fifty, "a command is applied twice"},
+    {"a decision on a stale read", take_only_what_is_there, "the count is negative"},
+    {"a lease without fencing", share_a_storage, "an increment is lost"},
+    {"a leader's job without its term", number_invoices, "the count is negative"}};
+
+/// Empty: all seeds pass.
+std::string first_failure(const Case& tried, Version version, std::uint64_t seeds) {
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    try {
+      tried.run(version, seed);
+    } catch (const std::exception& error) {
+      return "seed " + std::to_string(seed) + ": " + error.what();
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+TEST_CASE("random faults find a bug of an application, and pass its correction", "[test-cluster]") {
+  const Case tried = GENERATE(from_range(cases));
+  INFO(tried.name);
+  CHECK_THAT(first_failure(tried, Version::buggy, 200), Catch::Contains(tried.symptom));
+  CHECK(first_failure(tried, Version::correct, 20) == "");
+}
+
+TEST_CASE("the corrected applications pass a thousand seeds", "[.][thousand]") {
+  const Case tried = GENERATE(from_range(cases));
+  INFO(tried.name);
+  CHECK(first_failure(tried, Version::correct, 1000) == "");
+}
+
+}  // namespace cluster_test::applications

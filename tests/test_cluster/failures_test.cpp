@@ -1,0 +1,138 @@
+// How a test fails: by a violation, a wait that does not end, or a call that cannot have its
+// effect.
+#include <catch2/catch.hpp>
+#include <sstream>
+
+#include "test_cluster/counter.hpp"
+
+namespace cluster_test::failures {
+
+using Catch::Contains;
+
+TEST_CASE("a wait without a majority names the seed, its goal and each node", "[test-cluster]") {
+  TestCluster cluster(counter(), 42);
+  cluster.kill({1});
+  cluster.pause({2});
+  cluster.isolate({3});
+  const raft::Duration before = cluster.elapsed();
+  CHECK_THROWS_WITH(cluster.await_leader(10s),
+                    Contains("seed 42") && Contains("10.000 s in vain for a leader") &&
+                        Contains("node 1: down") && Contains("node 2: paused") &&
+                        Contains("knows no leader") && Contains("is cut off from 1 2"));
+  CHECK(cluster.elapsed() - before == 10s);
+  cluster.resume({2});
+  cluster.heal();
+  CHECK(cluster.node(cluster.await_leader()).execute("up") == "1");
+}
+
+TEST_CASE("waits end although all nodes are down, and the test may leave them so",
+          "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  cluster.spawn([](Task& task) { task.sleep(raft::Duration::max()); });
+  cluster.cut_power();
+  cluster.run_for(24h);
+  CHECK_THROWS_AS(cluster.await_agreement(), TestFailure);
+  CHECK_THROWS_WITH(cluster.await([] { return false; }), Contains("the test's condition"));
+  CHECK_THROWS_WITH(cluster.await_tasks(), Contains("the end of task 1 (a client)"));
+}
+
+TEST_CASE("a call that cannot have its effect throws", "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  const NodeId unknown{9};
+  const std::vector<std::function<void()>> on_unknown = {
+      [&] { cluster.node(unknown); },          [&] { cluster.machine<Counter>(unknown); },
+      [&] { cluster.is_up(unknown); },         [&] { cluster.others(unknown); },
+      [&] { cluster.isolate(unknown); },       [&] { cluster.partition({NodeId{1}}, {unknown}); },
+      [&] { cluster.cut_link({1}, unknown); }, [&] { cluster.delay_link(unknown, {1}, 1s); },
+      [&] { cluster.kill(unknown); },          [&] { cluster.cut_power(unknown); },
+      [&] { cluster.pause(unknown); },         [&] { cluster.resume(unknown); },
+      [&] { cluster.restart(unknown); },       [&] { cluster.spawn(unknown, [](Task&) {}); }};
+  for (const auto& call : on_unknown) CHECK_THROWS_WITH(call(), Contains("has no node 9"));
+  cluster.kill({1});
+  cluster.pause({2});
+  const std::vector<std::function<void()>> without_effect = {
+      [&] { cluster.kill({1}); },
+      [&] { cluster.pause({1}); },
+      [&] { cluster.machine<Counter>({1}); },
+      [&] { cluster.spawn({1}, [](Task&) {}); },
+      [&] { cluster.pause({2}); },
+      [&] { cluster.restart({2}); },
+      [&] { cluster.resume({3}); },
+      [&] { cluster.partition({}); },
+      [&] { cluster.partition(cluster.nodes()); },
+      [&] { cluster.partition({NodeId{1}}, {NodeId{1}}); },
+      [&] { cluster.cut_link({1}, {1}); },
+      [&] { cluster.delay_link({1}, {2}, -1s); },
+      [&] { cluster.run_for(-1s); },
+      [&] { cluster.spawn({}); },
+      [&] { cluster.add_node(raft::bootstrap_alone()); },
+      [&] { cluster.draw(1, 1); }};
+  for (const auto& call : without_effect) CHECK_THROWS_AS(call(), TestFailure);
+}
+
+TEST_CASE("a cluster needs a machine, a node and valid options", "[test-cluster]") {
+  CHECK_THROWS_WITH(TestCluster({}, 1), Contains("Subject::machine"));
+  CHECK_THROWS_WITH(TestCluster(counter(), 1, {.nodes = 0}), Contains("nodes"));
+  CHECK_THROWS_WITH(TestCluster(counter(), 1, {.patience = 1h}), Contains("patience"));
+  raft::sim::TestOptions options;
+  options.group.timing.heartbeat = 1min;
+  CHECK_THROWS_WITH(TestCluster(counter(), 1, options), Contains("heartbeat"));
+}
+
+TEST_CASE("a simulated server has no group, node or backup", "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  raft::Server& server = cluster.node({1});
+  CHECK(error_of([&] { server.group(); }) == Errc::invalid_argument);
+  CHECK(error_of([&] { server.node(); }) == Errc::invalid_argument);
+  CHECK(error_of([&] { server.backup("backup"); }) == Errc::invalid_argument);
+}
+
+TEST_CASE("a read's function and a condition cannot act or wait", "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  raft::Server& server = cluster.node({1});
+  CHECK(error_of([&] { server.read([&] { server.execute("up"); }); }) == Errc::invalid_argument);
+  CHECK_THROWS_WITH(server.read([&] { cluster.kill({1}); }), Contains("must not act"));
+  CHECK_THROWS_WITH(cluster.await([&] { return bool{cluster.await_leader()}; }),
+                    Contains("must not act"));
+  CHECK(server.execute("up") == "1");
+}
+
+TEST_CASE("a violation is reported with its seed by every later call", "[test-cluster]") {
+  std::ostringstream timeline;
+  {
+    TestCluster cluster(counter(), 7, {.timeline = &timeline});
+    cluster.isolate({3});
+    CHECK_THROWS_WITH(cluster.node({1}).execute("down"),
+                      Contains("seed 7 violates check") && Contains("the count is negative") &&
+                          Contains("down -> -1") && !Contains("cause"));
+    CHECK_THROWS_WITH(cluster.node({2}).execute("up"), Contains("seed 7 violates check"));
+    CHECK_THROWS_WITH(cluster.heal(), Contains("seed 7 violates check"));
+  }
+  CHECK_THAT(timeline.str(), Contains("<svg") && Contains("the count is negative"));
+}
+
+// CHECK_THROWS would else hide it.
+TEST_CASE("a violation that only a server has thrown fails the test at its end", "[test-cluster]") {
+  const auto test = [] {
+    TestCluster cluster(counter(), 1);
+    CHECK_THROWS(cluster.node({1}).execute("throw"));
+  };
+  CHECK_THROWS_WITH(test(), Contains("no such command"));
+}
+
+TEST_CASE("machines that differ after the last command fail the test", "[test-cluster]") {
+  struct Salted final : Counter {
+    explicit Salted(long own) : salt(own) {}
+    std::string save() const override { return std::to_string(count * salt); }
+    long salt;
+  };
+  const auto test = [](bool awaits) {
+    long made = 0;
+    TestCluster cluster({.machine = [&] { return std::make_unique<Salted>(++made); }}, 1);
+    cluster.node({1}).execute("up");
+    awaits ? cluster.await_agreement() : cluster.run_for(1s);
+  };
+  CHECK_THROWS_WITH(test(GENERATE(true, false)), Contains("violates D8"));
+}
+
+}  // namespace cluster_test::failures
