@@ -20,6 +20,10 @@ add_executable(simulate_ledger EXCLUDE_FROM_ALL
   ${PROJECT_SOURCE_DIR}/libraft/examples/ledger/simulate.cpp)
 raft_register(ledger_simulation COMMAND simulate_ledger 1..200)
 
+add_executable(test_ledger EXCLUDE_FROM_ALL ${example}/test.cpp)
+target_link_libraries(test_ledger PRIVATE ledger_json libraft::sim libraft_flags test_flags)
+raft_register(ledger_under_faults COMMAND test_ledger)
+
 # One copy of the example has all bugs, and LEDGER_BUG chooses one at run time.
 add_custom_command(OUTPUT planted.cc
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.py plant planted.cc

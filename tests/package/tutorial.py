@@ -96,6 +96,15 @@ class Reader:
                    f"{terminal}{prompt} {line} prints\n{printed}and not\n{wanted}")
 
 
+def run_test_of_readme(source: Path, reader: Reader) -> None:
+    """The README's second program uses the state machine of its first."""
+    first, second = (text for language, text in blocks_of(source / "README.md")
+                     if language == "cpp")
+    (reader.folder / "readme.cpp").write_text(first.partition("int main")[0] + second)
+    reader.run("g++ -std=c++20 readme.cpp $(pkg-config --cflags --libs libraft-cpp-sim) -o readme")
+    reader.run("./readme")
+
+
 def main(source: Path, compiler: str) -> None:
     blocks = blocks_of(source / "docs/library/tutorial.md")
     with scratch() as folder:
@@ -108,12 +117,10 @@ def main(source: Path, compiler: str) -> None:
             else:
                 expect(language == "console", f"no step is written in {language!r}")
                 reader.follow(text)
+        run_test_of_readme(source, reader)
     examples = {file.name: file.read_text()
                 for file in (source / "libraft/examples/tutorial").iterdir()}
     expect(examples == reader.files, "libraft/examples/tutorial is not where the tutorial ends")
-    reports = [text for _, text in blocks_of(source / "README.md") if " violates " in text]
-    expect(len(reports) == 1 and any(reports[0] in text for _, text in blocks),
-           "the README does not quote the tutorial's report of the simulator")
 
 
 if __name__ == "__main__":

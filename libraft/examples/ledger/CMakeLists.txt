@@ -16,5 +16,9 @@ target_link_libraries(ledger PRIVATE ledger_json libraft::raft)
 add_executable(simulate_ledger simulate.cpp)
 target_link_libraries(simulate_ledger PRIVATE ledger_json libraft::sim)
 
+add_executable(test_ledger test.cpp)
+target_link_libraries(test_ledger PRIVATE ledger_json libraft::sim)
+
 enable_testing()
+add_test(NAME faults COMMAND test_ledger)
 add_test(NAME simulation COMMAND simulate_ledger 1..200)

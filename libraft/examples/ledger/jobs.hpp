@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <iostream>
 #include <libraft/server.hpp>
 #include <mutex>
@@ -71,14 +72,16 @@ class Feed {
 };
 
 /// Runs on every node, but only the leader pays. A new leader waits for a whole period first.
-inline void pay_interest(raft::Server& server, raft::Duration period, const std::stop_token& stop) {
-  while (!stop.stop_requested()) {
+/// `sleep` returns false when the job is to stop.
+inline void pay_interest(raft::Server& server, raft::Duration period,
+                         const std::function<bool(raft::Duration)>& sleep) {
+  do {
     try {
       raft::ProposeOptions options(short_deadline);
       options.term = server.await_leadership(short_deadline);
-      while (wait_for(period, stop)) server.propose(encode(Command(PayInterest{1})), options);
+      while (sleep(period)) server.propose(encode(Command(PayInterest{1})), options);
     } catch (const raft::Failure&) {
-      wait_for(short_deadline, stop);  // This node does not lead, or no longer.
+      continue;  // This node does not lead, or no longer.
     }
-  }
+  } while (sleep(short_deadline));
 }

@@ -73,7 +73,8 @@ int serve(Flags flags) {
     if (feed_file.is_open()) Feed(server, ledger, feed_file).run(stop);
   });
   const std::jthread interest([&](const std::stop_token& stop) {
-    if (flags.interest_every > raft::Duration{0}) pay_interest(server, flags.interest_every, stop);
+    const auto sleep = [&stop](raft::Duration duration) { return wait_for(duration, stop); };
+    if (flags.interest_every > raft::Duration{0}) pay_interest(server, flags.interest_every, sleep);
   });
 
   while (const std::optional<std::string> line = input.next_line()) {
