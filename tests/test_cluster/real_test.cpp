@@ -1,11 +1,11 @@
 // The same calls give the same results and error codes on real nodes and on simulated ones.
+#include <array>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <catch2/catch.hpp>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
-#include <thread>
 
 #include "test_cluster/counter.hpp"
 
@@ -17,7 +17,6 @@ struct Nodes {
   std::function<raft::Server&(std::uint64_t)> server;
   std::function<long(std::uint64_t)> count;
   std::function<void(std::uint64_t)> stop;
-  std::function<void()> sleep;
 };
 
 /// A busy machine must not cause an election, or the transfers would fail by chance.
@@ -59,6 +58,10 @@ class Story {
         level, [&] { return nodes_.count(id); }, deadline);
   }
 
+  void let_time_pass() const {
+    error_of([this] { at(2).await_applied({1000}, 10ms); });
+  }
+
   void with_a_majority() {
     using enum raft::ReadLevel;
     note("write", [&] { return at(3).execute("up"); });
@@ -92,7 +95,7 @@ class Story {
     note("voters", [&] { return at(1).status().membership.membership->voters().size(); });
     note("write on the new node", [&] { return at(4).execute("up"); });
     note("remove", [&] { at(2).remove_member(4); });
-    while (!at(4).status().failure) nodes_.sleep();
+    while (!at(4).status().failure) let_time_pass();
     note("write on the removed node", [&] { at(4).execute("up"); });
     note("remove a stranger", [&] { at(2).remove_member(9); });
   }
@@ -103,7 +106,7 @@ class Story {
     note("write with two nodes", [&] { return at(2).execute("up"); });
     nodes_.stop(3);
     note("write on the last leader", [&] { at(2).propose("up", raft::Duration(300ms)); });
-    while (at(2).status().leader) nodes_.sleep();
+    while (at(2).status().leader) let_time_pass();
     note("write without a leader", [&] { at(2).propose("up", raft::Duration(300ms)); });
     note("read without a leader", [&] { read(2, linearizable, 300ms); });
     note("stale read without a leader", [&] { return read(2, stale); });
@@ -121,7 +124,7 @@ std::vector<std::string> simulated_story() {
   cluster.add_node(raft::wait_to_be_added());
   return Story({[&](std::uint64_t id) -> raft::Server& { return cluster.node({id}); },
                 [&](std::uint64_t id) { return cluster.machine<Counter>({id}).count; },
-                [&](std::uint64_t id) { cluster.kill({id}); }, [&] { cluster.run_for(10ms); }})
+                [&](std::uint64_t id) { cluster.kill({id}); }})
       .tell();
 }
 
@@ -155,8 +158,7 @@ std::vector<std::string> real_story(const std::string& folder) {
   }
   return Story({[&](std::uint64_t id) -> raft::Server& { return servers.at(id); },
                 [&](std::uint64_t id) { return counters.at(id).count; },
-                [&](std::uint64_t id) { servers.erase(id); },
-                [] { std::this_thread::sleep_for(10ms); }})
+                [&](std::uint64_t id) { servers.erase(id); }})
       .tell();
 }
 
