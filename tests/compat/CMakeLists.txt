@@ -1,6 +1,6 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -34,10 +34,11 @@ endfunction()
 add_custom_target(compat_programs)
 add_dependencies(raft_tests compat_programs)
 
-raft_test(compat_test USES libraft::raft
+raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
-          interface_8814f5e_test.cpp)
-raft_test(compat_core_test SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp USES libraft::core)
+          interface_8814f5e_test.cpp interface_c03c8b7_test.cpp)
+raft_test(compat_core_test USES libraft::core
+  SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
 
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
@@ -61,16 +62,21 @@ compat_program(8814f5e_change_feed examples/8814f5e/change_feed.cpp libraft::raf
 compat_program(8814f5e_drive_the_core examples/8814f5e/drive_the_core.cpp libraft::core)
 compat_program(8814f5e_tutorial_main examples/8814f5e/tutorial/main.cpp libraft::raft)
 compat_program(8814f5e_tutorial_simulate examples/8814f5e/tutorial/simulate.cpp libraft::sim)
+add_library(c03c8b7_json STATIC EXCLUDE_FROM_ALL examples/c03c8b7/ledger/json.cpp)
+target_link_libraries(c03c8b7_json PUBLIC Boost::headers PRIVATE test_flags)
+compat_program(c03c8b7_ledger examples/c03c8b7/ledger/main.cpp c03c8b7_json libraft::raft)
+compat_program(c03c8b7_simulate_ledger examples/c03c8b7/ledger/simulate.cpp
+  c03c8b7_json libraft::sim)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
-foreach(release b8cf9d4 9ee54bd 8814f5e)
+foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7)
   compat_test(groups.${release} library.${release}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
 endforeach()
-foreach(release 9ee54bd 8814f5e)
+foreach(release 9ee54bd 8814f5e c03c8b7)
   compat_test(marks.${release} library.${release}
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks)
 endforeach()
@@ -93,10 +99,10 @@ set(server $<TARGET_FILE:kvserver>)
 foreach(release ${releases})
   compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of 8814f5e include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of c03c8b7 include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.8814f5e stored.b8cf9d4 surface.py ${server} 8814f5e)
-compat_test(kvctl.8814f5e own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.c03c8b7 stored.b8cf9d4 surface.py ${server} c03c8b7)
+compat_test(kvctl.c03c8b7 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -109,8 +115,12 @@ compat_test(clients.9ee54bd own
 
 # From 8814f5e on the clients are also packages.
 compat_program(8814f5e_cache_user examples/8814f5e/clients/cache_user.cpp kvserver::client_tls)
-compat_test(clients.8814f5e own
-  packages.py ${server} ${clients} 8814f5e $<TARGET_FILE:8814f5e_cache_user>)
+compat_program(c03c8b7_cache_user examples/c03c8b7/clients/cache_user.cpp kvserver::client_tls)
+foreach(release 8814f5e c03c8b7)
+  compat_test(clients.${release} own
+    packages.py ${server} ${clients} ${release} $<TARGET_FILE:${release}_cache_user>)
+endforeach()
+compat_test(adapters.c03c8b7 own adapters.py ${server} ${clients} c03c8b7)
 
 foreach(part damage offline)
   compat_test(converts.${part} stored.aa8bf2e converts.py ${part} ${server})
@@ -122,18 +132,24 @@ if(TARGET fault_shim)
   endforeach()
 endif()
 
-# With the real servers of the releases that can share a cluster with this one.
-foreach(release c412ef1 b8cf9d4 9ee54bd 8814f5e)
+# compat_rolling(RELEASE STORE...) builds the release's server, and upgrades a cluster of each store.
+function(compat_rolling release)
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/${release})
   raft_register(compat.build.${release}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${release} ${folder}
     PROPERTIES FIXTURES_SETUP ${release} PROCESSORS 2 TIMEOUT 2400)
-  foreach(store memory rocksdb)
+  foreach(store ${ARGN})
     set(name rolling.${release}.${store})
     compat_test(${name} own rolling.py ${server} ${release} ${folder}/kvserver ${store})
     set_property(TEST ${test_prefix}compat.${name} PROPERTY FIXTURES_REQUIRED ${release})
   endforeach()
-endforeach()
+endfunction()
+
+# The last release of each cluster version.
+compat_rolling(c412ef1 rocksdb)
+compat_rolling(b8cf9d4 memory)
+compat_rolling(9ee54bd memory rocksdb)
+compat_rolling(c03c8b7 memory rocksdb)
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)
 set_property(TEST ${test_prefix}compat.converts.previous PROPERTY FIXTURES_REQUIRED c412ef1)

@@ -1,6 +1,7 @@
 #!/usr/bin/env -S python3 -B
 """examples.py FOLDER RELEASE: runs that release's examples, which were built into FOLDER."""
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -9,6 +10,14 @@ from rig.checks import expect
 from rig.process import Console, scratch
 
 MEMBERS = ["127.0.0.1:24677", "127.0.0.1:24678", "127.0.0.1:24679"]
+# The requests of each start of the ledger, and a pattern for its answers.
+DEPOSIT = 'as till-7 1 deposit {"account":"ann","cents":50}\n'
+LEDGER_RUNS = [
+    ('open {"account":"ann"}\n' + DEPOSIT + "backup saved\n",
+     r'\d+ {"outcome":"done","receipt":1}\n\d+ {"outcome":"done","receipt":2}\nsaved up to \d+\n'),
+    (DEPOSIT + "balance ann\nmetrics\n",
+     r'\d+ {"outcome":"done","receipt":2}\n50\nledger_is_leader 1\nledger_version 2\n'),
+]
 
 
 def follow_tutorial(program, folder):
@@ -43,6 +52,19 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    if release == "c03c8b7":
+        for requests, answers in LEDGER_RUNS:
+            ledger = start("ledger", "--id=1", "--data=node-1", f"--members={MEMBERS[0]}",
+                           "--feed=feed", "--priority=2")
+            printed = output(ledger, requests)
+            expect(re.match(answers, printed), f"the ledger answers {requests!r} with {printed!r}")
+        quiet, counters, replay, packets = (
+            output(start("simulate_ledger", *words.split()))
+            for words in ("1..2", "1..2 --counters", "1", "1 --packets"))
+        expect("receipt 1" in replay, "the replay does not describe the replies")
+        expect(0 < len(quiet) < len(counters), "--counters adds nothing")
+        expect(len(replay) < len(packets), "--packets adds nothing")
+        return
     if release == "8814f5e":
         feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
         check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")

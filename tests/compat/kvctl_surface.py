@@ -1,8 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 8814f5e still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release c03c8b7 still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
+The checks include those of release 8814f5e.
 """
 import json
 import os
@@ -86,6 +87,18 @@ def single_keys(kvctl):
     kvctl.json("incr n 10", {"value": 6})
 
 
+def values_from_files(kvctl):
+    (kvctl.folder / "value").write_bytes(b"of a file\n")
+    kvctl.prints(b"", "put from --from=value --ttl=1h")
+    kvctl.json("get from", {"value": "of a file\n", "ttl": int})
+    kvctl.prints(b"", "put from --from -", data=b"piped")
+    for code, line in ((9, "--from=-"), (9, "--from=absent"), (2, "word --from=value")):
+        kvctl.prints(b"", f"put from {line}", code=code)
+    kvctl.prints(b"piped", "get from")
+    kvctl.run("put yaml", "---\na: 1")
+    kvctl.prints(b"---\na: 1", "get yaml")
+
+
 def prefixes(kvctl):
     index = kvctl.json("put p/a 1", {"index": int})["index"]
     kvctl.run("put", b"p/\xff", b"\xfe")
@@ -112,6 +125,8 @@ def options_and_exit_codes(kvctl, node):
                  KV_URLS="", KV_CA="", KV_TOKEN="")
     kvctl.prints(b"ann", "get a", KV_TOKEN="", KV_TOKEN_FILE="token", KV_CERT="node-1.pem",
                  KV_KEY="node-1.key")
+    (kvctl.folder / "of-server").write_text(f"admin {'0' * 32}\nadmin {node.token}\nread other\n")
+    kvctl.prints(b"ann", "get a --token-file=of-server", KV_TOKEN="")
     kvctl.begins(b"kvctl ", "--version")
     expect(b"members replace" in kvctl.run("--help"), "the help lacks a command")
     expect(b"--ttl" in kvctl.run("put --help"), "the help lacks an option")
@@ -136,6 +151,19 @@ def backups(kvctl, node):
     (kvctl.folder / "piped").write_bytes(kvctl.run("backup -"))
     for name in ("saved", "piped"):
         expect(node.command("inspect", f"--data={name}").returncode == 0, f"{name} is no backup")
+
+
+def warnings(kvctl, node):
+    """The node's certificate expires within 30 days, and it gets a token file that it refuses."""
+    kvctl.json(HEALTHY, {"healthy": True, "warnings": [str]})
+    expect(b"\nwarning: node 1" in kvctl.run(HEALTHY), "the status has no warning")
+    tokens = kvctl.folder / "tokens"
+    usable = tokens.read_text()
+    for text, is_unusable in (("nonsense\n", True), (usable, False)):
+        tokens.write_text(text)
+        wait_for([node], lambda: node.status()["files_unusable"] == is_unusable, "a reload",
+                 PATIENCE)
+        kvctl.json(HEALTHY, {"healthy": True, "warnings": [str] * (1 + is_unusable)})
 
 
 def administration(kvctl, cluster):
@@ -169,7 +197,8 @@ def main(server, program):
         flags = [f"--tls-ca={folder}/ca.pem", "--token-file=tokens", "--election-timeout=5s"]
         cluster = Cluster(server, folder, flags)
         first = cluster.nodes[0]
-        expect(first.command("certificates", *[HOST] * 3).returncode == 0, "no certificates")
+        made = first.command("certificates", "--days=20", *[HOST] * 3)
+        expect(made.returncode == 0, "no certificates")
         token = (folder / "tokens").read_text().split("admin ")[-1].split()[0]
         for node in cluster.nodes:
             node.flags += [f"--tls-cert={node.name}.pem", f"--tls-key={node.name}.key"]
@@ -177,9 +206,11 @@ def main(server, program):
         wait_voters([first.start("--bootstrap")], PATIENCE)
         kvctl = Kvctl(program, folder, KV_URLS=first.http, KV_CA="ca.pem", KV_TOKEN=token)
         single_keys(kvctl)
+        values_from_files(kvctl)
         prefixes(kvctl)
         options_and_exit_codes(kvctl, first)
         backups(kvctl, first)
+        warnings(kvctl, first)
         administration(kvctl, cluster)
 
 

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 
-from releases import FIXTURES
+from releases import EXAMPLES
 from rig.checks import PATIENCE, expect, skip
 from rig.node import nodes_at, wait_ready
 from rig.ports import HOST, take_ports
@@ -19,21 +19,23 @@ from rig.process import environment, scratch
 
 PYTHON = "/usr/bin/python3"  # Debian's pip and setuptools belong to it.
 SHOP = "shop".ljust(32, "0")
+PIP_INSTALL = f"{PYTHON} -m pip install --no-index --no-build-isolation -t site ./package"
+NPM_INSTALL = ["echo {} >package.json",
+               "npm install --offline --no-audit --install-links ./package"]
+CMAKE_INSTALL = ["cmake -G Ninja -S package -B built", "cmake --install built --prefix prefix",
+                 "cmake -G Ninja -B found -DCMAKE_PREFIX_PATH=$PWD/prefix",
+                 "cmake -G Ninja -B added -DCLIENT=package"]
 
 
-def commands(compiled):
+def commands(programs, compiled):
     """For each language, the commands that install the folder `package` and run the program."""
-    cmake = "cmake -G Ninja"
+    has_project = (programs / "CMakeLists.txt").exists()
     return {
-        "Python": [f"{PYTHON} -m pip install --no-index --no-build-isolation -t site ./package",
-                   f"PYTHONPATH=site {PYTHON} cache_user.py"],
-        "JavaScript": ["echo {} >package.json",
-                       "npm install --offline --no-audit --install-links ./package",
+        "Python": [PIP_INSTALL, f"PYTHONPATH=site {PYTHON} cache_user.py"],
+        "JavaScript": [*NPM_INSTALL,
                        "tsc --strict --module node16 --target es2022 --skipLibCheck cache_user.mts",
                        "node cache_user.mjs"],
-        "C++": [f"{cmake} -S package -B built", "cmake --install built --prefix prefix",
-                f"{cmake} -B found -DCMAKE_PREFIX_PATH=$PWD/prefix",
-                f"{cmake} -B added -DCLIENT=package", f"'{os.path.abspath(compiled)}'"],
+        "C++": [*CMAKE_INSTALL * has_project, f"'{os.path.abspath(compiled)}'"],
         "shell": ["cp package/cache.sh .", "bash cache_user.sh"],
     }
 
@@ -49,25 +51,30 @@ def start_node(binary, folder):
     return node
 
 
+def run_lines(node, folder, lines):
+    """Runs commands whose KV_ variables lead to the node. Returns the output of the last one."""
+    variables = {k: v for k, v in environment(no_proxy=HOST).items() if not k.startswith("KV_")}
+    variables.update(KV_URLS=node.http, KV_CA=f"{node.folder}/ca.pem", KV_TOKEN=node.token)
+    for line in lines:
+        ended = subprocess.run(line, shell=True, cwd=folder, env=variables, text=True,
+                               stdout=subprocess.PIPE, timeout=2 * PATIENCE)
+        expect(ended.returncode == 0, str(ended))
+    return ended.stdout
+
+
 def main(top, binary, clients, release, compiled):
     for tool in (PYTHON, "npm", "tsc"):
         if not shutil.which(tool):
             return skip(f"{tool} is missing; tests/run --long installs it")
-    node = start_node(binary, top)
-    variables = {k: v for k, v in environment(no_proxy=HOST).items() if not k.startswith("KV_")}
-    variables.update(KV_URLS=node.http, KV_CA=f"{top}/ca.pem", KV_TOKEN=node.token)
-    for number, (language, lines) in enumerate(commands(compiled).items()):
-        folder = top / f"user-{number}"
-        shutil.copytree(FIXTURES.with_name("examples") / release / "clients", folder)
+    node, programs = start_node(binary, top), EXAMPLES / release / "clients"
+    for number, (language, lines) in enumerate(commands(programs, compiled).items()):
+        folder = shutil.copytree(programs, top / f"user-{number}")
         shutil.copytree(clients, folder / "package")
         for suffix in ("pem", "key"):
             shutil.copy(top / f"node-1.{suffix}", folder / f"client.{suffix}")
         (folder / "shop-token").write_text(SHOP + "\n")
-        for line in lines:
-            ended = subprocess.run(line, shell=True, cwd=folder, env=variables, text=True,
-                                   stdout=subprocess.PIPE, timeout=2 * PATIENCE)
-            expect(ended.returncode == 0, f"{language}: {ended}")
-        expect(ended.stdout == "done\n", f"{language}: {ended}")
+        printed = run_lines(node, folder, lines)
+        expect(printed == "done\n", f"{language} prints {printed!r}")
         print(language, "works", flush=True)
 
 

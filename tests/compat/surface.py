@@ -30,6 +30,7 @@ from rig.process import scratch
 OLD = ("aa8bf2e",)
 V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
+SINCE_0_5 = since("c03c8b7")
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -152,6 +153,7 @@ METRICS = {
             process_max_fds process_threads process_start_time_seconds""",
         "counter": "process_cpu_seconds_total",
     },
+    SINCE_0_5: {"gauge": "raft_peer_answered{peer} kv_files_unusable"},
 }
 
 # route: fields of its JSON on the leader; a.b is b in a, or in each of a.
@@ -196,6 +198,12 @@ FIELDS = {
         "GET /v1/kv?delimiter=/&prefix=lis": "count items prefixes.prefix",
         "GET /openapi.json": """components.schemas.Trust components.schemas.List.properties.prefixes
             components.schemas.Comparison.properties.copies""",
+    },
+    SINCE_0_5: {
+        "GET /v1/status": "files_unusable peers.answered",
+        "GET /v1/cluster": "members.answered",
+        "GET /openapi.json": """components.schemas.Status.properties.files_unusable
+            components.schemas.Status.properties.certificate""",
     },
 }
 
@@ -462,6 +470,9 @@ class Surface:
             ("exit code 2 for replace without a member", ["replace", "--node=4", "--data=no"], 2),
         ):
             self.check(name, self.command, *words, code=code, releases=V2)
+        os.mkfifo(os.path.join(self.folder, "pipe"))
+        self.check("exit code 2 for inspect of a pipe", self.command, "inspect", "--data=pipe",
+                   code=2, releases=SINCE_0_5)
         for words in (
             "--help",
             "-h",
@@ -823,6 +834,11 @@ class Surface:
         expect_written("node-4.pem node-4.key", "--days=30", "4=10.0.0.4,kv4.example")
         expect_written(f"{one} {two}", "--renew", "10.0.0.1", "10.0.0.2,kv2.example")
         expect_written(one, "--renew", "1=10.0.0.9")
+        if self.release in SINCE_0_5:
+            (folder / "node-2.pem").chmod(0o640)
+            expect_written(two, "--renew", "2")
+            expect_written(f"{one} {two} node-4.pem node-4.key", "--renew")
+            expect((folder / "node-2.pem").stat().st_mode & 0o777 == 0o640, "a mode is not kept")
         expect_written("", "--help")
         expect_written("", "--days=soon", "10.0.0.1", code=2)
         for name in ("ca.key", "node-1.key", "tokens"):
@@ -842,6 +858,9 @@ class Surface:
                    "--http-key=outer/node-4.key", "--join-ca=outer/ca.pem")
         try:
             wait_for([node], lambda: client.ask("GET", "/readyz").status == 200, "it serves", 120)
+            if self.release in SINCE_0_5:
+                first = client.status()["certificate"]
+                expect(first["name"] and first["expires_at"] > time.time(), f"it expires: {first}")
         finally:
             node.stop(kill=True)
 
