@@ -28,9 +28,9 @@ class Lint(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp(prefix="lint test "))
         self.addCleanup(shutil.rmtree, self.root)
-        for name in (".clang-tidy", ".flake8", "tests/lint/run"):
+        for name in (".clang-tidy", ".flake8", "tests/lint/run", "tests/tidy/project_files.py"):
             self.write(name, (SOURCE / name).read_text())
-        self.write("tests/lint/exempt", "tests/lint/run\nkvserver/old.*\n")
+        self.write("tests/lint/exempt", "tests/lint/run\ntests/tidy/*\nkvserver/old.*\n")
         self.write("CMakeLists.txt", PROJECT)
         self.write("kvserver/old.hpp", half("in_old_header") + "using Number = double;\n")
         self.write("kvserver/old.cpp", half("in_old_source"))
@@ -67,6 +67,8 @@ class Lint(unittest.TestCase):
         }
         for name, (text, _) in expected.items():
             self.write(name, text)
+        for stray in ("own.sh", "kvserver/clients/build/copy.sh"):
+            self.write(stray, "echo $1\n")
         output = self.lint(1)
         reports = dict(part.split("\n", 1) for part in ("\n" + output).split("\n== ")[1:])
         self.assertEqual(reports.keys(), expected.keys())

@@ -6,7 +6,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from project_files import ROOT, project_files
+
 FOLDERS = ("libraft/src", "libraft/raft-sim", "kvserver", "tests/core", "tests/replica")
 
 
@@ -15,7 +16,8 @@ def main() -> int:
         subprocess.run([ROOT / "tests/run", "--dev", tree], check=True)
         entries = json.loads(Path(tree, "compile_commands.json").read_text())
     compiled = {Path(entry["file"]).resolve() for entry in entries}
-    sources = {file for folder in FOLDERS for file in (ROOT / folder).rglob("*.cpp")}
+    sources = {ROOT / file for file in project_files()
+               if file.suffix == ".cpp" and any(map(file.is_relative_to, FOLDERS))}
     findings = [f"{file} has no compile command of its own" for file in sorted(sources - compiled)]
     findings += [f"{file} joins several sources" for file in compiled if "Unity" in file.parts]
     print(*findings or [f"{len(compiled)} sources are compiled alone"], sep="\n")

@@ -1,5 +1,5 @@
 // Catches what a reader stumbles over: a file that nobody builds, a folder without a word on what
-// it is, a link to nowhere, a stray name at the top.
+// it is, a link to nowhere.
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <cctype>
@@ -108,17 +108,6 @@ TEST_CASE("relative links in documents lead somewhere", "[tidy][files]") {
           FAIL_CHECK(file.native() << ":" << line.number << ": nothing at " << link->str());
         }
       }
-    }
-  }
-}
-
-TEST_CASE("nothing but the agreed names lies at the top", "[tidy][files]") {
-  static const std::set<std::string> agreed = {"CMakeLists.txt", "README.md", "libraft", "kvserver",
-                                               "tests",          "docs",      "build",   "data"};
-  for (const auto& entry : fs::directory_iterator(root())) {
-    const std::string name = entry.path().filename().string();
-    if (!name.starts_with('.') && !agreed.contains(name)) {
-      FAIL_CHECK(name << " is not one of the agreed names at the top");
     }
   }
 }

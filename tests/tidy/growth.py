@@ -5,6 +5,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
+from project_files import ROOT, project_files
 from sizes import measure
 
 # Each limit is the size of the product's largest. Split what exceeds it, or raise the limit and
@@ -16,7 +17,6 @@ FILES_MAX = 50  # A folder has at most this many files, without those of its sub
 CLIENT_LINES_MAX = {"cache.py": 1293, "recipes.py": 279, "django_backend/__init__.py": 289,
                     "cache.mjs": 952, "keyv.mjs": 209, "cache.hpp": 1403, "cache.sh": 298}
 
-ROOT = Path(__file__).resolve().parents[2]
 PRODUCT = ("libraft", "kvserver")
 
 Sizes = list[tuple[int, str]]  # Each size has a sentence that says what has that size.
@@ -24,8 +24,7 @@ Sizes = list[tuple[int, str]]  # Each size has a sentence that says what has tha
 
 def sizes_below(root: Path) -> tuple[Sizes, Sizes, Sizes]:
     """Returns the sizes of the product's classes, functions and folders."""
-    files = [file.relative_to(root) for folder in PRODUCT for file in (root / folder).rglob("*")
-             if file.is_file() and not file.name.startswith(".")]
+    files = [file for file in project_files(root) if file.parts[0] in PRODUCT]
     classes: Sizes = []
     functions: Sizes = []
     for file in files:

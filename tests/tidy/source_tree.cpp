@@ -1,37 +1,38 @@
 #include "tidy/source_tree.hpp"
 
 #include <algorithm>
+#include <cstdio>
+#include <cstdlib>
 #include <fstream>
 #include <iterator>
 #include <sstream>
+#include <stdexcept>
 
 namespace tidy {
 
 namespace {
 
-bool is_left_out(const fs::path& folder) {
-  if (folder.filename().native().front() == '.') return true;
-  return folder == root() / "build" || folder == root() / "data";
+std::vector<fs::path> project_files() {
+  const Printed printed = run("python3 -B '" + root().native() + "/tests/tidy/project_files.py'");
+  if (printed.status != 0) throw std::runtime_error(printed.text);
+  std::vector<fs::path> files;
+  std::istringstream lines(printed.text);
+  for (std::string line; std::getline(lines, line);) files.emplace_back(line);
+  return files;
 }
 
 }  // namespace
 
 const fs::path& root() {
-  static const fs::path path = LIBRAFT_SOURCE_FOLDER;
+  static const char* const other = std::getenv("LIBRAFT_SOURCE_FOLDER");
+  static const fs::path path = other != nullptr ? other : LIBRAFT_SOURCE_FOLDER;
   return path;
 }
 
 std::vector<fs::path> files_below(const fs::path& folder) {
-  std::vector<fs::path> files;
-  fs::recursive_directory_iterator entries(root() / folder);
-  for (const auto& entry : entries) {
-    if (entry.is_directory() && is_left_out(entry.path())) entries.disable_recursion_pending();
-    const bool is_git = entry.path().filename() == ".git";  // A file in a worktree.
-    if (entry.is_regular_file() && !is_git) {
-      files.push_back(entry.path().lexically_relative(root()));
-    }
-  }
-  std::sort(files.begin(), files.end());
+  static const std::vector<fs::path> all = project_files();
+  std::vector<fs::path> files = all;
+  std::erase_if(files, [&](const fs::path& file) { return !is_below(file, folder); });
   return files;
 }
 
@@ -59,6 +60,18 @@ std::vector<Line> lines_of(const fs::path& file) {
 bool is_below(const fs::path& path, const fs::path& folder) {
   const auto end = std::mismatch(folder.begin(), folder.end(), path.begin(), path.end());
   return end.first == folder.end();
+}
+
+Printed run(const std::string& command) {
+  Printed printed;
+  FILE* pipe = popen((command + " 2>&1").c_str(), "r");
+  if (pipe == nullptr) return printed;
+  char buffer[4096];
+  while (const std::size_t size = fread(buffer, 1, sizeof buffer, pipe)) {
+    printed.text.append(buffer, size);
+  }
+  printed.status = pclose(pipe);
+  return printed;
 }
 
 }  // namespace tidy

@@ -1,4 +1,4 @@
-// The repository's files as tests see them: what is on disk, except what builds and runs leave.
+// The project's files, as project_files.py lists them.
 #pragma once
 
 #include <filesystem>
@@ -16,11 +16,10 @@ struct Line {
   std::string text;
 };
 
-/// The root of the repository.
+/// The root of the repository, or the folder that the variable LIBRAFT_SOURCE_FOLDER names.
 const fs::path& root();
 
-/// All files below `folder` by path from the root, sorted. Hidden folders and the folders of builds
-/// and data at the top are left out.
+/// The project's text files below `folder` by path from the root, sorted.
 std::vector<fs::path> files_below(const fs::path& folder);
 
 /// Those of `files` that have one of these extensions.
@@ -33,5 +32,13 @@ std::vector<Line> lines_of(const fs::path& file);
 
 /// Whether `path` lies in `folder` or below it.
 bool is_below(const fs::path& path, const fs::path& folder);
+
+/// What a command prints, and how it ended.
+struct Printed {
+  std::string text;
+  int status = -1;
+};
+
+Printed run(const std::string& command);
 
 }  // namespace tidy

@@ -1,6 +1,5 @@
 // Catches unfinished work, tests that wait for time to pass, and code that is not formatted.
 #include <catch2/catch.hpp>
-#include <cstdio>
 #include <regex>
 #include <set>
 
@@ -20,24 +19,6 @@ void expect_nowhere(const std::vector<fs::path>& files, const std::regex& patter
       }
     }
   }
-}
-
-// What a command prints, and how it ended.
-struct Printed {
-  std::string text;
-  int status = -1;
-};
-
-Printed run(const std::string& command) {
-  Printed printed;
-  FILE* pipe = popen((command + " 2>&1").c_str(), "r");
-  if (pipe == nullptr) return printed;
-  char buffer[4096];
-  while (const std::size_t size = fread(buffer, 1, sizeof buffer, pipe)) {
-    printed.text.append(buffer, size);
-  }
-  printed.status = pclose(pipe);
-  return printed;
 }
 
 // The files in "file:line:column: error: ..." lines.
