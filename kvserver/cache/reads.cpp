@@ -15,6 +15,7 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t page_bytes = std::size_t{1} << 20;
+constexpr std::size_t page_bytes_max = 2 * page_bytes;  // The last value may exceed a whole page.
 // What the longest scans count as: two run at once, and leave room for short ones.
 constexpr std::size_t scan_bytes_max = std::size_t{3} << 20;
 constexpr long backups_max = 4;
@@ -68,11 +69,20 @@ struct PageCost {
 
 constexpr std::size_t unlimited = ~std::size_t{0};
 
-// Only reading a page tells its cost, so a list tries these allowances in turn.
+// Only reading a page tells its cost, so on a crowded node a list tries these allowances in turn.
 PageCost next_allowance(const PageCost& last, const PageCost& found) {
   std::size_t work = last.work;
   while (work < found.work) work = work < Scheduler::step_bytes ? 4 * work : unlimited;
   return {work, std::max(last.held, found.held) > Job::small_bytes ? work : Job::small_bytes};
+}
+
+// Reserves the time and memory of the largest page, so that a list reads its keys only once. Null:
+// that would need a wait, which a cheap page must be spared.
+Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::Shown shown) {
+  if (scheduler.has_long_requests()) return nullptr;
+  Scheduler::Reservation scan = scheduler.try_reserve(scan_bytes_max, Job::Use::scan);
+  if (!scan || shown == Listing::Shown::count) return scan;
+  return job.try_reserve(page_bytes_max, Job::Use::read) ? scan : nullptr;
 }
 
 // The page is incomplete if the cost that it returns exceeds `allowed`.
@@ -372,14 +382,20 @@ Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& ran
     cost = *filled;
     return {};
   };
-  co_await job.turn();
-  co_await look_at_length(access, job, look);
+  if (const Scheduler::Reservation scan = try_whole_page(*scheduler_, job, shown)) {
+    allowed = {unlimited, unlimited};
+    co_await scheduler_->turn(Scheduler::Queue::requests);
+    co_await look_at_length(access, job, look);
+    job.shrink(cost.held);
+  } else {
+    co_await job.turn();
+    co_await look_at_length(access, job, look);
+  }
   while (cost.exceeds(allowed)) {
     listing = {};
     allowed = next_allowance(allowed, cost);
     if (allowed.held > Job::small_bytes) {
-      // The last value may exceed a whole page.
-      co_await job.reserve(std::min(allowed.held, 2 * page_bytes), Job::Use::read);
+      co_await job.reserve(std::min(allowed.held, page_bytes_max), Job::Use::read);
     } else {
       co_await job.reserve(std::min(allowed.work, scan_bytes_max), Job::Use::scan);
     }

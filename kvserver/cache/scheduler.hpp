@@ -64,6 +64,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   void post(Queue queue, Step step);
   /// Completes in a turn.
   boost::asio::awaitable<void> turn(Queue queue);
+  /// Whether a step waits in Queue::requests.
+  bool has_long_requests() const { return !long_turns_.queues[0].empty(); }
 
   /// Null: the caller would have to wait. A reservation has at most `values_read_max`.
   Reservation try_reserve(std::size_t bytes, Use use);

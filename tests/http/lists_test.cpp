@@ -79,6 +79,11 @@ TEST_CASE("a page passes over more expired keys than short work may", "[http][li
     f.backend.apply(
         {{Kind::put, "a" + std::to_string(key), "", Always{}, std::chrono::seconds(1)}});
   }
+  // While four large pages exist, a list begins with the smallest allowance.
+  std::vector<Scheduler::Reservation> held(GENERATE(0U, 4U));
+  for (auto& page : held) {
+    REQUIRE((page = f.cache.scheduler().try_reserve(std::size_t{2} << 20, Job::Use::read)));
+  }
   f.backend.time = std::chrono::seconds(2);
   f.backend.put("b", "");
   CHECK(pages(f, "delimiter=/") == "b ");

@@ -207,6 +207,25 @@ def a_large_value_is_read_once(cluster: Cluster) -> None:
     expect(0.5 < each < 1.5, f"a GET of 1 MiB reads {each:.1f} MiB")
 
 
+def a_page_is_read_once(cluster: Cluster) -> None:
+    """Scans do not fill RocksDB's cache, so each attempt at a page reads its values from files."""
+    node, size = cluster.leader(), 10_000
+    for at, key in enumerate(numbered("page", 250)):
+        put(node, key, BINARY[4000 * at:][:size])
+    node.stop()  # The start moves the keys into a file.
+    node.start()
+    cluster.wait_ready()
+    for query, keys in (("limit=30", 30), ("keys=true", 250), ("keys=true&limit=30", 30),
+                        ("count=true", 250), ("delimiter=/&limit=30", 30),
+                        ("reverse=true&limit=30", 30)):
+        before = sum(of_threads(node, "io", 1).values())
+        page = node.ask("GET", f"/v1/kv?prefix=page/&{query}&timeout=3m").json()
+        each = (sum(of_threads(node, "io", 1).values()) - before) / keys / size
+        print(f"{query} reads each value {each:.2f} times")
+        expect(page["count"] == keys, f"{query} lists {page['count']} keys")
+        expect(0.5 < each < 1.3, "the values are not read once")
+
+
 def a_small_read_passes_large_ones(cluster: Cluster) -> None:
     """The large values together do not fit into the cache."""
     node, large_reads, keys = cluster.leader(), 600, numbered("large", 20)
@@ -228,7 +247,7 @@ def main() -> None:
               cheap_reads_pass_counts]
     if store == "rocksdb":
         checks += [fresh_values_are_copied_elsewhere, a_large_value_is_read_once,
-                   a_small_read_passes_large_ones]
+                   a_page_is_read_once, a_small_read_passes_large_ones]
     expect(set(names) <= {check.__name__ for check in checks}, "there is no such check")
     flags = (f"--store={store}", "--io-threads=0", "--max-value=4MiB", "--election-timeout=1m")
     for check in checks:
