@@ -58,13 +58,13 @@ groups:
         expr: kv_own_data_limit_bytes != kv_data_limit_bytes
         for: 15m
         annotations: {summary: "{{ $labels.instance }} has another --max-data than the leader, so the limit changes with the leader"}
-      - alert: KvserverCertificateExpires
-        expr: (kv_certificate_end_seconds > 0) - time() < 30 * 86400
-        annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within 30 days; kvctl status says which, and what to do"}
+      - alert: KvserverCertificateExpires  # An automatic renewal is usually due 30 days before the end.
+        expr: (kv_certificate_end_seconds > 0) - time() < 14 * 86400
+        annotations: {summary: "A certificate in the chain of {{ $labels.instance }} expires within 14 days; kvctl status says which, and what to do"}
       - alert: KvserverCannotRestart
         expr: kv_files_unusable == 1
         for: 5m
-        annotations: {summary: "{{ $labels.instance }} cannot use a changed file, and its next start would fail; its log says which"}
+        annotations: {summary: "{{ $labels.instance }} cannot use a changed or missing file, and its next start would fail; its log says which"}
       - alert: KvserverPeerLags
         expr: raft_peer_lag_entries > 10000
         for: 5m

@@ -10,6 +10,7 @@
 #include <boost/program_options.hpp>
 #include <cerrno>
 #include <cstdint>
+#include <ctime>
 #include <filesystem>
 #include <iostream>
 #include <map>
@@ -20,6 +21,7 @@
 #include <libraft/node.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
+#include "kvserver/http/tls.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
 #include "kvserver/process/authority.hpp"
@@ -76,6 +78,17 @@ std::string load_text(const fs::path& file) {
   return text;
 }
 
+// A renewal replaces each of the two files with one that holds only the certificate or the key.
+void refuse_to_destroy(const fs::path& file, const std::string& other_label) {
+  if (fs::is_symlink(file)) {
+    throw po::error(file.string() + " is a symbolic link; give --dir the directory of the files");
+  }
+  if (input::read_lines(file) && load_text(file).find(other_label + "-----") != std::string::npos) {
+    throw po::error(file.string() + " holds a " + other_label + ", which a renewal would " +
+                    "destroy; keep the certificate in node-ID.pem, and its key in node-ID.key");
+  }
+}
+
 // `keeps_names`: the node also gets the names of its present certificate.
 void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool keeps_names,
                 Order& order) {
@@ -86,6 +99,8 @@ void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool ke
     throw po::error("node " + std::to_string(id) + " has its files in " + order.folder +
                     " already; add --renew to replace them, or name another node with ID=HOST");
   }
+  refuse_to_destroy(file, "PRIVATE KEY");
+  refuse_to_destroy(order.file(id, ".key").lexically_normal(), "CERTIFICATE");
   // With ID=HOSTS, a renewal also replaces a file that is not even text.
   const bool is_read = is_present && (keeps_names || input::read_lines(file));
   const std::string present = is_read ? load_text(file) : "";
@@ -217,6 +232,16 @@ std::string purpose_of(const NodeOrder& node, const std::string& certificate) {
   return dropped.empty() ? purpose : purpose + "; no longer for" + dropped;
 }
 
+// A certificate is of no use once a CA of its chain has expired.
+void warn_of_earlier_end(const raft::TlsFiles& files) {
+  const auto tls = read_server_tls(files.certificate, files.key, files.authority);
+  const CertificateExpiry first = first_expiry(tls ? *tls : nullptr);
+  if (!first.name.starts_with("the CA")) return;
+  const auto days = (static_cast<std::time_t>(first.time) - std::time(nullptr)) / 86400;
+  std::cerr << "warning: " << files.certificate << " is usable for only " << days << " days, until "
+            << printable(first.name) << " expires\n";
+}
+
 void make_files(const Order& order) {
   ::umask(S_IRWXG | S_IRWXO);
   const fs::path folder = order.folder;
@@ -242,6 +267,8 @@ void make_files(const Order& order) {
     if (!accepted) throw std::runtime_error("the CA is unfit: " + accepted.error().detail);
     certificate.publish(purpose_of(node, made.certificate));
     key.publish("for --tls-key");
+    warn_of_earlier_end(
+        {order.file(id, ".pem").lexically_normal(), order.file(id, ".key"), ca_certificate});
   }
   // A cluster that has its CA has its tokens too, perhaps elsewhere.
   if (is_new && !fs::exists(folder / "tokens")) {

@@ -1,11 +1,13 @@
 """Catches certificates that a node or a strict client rejects, a CA that is overwritten, and
 changed files that take no effect."""
 import os
+import re
 import shutil
 import ssl
 import struct
 import subprocess
 import textwrap
+import time
 from pathlib import Path
 
 from cases import ADMIN, expect_in, output_of, run, wait_logged, write
@@ -144,6 +146,49 @@ def test_a_renewal_keeps_who_may_read_the_files(node: Node) -> None:
             os.chown(node.folder / f"node-3.{kind}", 0, 998)
         subprocess.run(["setpriv", "--bounding-set=-chown", node.binary, "certificates", "--renew",
                         "3=c"], cwd=node.folder, check=True)
+
+
+def test_a_renewal_refuses_files_that_it_would_spoil(node: Node) -> None:
+    make(node, "a", "b")
+    right = files_in(node.folder)
+
+    def expect_refused(*parts: str) -> None:
+        before = files_in(node.folder)
+        for words in ([], ["2"], ["1=a", "2=b"]):
+            expect_in(make(node, "--renew", *words, code=2), *parts)
+        expect(files_in(node.folder) == before, "a refused command has changed files")
+
+    for name, other in (("node-2.pem", "PRIVATE KEY"), ("node-2.key", "CERTIFICATE")):
+        file = node.folder / name
+        file.write_bytes(right["node-2.pem"] + right["node-2.key"])
+        expect_refused(f"{name} holds a {other}")
+        file.write_bytes(right[name])
+        file.replace(node.folder / "target")
+        file.symlink_to("target")
+        expect_refused(f"{name} is a symbolic link")
+        (node.folder / "target").replace(file)
+    make(node, "--renew")
+
+
+def test_a_certificate_that_outlasts_its_ca_gets_a_warning(node: Node) -> None:
+    openssl(node, "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=short "
+                  "-days 10 -keyout ca.key -out ca.pem")
+    expect("warning" not in make(node, "--days=9", "a"), "a short certificate gets a warning")
+    output = make(node, "--renew", "--days=365")
+    expect(re.search(r"node-1.pem is usable for only (9|10) days.*CN ?= ?short", output), output)
+
+
+def test_the_alert_leaves_time_for_an_automatic_renewal(node: Node) -> None:
+    """Such a renewal is usually due when fewer than 30 days are left."""
+    rules = (Path(__file__).parents[2] / "kvserver/ops/alerts.yaml").read_text()
+    (limit,) = re.findall(r"\(kv_certificate_end_seconds > 0\) - time\(\) < (\d+) \* 86400", rules)
+    for days, fires in ((25, False), (13, True)):
+        make(node, f"--dir={days}", f"--days={days}", HOST)
+        node.flags = tls_flags(node.folder / str(days), 1)[:3]
+        wait_ready([node.start("--bootstrap")], PATIENCE)
+        left = node.metric("kv_certificate_end_seconds") - time.time()
+        expect((left < int(limit) * 86400) is fires, f"the alert is wrong with {days} days left")
+        node.stop()
 
 
 def test_clients_may_trust_the_root_of_an_intermediate_ca(node: Node) -> None:
