@@ -19,7 +19,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   input/lines.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
-  process/joining.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
+  process/joining.cpp process/next_start.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
   process/authority.cpp process/certificates.cpp process/file_watch.cpp process/host_names.cpp process/secrets.cpp
   process/settings.cpp process/usage.cpp
   ui/dashboard.cpp)

@@ -34,6 +34,7 @@
 #include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/host_names.hpp"
 #include "kvserver/process/joining.hpp"
+#include "kvserver/process/next_start.hpp"
 #include "kvserver/process/replacing.hpp"
 #include "kvserver/process/secrets.hpp"
 #include "kvserver/process/shutdown.hpp"
@@ -71,7 +72,6 @@ class App {
   App(const Configuration& configuration, const Launch& launch)
       : options_(configuration.options),
         launch_(launch),
-        start_files_(start_files(configuration)),
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
@@ -81,20 +81,22 @@ class App {
   }
 
   int check() {
-    if (const Failure failure = read_secrets()) return end(failure);
-    if (const Failure failure = verify_restore(options_)) return end(failure);
+    std::vector<std::string> warnings;
+    const Failure failure = check_files(options_, warnings);
+    for (const std::string& warning : warnings) log_.warning(warning);
+    if (failure) return end(failure);
     std::puts("the configuration is good");
     return exit_code::success;
   }
 
-  int run() {
+  int run(const Configuration& configuration) {
     watch_hangups();
     watch_secrets();
-    watch_start_files();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code);
       return end(failure);
     }
+    watch_next_start(configuration);
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
@@ -141,14 +143,9 @@ class App {
 
   Failure read_secrets() {
     if (const auto read = read_own_secrets(); !read) return {exit_code::usage, read.error().detail};
-    contacts_.addresses = options_.join;
-    auto tls = read_join_tls(options_);
-    if (!tls) return {exit_code::usage, tls.error().detail};
-    contacts_.tls = *std::move(tls);
-    if (options_.join_token_file.empty()) return {};
-    const auto token = read_token(options_.join_token_file, Right::admin);
-    if (!token) return {exit_code::usage, token.error().detail};
-    contacts_.token = *token;
+    auto contacts = read_contacts(options_);
+    if (!contacts) return {exit_code::usage, contacts.error().detail};
+    contacts_ = *std::move(contacts);
     return {};
   }
 
@@ -156,9 +153,8 @@ class App {
   raft::Result<void> read_own_secrets() {
     auto read = kv::read_secrets(options_);
     if (!read) return read.error();
-    if (options_.tls && !options_.tls->authority.empty()) {
-      const auto accepted = node_ ? node_->reload_tls() : raft::check(*options_.tls);
-      if (!accepted) return accepted.error();
+    if (node_ && options_.tls && !options_.tls->authority.empty()) {
+      if (const auto accepted = node_->reload_tls(); !accepted) return accepted.error();
     }
     secrets_ = *std::move(read);
     for (const std::string& warning : secrets_.warnings) log_.warning(warning);
@@ -384,13 +380,10 @@ class App {
                         [this] { asio::post(context_, [this] { reload("changed on disk"); }); });
   }
 
-  // A change to these files has no effect until the next start, which may be months away.
-  void watch_start_files() {
-    if (!can_watch(start_files_)) return;
-    start_watch_.emplace(start_files_, [this, in_use = secret_files(options_)] {
-      const std::vector<std::string> arguments(launch_.words.begin() + 1, launch_.words.end());
-      asio::post(context_, [this, error = next_start_error(arguments, in_use)] {
-        if (!error.empty()) start_watch_->repeat();
+  void watch_next_start(const Configuration& configuration) {
+    const std::vector<std::string> arguments(launch_.words.begin() + 1, launch_.words.end());
+    next_start_.emplace(configuration, arguments, *node_, [this](std::string found) {
+      asio::post(context_, [this, error = std::move(found)] {
         if (std::exchange(start_error_, error) == error) return;
         show_file_errors();
         error.empty() ? log_.info("the files for the next start are usable again")
@@ -457,7 +450,6 @@ class App {
 
   Options options_;  // A replacement changes how the node begins.
   const Launch launch_;
-  const std::vector<std::string> start_files_;
   bool is_accepted_ = false;  // By its cluster, if the node has asked to join.
   StoreKind store_kind_ = StoreKind::memory;
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
@@ -471,8 +463,7 @@ class App {
   asio::signal_set hangups_;
   std::optional<FileWatch> file_watch_;
   std::string reload_error_;  // Of the last reload; empty if that has worked.
-  std::optional<FileWatch> start_watch_;
-  std::string start_error_;  // Why the next start would fail; empty if it would not.
+  std::string start_error_;   // Why the next start would fail; empty if it would not.
 
   // In the order in which they are made; each needs those above.
   std::unique_ptr<TemporaryFolder> temporary_;
@@ -484,6 +475,7 @@ class App {
   std::unique_ptr<Store> store_;
   std::uint64_t data_bytes_max_ = 0;
   std::unique_ptr<raft::Node> node_;
+  std::optional<NextStart> next_start_;
   raft::Group* group_ = nullptr;
   std::unique_ptr<GroupBackend> backend_;
   std::unique_ptr<Cache> cache_;
@@ -503,7 +495,7 @@ int run(const Configuration& configuration, const Launch& launch) {
   // What clients keep here is nobody else's business, and RocksDB leaves modes to the process.
   ::umask(S_IRWXG | S_IRWXO);
   App app(configuration, launch);
-  return configuration.only_checks ? app.check() : app.run();
+  return configuration.only_checks ? app.check() : app.run(configuration);
 }
 
 }  // namespace kv

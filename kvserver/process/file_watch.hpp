@@ -6,6 +6,7 @@
 #include <future>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace kv {
@@ -22,11 +23,13 @@ class FileWatch {
 
   /// Has `on_change` called again, even if nothing changes. Any thread.
   void repeat() { repeats_ = true; }
+  /// Watches these files from now on. Other files count as a change. Only within `on_change`.
+  void set_files(std::vector<std::string> files) { files_ = std::move(files); }
 
  private:
   void watch(std::string reported, const std::future<void>& stopped);
 
-  const std::vector<std::string> files_;
+  std::vector<std::string> files_;
   const std::function<void()> on_change_;
   std::atomic<bool> repeats_ = false;
   std::promise<void> stop_;

@@ -24,7 +24,7 @@ struct Options {
   std::optional<raft::TlsFiles> tls;    ///< Without an authority it is for the HTTP port alone.
   std::string http_certificate;         ///< Empty: the HTTP port has that of `tls`.
   std::string http_key;
-  std::string join_authority;  ///< Empty: see read_join_tls().
+  std::string join_authority;  ///< Empty: see read_contacts().
   bool insecure = false;
   std::string token_file;  ///< Empty: clients need no token.
   raft::NodeId node;

@@ -1,7 +1,8 @@
 #include "kvserver/process/secrets.hpp"
 
 #include <utility>
-#include <variant>
+
+#include <libraft/node.hpp>
 
 namespace kv {
 namespace {
@@ -19,6 +20,9 @@ raft::Result<void> read_certificates(const Options& options, Secrets& secrets) {
       secrets.expiry = {expiry.time, expiry.name + " for clients"};
     }
   }
+  if (!authority.empty()) {
+    if (const auto accepted = raft::check(*options.tls); !accepted) return accepted.error();
+  }
   secrets.tls = *std::move(tls);
   for (const std::string& file :
        {certificate, authority, options.http_certificate, options.join_authority}) {
@@ -27,6 +31,16 @@ raft::Result<void> read_certificates(const Options& options, Secrets& secrets) {
                                " is ignored, since its lines are indented");
   }
   return {};
+}
+
+raft::Result<ClientTls> read_join_tls(const Options& options) {
+  if (!options.tls) return ClientTls{};
+  if (options.http_certificate.empty() && options.join_authority.empty()) {
+    return read_client_tls(options.tls->authority);
+  }
+  auto tls = read_client_tls(options.join_authority);
+  if (tls) tls->checks_names = true;  // That CA signs for other hosts too.
+  return tls;
 }
 
 }  // namespace
@@ -53,38 +67,13 @@ raft::Result<Secrets> read_secrets(const Options& options) {
   return secrets;
 }
 
-raft::Result<ClientTls> read_join_tls(const Options& options) {
-  if (!options.tls) return ClientTls{};
-  if (options.http_certificate.empty() && options.join_authority.empty()) {
-    return read_client_tls(options.tls->authority);
-  }
-  auto tls = read_client_tls(options.join_authority);
-  if (tls) tls->checks_names = true;  // That CA signs for other hosts too.
-  return tls;
-}
-
-std::vector<std::string> start_files(const Configuration& configuration) {
-  const Options& options = configuration.options;
-  std::vector<std::string> files{configuration.file, options.join_token_file,
-                                 options.join_authority};
-  std::erase(files, "");
-  return files;
-}
-
-std::string next_start_error(const std::vector<std::string>& arguments,
-                             const std::vector<std::string>& in_use) {
-  const auto parsed = parse_options(arguments);
-  if (const auto* const early = std::get_if<EarlyExit>(&parsed)) {
-    return early->text.substr(0, early->text.find('\n'));
-  }
-  const Options& options = std::get<Configuration>(parsed).options;
-  if (secret_files(options) != in_use) {
-    if (const auto secrets = read_secrets(options); !secrets) return secrets.error().detail;
-  }
-  if (const auto tls = read_join_tls(options); !tls) return tls.error().detail;
-  if (options.join_token_file.empty()) return {};
+raft::Result<Contacts> read_contacts(const Options& options) {
+  const auto tls = read_join_tls(options);
+  if (!tls) return tls.error();
+  if (options.join_token_file.empty()) return Contacts{options.join, *tls, ""};
   const auto token = read_token(options.join_token_file, Right::admin);
-  return token ? "" : token.error().detail;
+  if (!token) return token.error();
+  return Contacts{options.join, *tls, *token};
 }
 
 }  // namespace kv

@@ -8,6 +8,7 @@
 #include <libraft/error.hpp>
 #include "kvserver/api/tokens.hpp"
 #include "kvserver/http/tls.hpp"
+#include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/options.hpp"
 
 namespace kv {
@@ -28,14 +29,6 @@ raft::Result<Secrets> read_secrets(const Options& options);
 /// For the HTTP ports of --join. They have certificates of the cluster's CA, unless --http-cert or
 /// --join-ca is given: then that CA or one of the system's must have certified the host's name.
 /// Errors as above.
-raft::Result<ClientTls> read_join_tls(const Options& options);
-
-/// The files that a node reads only when it starts: its configuration, and those for --join.
-std::vector<std::string> start_files(const Configuration& configuration);
-
-/// Reads those files as a start with these `arguments` would, and returns why that start would
-/// fail. Empty: it would not. Secrets are read only if they are not the files `in_use`.
-std::string next_start_error(const std::vector<std::string>& arguments,
-                             const std::vector<std::string>& in_use);
+raft::Result<Contacts> read_contacts(const Options& options);
 
 }  // namespace kv
