@@ -143,15 +143,21 @@ expect_after_boot '1@1 2@2 3@3'
 follow chores.md 'Move a node to another host'
 expect_after_boot '1@1 2@2 3@4'
 
+(cd hosts/127.0.1.2 && kill -KILL "$(cat kvserver@2.pid)")
+rm -r hosts/127.0.1.2
+update_writer
+follow chores.md 'Replace a dead host'
+expect_after_boot '1@1 3@4 6@6'
+
 echo "$PWD/new/kvserver" >packages/kvserver_1_all.deb
 follow chores.md Upgrade
 for enabled in hosts/*/*.enabled; do
   same "$(readlink "/proc/$(cat "${enabled%.*}.pid")/exe")" "$PWD/new/kvserver"
 done
-expect_after_boot '1@1 2@2 3@4'
+expect_after_boot '1@1 3@4 6@6'
 
 follow chores.md 'Check a backup'
-expect_after_boot '1@1 2@2 3@4'
+expect_after_boot '1@1 3@4 6@6'
 
 same "$(cat followed-chores.md)" "$(sed -n 's/^##* //p' "$repository/docs/server/chores.md")"
 echo "the client has made $(wc -l <acknowledged) writes, and each has counted once"
