@@ -15,10 +15,13 @@ Costs = dict[str, float]
 SCRIPT = """
 local all, at = {{}}, 0
 local function make(key, value)
-  if {batch} == 0 then return wrk.format('{method}', '/v1/kv/k' .. key % {keys}, nil, value) end
+  if {batch} == 0 then
+    return wrk.format('{method}', '/v1/kv/{prefix}' .. key % {keys}, nil, value)
+  end
   local puts = {{}}
   for each = key * {batch}, (key + 1) * {batch} - 1 do
-    puts[#puts + 1] = '{{"op":"put","key":"k' .. each % {keys} .. '","value":"' .. value .. '"}}'
+    puts[#puts + 1] = '{{"op":"put","key":"{prefix}' .. each % {keys} ..
+      '","value":"' .. value .. '"}}'
   end
   return wrk.format('{method}', '/v1/batch', nil, '[' .. table.concat(puts, ',') .. ']')
 end
@@ -76,7 +79,7 @@ class MeasuredCluster(LoadedCluster):
         return used
 
     def measure(self, method: str, connections: int, *, seconds: int = 2, value_bytes: int = 128,
-                keys: int = 1000, depth: int = 1, batch: int = 0,
+                keys: int = 1000, depth: int = 1, batch: int = 0, key_prefix: str = "k",
                 on_follower: bool = False) -> Result:
         """Sends `depth` requests at a time on each connection. A GET needs an earlier PUT, and a
         POST is a batch of `batch` writes."""
@@ -86,7 +89,7 @@ class MeasuredCluster(LoadedCluster):
         body = f"string.rep('v', {value_bytes})" if method != "GET" else "nil"
         script = Path(self.folder, "load.lua")
         script.write_text(SCRIPT.format(method=method, keys=keys, depth=depth, body=body,
-                                        batch=batch))
+                                        batch=batch, prefix=key_prefix))
         before = {node: self.used(node) for node in self.nodes}
         report = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "-s",
                                           str(script), f"{scheme}://{target.http}"], text=True)

@@ -49,14 +49,18 @@ def main() -> None:
     parser.add_argument("--seconds", type=int, default=1)
     parser.add_argument("--loads", default=",".join(LOADS))
     parser.add_argument("--follower", action="store_true", help="load a follower")
+    parser.add_argument("--tls", action="store_true", help="for clients and between the nodes")
+    parser.add_argument("--key-prefix", default="k", help="a key is this text and a number")
+    parser.add_argument("--value-bytes", type=int, default=128)
     options = parser.parse_args()
+    shape = {"key_prefix": options.key_prefix, "value_bytes": options.value_bytes}
     if not set(options.loads.split(",")) <= set(LOADS):
         parser.error(f"the loads are: {', '.join(LOADS)}")
     with contextlib.ExitStack() as stack:
         runs: dict[MeasuredCluster, list[Result]] = {}
         for binary, *flags in map(str.split, options.variants):
-            cluster = stack.enter_context(MeasuredCluster.running(binary, flags))
-            cluster.measure("PUT", 1, depth=64)  # Writes the keys that the reads ask for.
+            cluster = stack.enter_context(MeasuredCluster.running(binary, flags, tls=options.tls))
+            cluster.measure("PUT", 1, depth=64, **shape)  # Writes the keys that the reads ask for.
             runs[cluster] = []
         print(f"{'requests/s':16}{'first':>10}{'second':>10}{'ratio':>7}{'processor time':>31}")
         for name in options.loads.split(","):
@@ -65,7 +69,7 @@ def main() -> None:
                 for cluster in reversed(runs) if number % 2 else runs:
                     runs[cluster].append(cluster.measure(
                         load.method, load.connections, seconds=options.seconds, depth=load.depth,
-                        batch=load.batch, on_follower=options.follower))
+                        batch=load.batch, on_follower=options.follower, **shape))
             first, second = (results[-options.rounds:] for results in runs.values())
             print(f"{name:16}{summary(first, second)}", flush=True)
 
