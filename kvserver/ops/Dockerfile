@@ -1,11 +1,13 @@
 # docker build -f kvserver/ops/Dockerfile -t kvserver .     in the root of the repository
+# With --build-arg BUILD_FLAGS=--no-profile the build is quicker, but makes a slower server.
 FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-      cmake g++ libboost-program-options1.81-dev libboost1.81-dev librocksdb-dev libssl-dev \
-      ninja-build
+      cmake curl g++ libboost-program-options1.81-dev libboost1.81-dev librocksdb-dev libssl-dev \
+      make ninja-build
 COPY . /source
-RUN cmake -G Ninja -S /source -B /build -DCMAKE_BUILD_TYPE=Release -DLIBRAFT_BUILD_TESTS=OFF && \
-    ninja -C /build kvserver kvctl
+WORKDIR /source
+ARG BUILD_FLAGS=
+RUN kvserver/ops/build-server $BUILD_FLAGS && ninja -C build/server kvctl
 
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
@@ -13,7 +15,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     rm -rf /var/lib/apt/lists/* && \
     groupadd --system --gid 999 kvserver && useradd --system --uid 999 --gid 999 kvserver && \
     install -d -o kvserver -m 700 /data
-COPY --from=build /build/kvserver/kvserver /build/kvserver/kvctl /usr/local/bin/
+COPY --from=build /source/build/server/kvserver/kvserver /source/build/server/kvserver/kvctl \
+     /usr/local/bin/
 # Kubernetes can tell only from a number that the user is not root.
 USER 999:999
 VOLUME /data

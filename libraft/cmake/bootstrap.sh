@@ -96,3 +96,10 @@ build_tree() {
     die "building $folder failed"
   say "built $folder in $((SECONDS - start)) s"
 }
+
+# lend_server KVSERVER FOLDER: puts a copy of that program in the place of the build tree's own
+# server. The copy gets an old date, so that the tree's next build replaces it.
+lend_server() {
+  install "$1" "$2/kvserver/kvserver"
+  touch -d 2000-01-01 "$2/kvserver/kvserver"
+}
