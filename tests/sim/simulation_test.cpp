@@ -1,11 +1,14 @@
 // The simulator itself: it must find what is planted, repeat what it found, and say how.
 #include <algorithm>
 #include <catch2/catch.hpp>
+#include <memory>
 #include <set>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 
 #include <libraft/sim.hpp>
+#include "sim/explain/explanation.hpp"
 
 namespace raft::sim::simulation_cases {
 namespace {
@@ -97,6 +100,46 @@ struct Tally final : MemoryMachine {
   int loads = 0;
 };
 
+/// Clients get the value and then set it to one more, so they lose updates.
+struct Cell final : MemoryMachine {
+  Bytes apply(const AppliedEntry& entry) override {
+    if (entry.command.starts_with("set ")) {
+      value = std::stoi(Bytes(entry.command.substr(4)));
+      ++sets;
+    }
+    return std::to_string(value);
+  }
+  Bytes save() const override { return std::to_string(value) + " " + std::to_string(sets); }
+  void load(const Bytes& saved) override { std::istringstream(saved) >> value >> sets; }
+
+  int value = 0;
+  int sets = 0;
+};
+
+/// Its captures show the count of the moment at which they are first read.
+class Unfrozen final : public StateMachine {
+ public:
+  Bytes apply(const AppliedEntry&) override { return std::to_string(++*count_); }
+  std::unique_ptr<SnapshotReader> capture() override { return std::make_unique<Reader>(count_); }
+  Result<void> restore(SnapshotReader& snapshot) override {
+    *count_ = std::stoi(read_all(snapshot).value());
+    return {};
+  }
+
+ private:
+  struct Reader final : SnapshotReader {
+    explicit Reader(std::shared_ptr<int> live) : count(std::move(live)) {}
+    Result<Bytes> read(std::size_t max) override {
+      if (!bytes) bytes = snapshot_of(std::to_string(*count));
+      return bytes->read(max);
+    }
+    std::shared_ptr<int> count;
+    std::unique_ptr<SnapshotReader> bytes;
+  };
+
+  std::shared_ptr<int> count_ = std::make_shared<int>(0);
+};
+
 template <class Machine>
 Subject subject_of() {
   Subject subject;
@@ -153,6 +196,78 @@ TEST_CASE("a client's next command may follow from its last reply", "[sim]") {
     return reply.empty() ? std::nullopt : std::optional(Bytes(reply));
   };
   CHECK_THAT(first_violation(subject).what, Catch::Contains("a token came back"));
+}
+
+TEST_CASE("an example keeps the replies from which its commands follow", "[sim][reports]") {
+  Subject subject = subject_of<Cell>();
+  subject.command = [](const Draw&, std::uint64_t) { return "get"; };
+  subject.follow_up = [](const Draw&, BytesView command, BytesView reply) -> std::optional<Bytes> {
+    if (command != "get") return std::nullopt;
+    return "set " + std::to_string(std::stoi(Bytes(reply)) + 1);
+  };
+  subject.check = [](const StateMachine& machine) -> std::optional<std::string> {
+    const auto& cell = static_cast<const Cell&>(machine);
+    return cell.value == cell.sets ? std::nullopt : std::optional("an update was lost");
+  };
+  const std::string text = first_violation(subject).explanation;
+  INFO(text);
+  REQUIRE_THAT(text, Contains("Smallest example") && Contains("the clients' protocol or apply()"));
+  std::multiset<int> replies;
+  int sets = 0;
+  std::istringstream words(text.substr(text.find("Smallest example")));
+  for (std::string word, arrow; words >> word;) {
+    int value = 0;
+    if (word == "get" && words >> arrow >> value) replies.insert(value);
+    if (word != "set" || !(words >> value)) continue;
+    CHECK(replies.extract(value - 1));
+    ++sets;
+  }
+  CHECK(sets >= 2);
+  CHECK(replies.empty());
+}
+
+TEST_CASE("a capture that is not frozen is named in every report", "[sim][reports]") {
+  int reports = 0;
+  for (std::uint64_t seed = 1; seed <= 60 && reports < 5; ++seed) {
+    for (const Summary::Violation& found : run(seed, {}, subject_of<Unfrozen>()).violations) {
+      ++reports;
+      INFO(found.what);
+      CHECK_THAT(found.explanation, Contains("capture()") && Contains("not a frozen view"));
+    }
+  }
+  CHECK(reports > 0);
+}
+
+TEST_CASE("a state whose bytes always differ is not blamed on a read", "[sim][reports]") {
+  Subject subject = subject_of<Tally>();
+  int calls = 0;
+  subject.digest = [&](const StateMachine&) { return std::to_string(++calls); };
+  subject.read = [](StateMachine&, const Draw&) { return Bytes(); };
+  const Summary summary = run(1, {.nodes = 3, .operations = 60, .faults = {}}, subject);
+  REQUIRE(summary.violations.size() == 1);
+  const Summary::Violation& found = summary.violations.front();
+  CHECK_THAT(found.what + found.explanation,
+             !Contains("read changes") && Contains("not in the log"));
+}
+
+TEST_CASE("a save that throws is not blamed on libraft", "[sim][reports]") {
+  struct Unsaved final : MemoryMachine {
+    Bytes apply(const AppliedEntry&) override { return std::to_string(++count); }
+    Bytes save() const override {
+      return count < 8 ? std::to_string(count) : throw std::runtime_error("too many");
+    }
+    void load(const Bytes& saved) override { count = std::stoi(saved); }
+    int count = 0;
+  };
+  Subject subject = subject_of<Unsaved>();
+  subject.digest = [](const StateMachine&) { return Bytes(); };
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    for (const Summary::Violation& found : run(seed, small(), subject).violations) {
+      CHECK_THAT(headline_of(found), Contains("machine must not throw"));
+      CHECK_THAT(found.explanation, Contains("thrown while libraft called"));
+    }
+  }
+  CHECK_THAT(first_violation(subject).what, Contains("too many"));
 }
 
 TEST_CASE("printing does not change what happens", "[sim]") {
@@ -268,7 +383,7 @@ TEST_CASE("a bug that needs the cluster is reported with its faults", "[sim]") {
   CHECK_FALSE(summary.violations.front().has_example);
   const std::string report = report_of(summary.violations.front(), options, subject);
   INFO(report);
-  CHECK_THAT(report, Contains("This bug needs the cluster") && Contains("these faults: crash"));
+  CHECK_THAT(report, Contains("No example was found") && Contains("these faults: crash"));
 }
 
 TEST_CASE("a violation that does not come again is reported as such", "[sim]") {

@@ -15,6 +15,7 @@
 #include <mutex>
 #include <set>
 #include <sstream>
+#include <stdexcept>
 
 #include <libraft/bytes.hpp>
 #include <libraft/sim.hpp>
@@ -46,6 +47,8 @@ enum class Bug : std::uint8_t {
   ignores_full_disk,
   forgets_staged,
   leaves_half_a_batch,
+  syncs_staged,
+  hides_a_record,
 };
 
 Bytes year() {
@@ -75,6 +78,7 @@ class Journal : public DurableStateMachine {
     Bytes value = entry.command[0] == '+' ? rows_[key] + "i" : "";
     if (bug_ == Bug::stores_the_date && !value.empty()) value = year();
     set(key, value, staged_);
+    data_bytes_ = staged_.size();
     return {};
   }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
@@ -85,6 +89,7 @@ class Journal : public DurableStateMachine {
     }
     set_meta(applied, meta, staged_);
     if (Result<void> appended = append_staged(); !appended) return appended;
+    applied_ = applied;
     if (bug_ == Bug::index_first) request_durable(applied);
     if (bug_ == Bug::durable_too_early) durable_ = applied;
     return {};
@@ -92,6 +97,7 @@ class Journal : public DurableStateMachine {
   Result<std::vector<MetaRecord>> load_meta() override {
     std::vector<MetaRecord> records;
     for (const auto& [key, value] : rows_) {
+      if (bug_ == Bug::hides_a_record && key == "meta/simulator") continue;
       if (key.starts_with("meta/")) records.push_back({key.substr(5), value});
     }
     return records;
@@ -103,6 +109,8 @@ class Journal : public DurableStateMachine {
   Index durable_index() const override { return durable_; }
   void request_durable(Index) override {
     if (bug_ == Bug::durable_before_sync) durable_ = applied_;
+    if (bug_ == Bug::syncs_staged && !staged_.empty())
+      write(path(), O_APPEND, staged_.substr(0, data_bytes_));
     sync(path());
     durable_ = applied_;
   }
@@ -120,6 +128,7 @@ class Journal : public DurableStateMachine {
     take(batch);
     Bytes unused;
     set_meta(applied, meta, unused);
+    applied_ = applied;
     if (bug_ == Bug::restore_in_place) {
       write(path(), O_TRUNC, batch_of(""));
       sync(path());
@@ -157,7 +166,6 @@ class Journal : public DurableStateMachine {
       set("meta/" + record.key, record.value.value_or(""), batch);
     }
     set("applied", to_string(applied), batch);
-    applied_ = applied;
   }
   void take(BytesView batch) {
     Bytes unused;
@@ -231,6 +239,7 @@ class Journal : public DurableStateMachine {
   const Bug bug_;
   std::map<Bytes, Bytes> rows_;
   Bytes staged_;
+  std::size_t data_bytes_ = 0;  ///< The staged meta records follow them.
   Index applied_;
   std::atomic<Index> durable_;
 };
@@ -341,6 +350,47 @@ class Batching final : public Journal {
 
   int staged = 0;
   Index last;
+};
+
+/// Correct, like SQLite: it cannot sync within a transaction, and it stops on a full disk. It knows
+/// only the commands of its clients.
+class Transactional final : public Journal {
+ public:
+  Transactional(std::string folder, int& unknown_commands)
+      : Journal(std::move(folder), Bug::none), unknown_commands_(unknown_commands) {}
+
+  Bytes apply(const AppliedEntry& entry) override {
+    if (entry.command.substr(1, 3) != "key") ++unknown_commands_;
+    is_open_ = true;
+    return Journal::apply(entry);
+  }
+  Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
+    is_open_ = false;
+    Journal::commit(applied, meta).value();
+    return {};
+  }
+  void request_durable(Index upto) override {
+    if (is_open_) throw std::runtime_error("the table is locked");
+    Journal::request_durable(upto);
+  }
+
+ private:
+  int& unknown_commands_;
+  bool is_open_ = false;
+};
+
+/// Takes its keys from a counter that starts anew with each process.
+class SeededOnce final : public Journal {
+ public:
+  explicit SeededOnce(std::string folder) : Journal(std::move(folder), Bug::none) {}
+
+  Bytes apply(const AppliedEntry&) override {
+    const Bytes command = "+" + std::to_string(++count_);
+    return Journal::apply({.command = command});
+  }
+
+ private:
+  int count_ = 0;
 };
 
 Bytes some_command(const Draw& draw, std::uint64_t) {
@@ -525,7 +575,8 @@ TEST_CASE("a store whose replies depend on its commits or its restarts gets an e
   const std::string report = report_of(subject);
   CHECK_THAT(report, Contains("Smallest example: 2 of"));
   if (forgets_at_commit) {
-    CHECK_THAT(report, Contains("have staged since the last commit()"));
+    CHECK_THAT(report,
+               Contains("depends on where commit() falls") && Contains("or commit() may change"));
   } else {
     CHECK_THAT(report, Contains("opens it again") || Contains("loads that snapshot"));
   }
@@ -605,6 +656,96 @@ TEST_CASE("a store survives a full disk, or its mistake is found", "[sim][stores
   }
   CHECK_THAT(report_of(filling(Bug::forgets_staged)),
              Contains("violates S1") && Contains("only if all staged changes are kept"));
+  CHECK_THAT(report_of(filling(Bug::syncs_staged)),
+             Contains("violates S1") && Contains("on a full disk"));
+}
+
+TEST_CASE("a store that never returns storage_full is not synced within a transaction",
+          "[sim][stores][reports]") {
+  int unknown_commands = 0;
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [&](const std::string& folder) {
+    return std::make_unique<Transactional>(folder, unknown_commands);
+  };
+  for (const std::string seed : {"1", "2", "3"}) {
+    const std::string script = "seed " + seed +
+                               "\nnodes 3\noperations 100\nfaults\n"
+                               "0.500000 fill-machine 2 0 1500\n1.000000 snapshot 2 0 0\n"
+                               "1.200000 squeeze-disk 2 0 800\n";
+    const Summary summary = replay(script, {}, subject).value();
+    for (const Summary::Violation& found : summary.violations) FAIL_CHECK(found.what);
+  }
+}
+
+TEST_CASE("a trial on a full disk gives a store only the commands of its clients",
+          "[sim][stores][reports]") {
+  int unknown_commands = 0;
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [&](const std::string& folder) {
+    return std::make_unique<Transactional>(folder, unknown_commands);
+  };
+  subject.fills_disk = true;
+  passed(subject, 3);
+  CHECK(unknown_commands == 0);
+}
+
+TEST_CASE("a bug that needs no full disk is not blamed on one", "[sim][stores][reports]") {
+  Subject subject = journal(GENERATE(Bug::durable_too_early, Bug::no_sync_on_open));
+  subject.fills_disk = true;
+  int reports = 0;
+  for (std::uint64_t seed = 1; seed <= 40 && reports < 3; ++seed) {
+    for (const Summary::Violation& found : run(seed, small(), subject).violations) {
+      ++reports;
+      CHECK_THAT(found.explanation,
+                 !Contains("full disk") && Contains("after the files are synced"));
+    }
+  }
+  CHECK(reports > 0);
+}
+
+// With one node and no faults, only a trial on a full disk opens a second machine and applies to
+// it.
+TEST_CASE("a state that is only in memory is not blamed on a commit that is not atomic",
+          "[sim][stores][reports]") {
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [](const std::string& in) { return std::make_unique<SeededOnce>(in); };
+  subject.fills_disk = true;
+  const Summary summary = run(1, {.nodes = 1, .operations = 200, .faults = {}}, subject);
+  REQUIRE(summary.violations.size() == 1);
+  CHECK_THAT(summary.violations.front().explanation,
+             Contains("only in memory") && !Contains("atomic") && !Contains("full disk"));
+}
+
+TEST_CASE("a record that load_meta leaves out is not blamed on a sync", "[sim][stores][reports]") {
+  CHECK_THAT(report_of(journal(Bug::hides_a_record)),
+             Contains("load_meta() must return all") && !Contains("are synced"));
+}
+
+TEST_CASE("the report of a broken store has no list of faults", "[sim][stores][reports]") {
+  const Subject subject = journal(Bug::durable_too_early);
+  Summary summary;
+  for (std::uint64_t seed = 1; seed <= 40 && summary.violations.empty(); ++seed) {
+    summary = run(seed, small(), subject);
+  }
+  REQUIRE(summary.violations.size() == 1);
+  const Summary::Violation& found = summary.violations.front();
+  CHECK_THAT(sim::report_of(found, small(), subject),
+             Contains("violates S2") && Catch::EndsWith(found.explanation));
+}
+
+TEST_CASE("an exception without an example is reported with its call", "[sim][stores][reports]") {
+  struct Locked final : Journal {
+    explicit Locked(std::string folder) : Journal(std::move(folder), Bug::none) {}
+    void request_durable(Index upto) override {
+      if (++requests > 1) throw std::runtime_error("the table is locked");
+      Journal::request_durable(upto);
+    }
+    int requests = 0;
+  };
+  Subject subject = journal(Bug::none);
+  subject.durable_machine = [](const std::string& in) { return std::make_unique<Locked>(in); };
+  CHECK_THAT(report_of(subject),
+             Contains("the table is locked") && Contains("while libraft called request_durable()"));
 }
 
 }  // namespace raft::sim

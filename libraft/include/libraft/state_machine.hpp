@@ -140,9 +140,9 @@ class DurableStateMachine : public StateMachine {
   /// `meta` has a key twice, the later record counts.
   ///
   /// storage_full: nothing was written and all changes are still staged. The call is repeated after
-  /// a pause, with these records and perhaps more. Until it succeeds apply() and reads may be
-  /// called, but not capture(). corrupt starts healing, where that is possible. Any
-  /// other error stops the replica.
+  /// a pause, with these records and perhaps more. Until it succeeds, apply(), reads,
+  /// request_durable(), restore() and quarantine_state() may be called, but no capture. corrupt
+  /// starts healing, where that is possible. Any other error stops the replica.
   virtual Result<void> commit(Index applied, std::span<const MetaRecord> meta) = 0;
 
   /// All records kept, in any order. Called at the start, when the store is at

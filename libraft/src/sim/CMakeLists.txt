@@ -15,8 +15,8 @@ raft_layer(sim TOGETHER SOURCES
   faults/action.cpp faults/damage.cpp faults/fault.cpp faults/nemesis.cpp faults/priorities.cpp
   faults/releases.cpp faults/schedule.cpp faults/slowness.cpp
   machine/comparison.cpp machine/faulty_machine.cpp machine/flushed_machine.cpp
-  machine/observed_machine.cpp machine/register_machine.cpp machine/stored_machine.cpp
-  machine/transcript.cpp
+  machine/observed_machine.cpp machine/register_machine.cpp machine/store_checks.cpp
+  machine/stored_machine.cpp machine/transcript.cpp
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
   network/simulated_transport.cpp network/stream.cpp
   report/summary.cpp report/timeline.cpp report/trace_text.cpp

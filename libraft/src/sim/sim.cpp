@@ -157,7 +157,7 @@ Summary run_unexplained(std::uint64_t seed, const Options& options, const Subjec
 
 std::string details_of(const Summary::Violation& violation, const Options& options,
                        const Subject& subject) {
-  if (violation.has_example) return violation.explanation;
+  if (is_explained(violation)) return violation.explanation;
   return violation.explanation + needed_faults(violation, options, subject);
 }
 

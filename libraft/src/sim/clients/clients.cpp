@@ -115,7 +115,12 @@ Draw Clients::draw() {
 }
 
 Command Clients::fresh_command() {
-  return {{}, 0, world_.subject().command(draw(), ++last_command_)};
+  const Subject& subject = world_.subject();
+  Bytes bytes = subject.command(draw(), ++last_command_);
+  if (subject.follow_up || subject.next_attempt) {
+    world_.transcript(group_).fresh_commands.insert(bytes);
+  }
+  return {{}, 0, std::move(bytes)};
 }
 
 std::uint32_t Clients::version_of(const Command& command) const {
@@ -195,6 +200,10 @@ void Clients::written(const Write& write, const Result<Applied>& result) {
     if (tries_again(write, result->reply)) return;
     if (const auto& follow_up = world_.subject().follow_up) {
       client.follow_up = follow_up(draw(), write.command.bytes, result->reply);
+      if (client.follow_up) {
+        world_.transcript(group_).parents[*client.follow_up].emplace(write.command.bytes,
+                                                                     result->reply);
+      }
     }
     return ended(write.client);
   }
@@ -237,6 +246,7 @@ bool Clients::tries_again(const Write& write, BytesView reply) {
   if (!next_attempt || write.command.client.empty()) return false;
   std::optional<Bytes> bytes = next_attempt(write.command.bytes, reply);
   if (!bytes || chance(given_up_percent)) return false;
+  world_.transcript(group_).parents[*bytes].emplace(write.command.bytes, reply);
   Write next = write;
   next.command.bytes = *std::move(bytes);
   next.request = ++last_request_;

@@ -65,10 +65,13 @@ class ExampleText {
         machines = "A, B";
         ++at;
       }
+      std::string what = step.reply ? exchange_text(subject_, command.bytes, *step.reply)
+                                    : one_line(described(subject_, command.bytes)) + " -> throws";
+      if (const auto link = reduced_.parents.find(command.index); link != reduced_.parents.end()) {
+        what += "  (follows from " + to_string(link->second) + ")";
+      }
       text += row(to_string(command.index), seconds_text(command.time),
-                  std::to_string(command.version.machine), machines,
-                  step.reply ? exchange_text(subject_, command.bytes, *step.reply)
-                             : one_line(described(subject_, command.bytes)) + " -> throws");
+                  std::to_string(command.version.machine), machines, what);
     }
     return text;
   }
@@ -107,6 +110,7 @@ class ExampleText {
   }
 
   std::string advice() const {
+    if (!reduced_.is_simplified) return "The search ended too early to name a cause.\n";
     std::string text = "Likely cause: " + cause() + '\n';
     if (!reduced_.needs_earlier_version) return text;
     return text + "  The example passes if all commands have version " +
@@ -177,31 +181,49 @@ class ExampleText {
              "  Use entry.time, or let the client put the time into the command.";
     }
     if (is_flaky()) return cause_outside_the_log();
-    if (has_two_releases()) return cause_in_upgrade();
     switch (example_.route) {
       case Route::absent:
         return cause_in_one_machine();
       case Route::loads:
-        return cause_in_snapshot();
+        return has_two_releases() ? cause_in_upgrade() : cause_in_snapshot();
       case Route::reopens:
-        return "a part of the state is only in memory.\n"
-               "  commit() must write it, and the constructor must read it.";
+        return cause_in_reopening();
       case Route::commits_once:
-        return "apply() does not see what earlier commands have staged since the last commit().";
+        return "the result depends on where commit() falls between the commands.\n"
+               "  A command may miss or undo what earlier ones have staged, or commit() may "
+               "change\n"
+               "  the state." +
+               digest_hint();
       default:
-        return cause_outside_the_log();
+        return has_two_releases() ? cause_in_upgrade() : cause_outside_the_log();
     }
   }
 
+  std::string cause_in_reopening() const {
+    if (result_.kind == Kind::exception && !ends_with_command()) {
+      return result_.call + " cannot handle the store as commit() leaves it.";
+    }
+    return "a part of the state is only in memory, or the constructor changes the state.\n"
+           "  commit() must write all of the state, and the constructor must read it as it is." +
+           digest_hint();
+  }
+
   std::string cause_outside_the_log() const {
-    return "the machine uses something that is not in the log: a random number, a clock,\n"
-           "  an address, a static or uninitialised variable, or the order of a hash map." +
+    return "the machine or the Subject uses something that is not in the log: a random number,\n"
+           "  a clock, an address, a static or uninitialised variable, or the order of a hash "
+           "map." +
            digest_hint();
   }
 
   std::string cause_in_one_machine() const {
-    if (!ends_with_command())
-      return "a fresh machine fails already, so look at its initial values.";
+    if (result_.commands_used == 0) {
+      return "a fresh machine fails already, so look at its initial values and at " + result_.call +
+             ".";
+    }
+    if (result_.kind == Kind::failed_check && !reduced_.parents.empty()) {
+      return "the clients' protocol or apply() breaks your invariant.\n"
+             "  A reply may be out of date when the command that follows from it is applied.";
+    }
     if (result_.kind == Kind::failed_check) {
       return "the way apply() executes the last command breaks your invariant.";
     }
@@ -218,7 +240,9 @@ class ExampleText {
   std::string cause_in_upgrade() const {
     if (example_.route == Route::loads) {
       return example_.a_is_earlier
-                 ? load_call() + " of the new release misreads the format of the earlier one."
+                 ? load_call() +
+                       " of the new release misreads the format of the earlier one,\n  or " +
+                       save_call() + " of the earlier release leaves out what the new one needs."
                  : save_call() + " of the new release writes what the earlier one misreads.\n" +
                        "  Keep the earlier format until apply() has seen the new version.";
     }
@@ -236,17 +260,21 @@ class ExampleText {
   std::string cause_in_snapshot() const {
     if (result_.kind == Kind::states_differ && has_same_bytes()) {
       return "both states have the same bytes in another order.\n  " + save_call() +
-             " may iterate over a hash map; sort the items, or use an ordered map.";
+             " may iterate over a hash map; sort the items, or use an ordered map.\n  Or " +
+             load_call() + " mixes up two fields.";
     }
     if (example_.b_stops_at > Index{}) {
       return load_call() + " keeps something of the old state. It must replace every field.";
     }
     if (result_.kind == Kind::exception && !ends_with_command()) {
-      return load_call() + " cannot read what " + save_call() + " writes.";
+      const bool is_loading = result_.call == "load()" || result_.call == "restore()";
+      return is_loading
+                 ? load_call() + " cannot read what " + save_call() + " writes."
+                 : result_.call + " cannot handle the state that " + load_call() + " leaves.";
     }
     if (result_.kind == Kind::states_differ && !ends_with_command()) {
-      return load_call() + " does not restore all that " + save_call() + " writes, or " +
-             save_call() + " writes a wrong value." + digest_hint();
+      return load_call() + " does not restore all that " + save_call() + " writes,\n  or " +
+             save_call() + " leaves out a value or writes a wrong one." + digest_hint();
     }
     const std::string text = save_call() + " or " + load_call() + " leaves out a field";
     if (!ends_with_command() || result_.kind == Kind::reads_differ) return text + ".";
@@ -267,7 +295,8 @@ class ExampleText {
     if (!subject_.durable_machine || subject_.digest || result_.kind != Kind::states_differ) {
       return {};
     }
-    return "\n  If only the bytes of the snapshots differ, give Subject::digest.";
+    return "\n  If only the bytes of the snapshots differ, give Subject::digest,\n  or override "
+           "capture_for_digest().";
   }
 
   const Reduced& reduced_;

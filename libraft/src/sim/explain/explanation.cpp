@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t detail_lines_max = 25;
 constexpr std::size_t lines_before_gap = 10;
 constexpr std::size_t what_bytes_max = 400;
-/// A longer list of the faults that a run may draw was not shrunk, and says nothing.
+/// A longer list of faults was not shrunk, and says nothing.
 constexpr std::size_t listed_faults_max = 6;
 
 /// An invariant that a state machine can violate.
@@ -28,6 +28,7 @@ struct Rule {
   std::string_view invariant;
   const char* words;
   std::optional<Symptom> symptom;  ///< Absent: no example can show it.
+  bool explains_itself = false;    ///< Its check says what has happened to the store.
 };
 
 constexpr std::array<Rule, 10> rules = {{
@@ -39,14 +40,17 @@ constexpr std::array<Rule, 10> rules = {{
     {"recovery", "a node must be able to start again", Symptom::exception},
     {"D6", "a request must be executed once, and its retries must get the same reply", {}},
     {"D9", "what clients read and write must be linearizable", {}},
-    {"S1", "a store must open with the data and the meta records of one commit", {}},
-    {"S2", "a store must keep all that durable_index() has reported", {}},
-    {"S3", "durable_index() must follow the store's commits and syncs", {}},
+    {"S1", "a store must open with the data and the meta records of one commit", {}, true},
+    {"S2", "a store must keep all that durable_index() has reported", {}, true},
+    {"S3", "durable_index() must follow the store's commits and syncs", {}, true},
 }};
 
 Rule rule_of(const Summary::Violation& violation) {
   const auto* const found = std::ranges::find(rules, violation.invariant, &Rule::invariant);
   if (found != rules.end()) return *found;
+  if (violation.what.find("the state machine threw") != std::string::npos) {
+    return {{}, "your machine must not throw", Symptom::exception};
+  }
   return {{}, "a rule of libraft itself, which docs/internals/invariants.md states", {}};
 }
 
@@ -94,6 +98,21 @@ std::string releases_in_cluster(const Transcript& transcript, const Subject& sub
   return parts.empty() ? "" : "  " + joined(parts) + '\n';
 }
 
+/// What the cluster has shown about a violation that has no example.
+std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
+  if (violation.what.find("has another snapshot") != std::string::npos) {
+    return "  so capture() is not a frozen view of the state, or gives other bytes for equal "
+           "states,\n"
+           "  or the states differ\n";
+  }
+  for (const auto& [text, call] : transcript.throwing_calls) {
+    if (violation.what.ends_with("threw: " + text)) {
+      return "  the exception was thrown while libraft called " + call + '\n';
+    }
+  }
+  return {};
+}
+
 /// "crash (2 times)" for each kind of action, and the faults that the run draws without an action.
 std::vector<std::string> faults_of(const Script& script) {
   std::map<std::string, std::size_t> counts;
@@ -107,6 +126,7 @@ std::vector<std::string> faults_of(const Script& script) {
   if (script.faults.size() <= listed_faults_max) {
     for (const Fault fault : script.faults) counts.emplace(to_string(fault), 1);
   }
+  if (counts.size() > listed_faults_max) return {std::to_string(counts.size()) + " kinds"};
   std::vector<std::string> names;
   names.reserve(counts.size());
   for (const auto& [name, count] : counts) {
@@ -128,19 +148,26 @@ void explain(Summary::Violation& violation, const Transcript& transcript, const 
   const std::optional<Symptom> symptom = rule_of(violation).symptom;
   if (!symptom) return;
   const std::optional<Reduced> reduced = reduce(transcript, *symptom, subject);
-  if (!reduced) return;
+  if (!reduced) {
+    violation.explanation += clues_in_cluster(violation, transcript);
+    return;
+  }
   violation.has_example = true;
   violation.explanation += '\n' + text_of(*reduced, transcript.commands.size(), subject);
 }
 
+bool is_explained(const Summary::Violation& violation) {
+  return violation.has_example || rule_of(violation).explains_itself;
+}
+
 std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,
                            bool is_cut_short) {
-  std::string text = "\nThis bug needs the cluster";
-  text += rule_of(violation).symptom
-              ? ": no example on fresh machines, with at most one snapshot, was found.\n"
-              : ".\n";
+  std::string text = "\n";
+  if (rule_of(violation).symptom) {
+    text += "No example was found on fresh machines, with at most one snapshot.\n";
+  }
   const std::vector<std::string> faults = faults_of(shrunk);
-  text += "  It still occurs with " + std::to_string(shrunk.nodes) +
+  text += "The violation still occurs with " + std::to_string(shrunk.nodes) +
           (shrunk.nodes == 1 ? " node, " : " nodes, ") + std::to_string(shrunk.operations) +
           " operations and " +
           (faults.empty() ? "no scheduled fault" : "these faults: " + joined(faults)) + ".\n";
@@ -152,7 +179,8 @@ std::string text_of_faults(const Summary::Violation& violation, const Script& sh
 std::string text_of_unrepeatable_run() {
   return "\nThis seed fails only sometimes: a second run of it does not show this violation.\n"
          "Likely cause: the machine or the Subject uses something that is not in the log, such as\n"
-         "  a random number, a clock, an address or a static variable.\n";
+         "  a random number, a clock, an address or a static variable.\n"
+         "  Or a durable machine does not write the same bytes to its files in each run.\n";
 }
 
 std::string shortened(const std::string& details) {

@@ -15,7 +15,9 @@ std::string headline_of(const Summary::Violation& violation);
 /// Sets the violation's explanation: its place in the cluster, and an example if there is one.
 void explain(Summary::Violation& violation, const Transcript& transcript, const Subject& subject);
 
-/// For a violation without an example: the faults of its shrunk script.
+/// Whether the explanation leads to the bug without a search for the faults that it needs.
+bool is_explained(const Summary::Violation& violation);
+/// For a violation that is not explained: the faults of its shrunk script.
 std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,
                            bool is_cut_short);
 /// For one that a second run of its seed does not show.

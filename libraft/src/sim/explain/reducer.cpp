@@ -1,6 +1,7 @@
 #include "sim/explain/reducer.hpp"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <span>
 #include <utility>
@@ -20,6 +21,29 @@ constexpr std::size_t work_max = 30'000;
 /// A command is one unit of work, and a durable machine's new folder counts as many.
 constexpr std::size_t work_of_store = 300;
 
+/// For each command of a trial that clients send only after a certain reply: the earlier command
+/// that has got this reply, or 0 if the trial has none. One reply leads to one command.
+std::map<Index, Index> parents_in(const TrialResult& result, const Transcript& transcript) {
+  std::map<Index, Index> parents;
+  if (transcript.parents.empty()) return parents;
+  std::vector<const TrialResult::Step*> unused;
+  for (const TrialResult::Step& step : result.steps) {
+    if (step.command == nullptr || step.machine != 'A') continue;
+    const auto wanted = transcript.parents.find(step.command->bytes);
+    if (wanted != transcript.parents.end() && !transcript.fresh_commands.contains(wanted->first)) {
+      const auto parent = std::ranges::find_if(unused, [&](const TrialResult::Step* earlier) {
+        const Bytes& command = earlier->command->bytes;
+        return wanted->second.contains({command, earlier->reply.value_or(Bytes())}) ||
+               wanted->second.contains({command, earlier->remembered});
+      });
+      parents[step.command->index] = parent == unused.end() ? Index{} : (*parent)->command->index;
+      if (parent != unused.end()) unused.erase(parent);
+    }
+    unused.push_back(&step);
+  }
+  return parents;
+}
+
 class Reducer {
  public:
   Reducer(const Transcript& transcript, Symptom symptom, const Subject& subject)
@@ -28,7 +52,13 @@ class Reducer {
   std::optional<Reduced> reduce() {
     const std::optional<Example> start = first_failing();
     if (!start) return std::nullopt;
+    for (const auto& [index, parent] : parents_in(failure_, transcript_)) {
+      if (parent == Index{}) orphans_.insert(index);
+    }
     Reduced reduced{*start, failure_};
+    simplify(reduced.example);
+    reduced.result = failure_;
+    reduced.is_simplified = !is_out_of_time_;
     minimise(reduced, *start);
     if (reduced.failed_reruns < reduced.reruns && attempts_ == 1) {
       // A command that is not needed may have stayed because a trial without it was lucky.
@@ -37,6 +67,8 @@ class Reducer {
       minimise(reduced, *start);
     }
     diagnose(reduced);
+    reduced.parents = parents_in(reduced.result, transcript_);
+    std::erase_if(reduced.parents, [](const auto& link) { return link.second == Index{}; });
     return reduced;
   }
 
@@ -65,7 +97,10 @@ class Reducer {
           example.commands = all_;
           example.a_is_earlier = (releases & 1U) != 0;
           example.b_is_earlier = (releases & 2U) != 0;
-          if (fails(example)) return example;
+          std::optional<TrialResult> result = failure_of(example);
+          if (!result) continue;
+          failure_ = *std::move(result);
+          return example;
         }
         if (attempts > 1) break;
       }
@@ -107,7 +142,7 @@ class Reducer {
     }
   }
 
-  /// Leaves out B, its step, what it applies before it loads, and the earlier release.
+  /// Leaves out B, its step, what it applies before it loads, and one of the two releases.
   void simplify(Example& example) {
     const auto try_with = [&](const auto& change) {
       Example simpler = example;
@@ -126,8 +161,9 @@ class Reducer {
       one.b_stops_at = one.step_at = {};
     });
     try_with([](Example& one) { one.b_stops_at = {}; });
-    try_with([](Example& one) { one.a_is_earlier = false; });
-    try_with([](Example& one) { one.b_is_earlier = false; });
+    try_with([](Example& one) {
+      one.a_is_earlier = one.b_is_earlier = one.a_is_earlier || one.b_is_earlier;
+    });
   }
 
   /// Removes halves, quarters and so on, down to single commands (delta debugging, Zeller 1999).
@@ -192,19 +228,36 @@ class Reducer {
     return false;
   }
 
-  /// If the example fails, it loses the commands after the failure.
+  /// Whether the example fails with commands that clients can send. If so, it loses the others:
+  /// those that follow from a reply that it does not have.
   bool fails(Example& example) {
+    Example rest = example;
+    while (std::optional<TrialResult> result = failure_of(rest)) {
+      const std::map<Index, Index> parents = parents_in(*result, transcript_);
+      const auto has_lost_parent = [&](const RecordedCommand* command) {
+        const auto link = parents.find(command->index);
+        return link != parents.end() && link->second == Index{} && !orphans_.contains(link->first);
+      };
+      if (std::erase_if(rest.commands, has_lost_parent) > 0) continue;
+      example = std::move(rest);
+      failure_ = *std::move(result);
+      return true;
+    }
+    return false;
+  }
+
+  /// If the example fails, it loses the commands after the failure.
+  std::optional<TrialResult> failure_of(Example& example) {
     for (std::size_t attempt = 0; attempt < attempts_; ++attempt) {
       is_out_of_time_ = is_out_of_time_ || limit_.is_over();
-      if (is_out_of_time_) return false;
+      if (is_out_of_time_) break;
       TrialResult result = run_trial(example, symptom_, subject_);
       work_ += result.commands_used + (subject_.durable_machine ? work_of_store : 1);
       if (!result.has_failed()) continue;
       example.commands.resize(result.commands_used);
-      failure_ = std::move(result);
-      return true;
+      return result;
     }
-    return false;
+    return std::nullopt;
   }
 
   /// Runs the example at least once, also when the time is over.
@@ -253,6 +306,8 @@ class Reducer {
   TrialResult failure_;       ///< Of the last trial that has failed.
   std::size_t attempts_ = 1;  ///< An example passes only if so many runs of it pass.
   std::size_t work_ = 0;
+  /// These lack their parent among all commands too, since fresh machines give other replies.
+  std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };
 

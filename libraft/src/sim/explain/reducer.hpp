@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
 
 #include "sim/explain/trial.hpp"
@@ -17,6 +18,9 @@ struct Reduced {
   std::size_t reruns = 0;
   std::size_t failed_reruns = 0;
   bool is_cut_short = false;
+  bool is_simplified = false;  ///< The time has sufficed to try it without B, its step and so on.
+  /// For each command that a client makes of a reply: the command that gives this reply.
+  std::map<Index, Index> parents{};
   bool needs_two_dates = false;        ///< It passes if A and B read the same wall clock.
   bool needs_earlier_version = false;  ///< It passes if all commands have the newest version.
 };

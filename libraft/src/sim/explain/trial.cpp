@@ -64,7 +64,7 @@ class FreshMachine {
     const Bytes& reply = result_.steps.back().reply.emplace(machine_->apply(command.entry()));
     result_.has_read_clock = result_.has_read_clock || date.was_read();
     begin("reply_to_remember()");
-    return machine_->reply_to_remember(command.entry(), reply);
+    return result_.steps.back().remembered = machine_->reply_to_remember(command.entry(), reply);
   }
 
   void commit() {
@@ -230,7 +230,10 @@ class ExampleRun {
     if (with_b) compare(Kind::states_differ, state, b_->state());
     if (!subject_.read || result_.has_failed()) return;
     const Bytes answer = a_->read(last_);
-    compare(Kind::read_changes_state, state, a_->state());
+    // A state whose bytes differ at each call is not the fault of the read.
+    if (const Bytes after = a_->state(); after != state && after == a_->state()) {
+      compare(Kind::read_changes_state, state, after);
+    }
     if (with_b) compare(Kind::reads_differ, answer, b_->read(last_));
   }
 

@@ -52,6 +52,7 @@ struct TrialResult {
     const RecordedCommand* command = nullptr;  ///< Null: `note` says what the machine has done.
     std::optional<Bytes> reply{};              ///< Absent: apply() has thrown.
     std::string note{};
+    Bytes remembered{};  ///< The reply that a repeated request gets.
   };
 
   Kind kind = Kind::passed;

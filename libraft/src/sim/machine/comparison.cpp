@@ -10,8 +10,6 @@ namespace {
 
 constexpr std::size_t shown_bytes_max = 200;
 constexpr std::size_t bytes_before_difference = 20;
-constexpr const char* digest_advice =
-    "  (if only the bytes of the snapshots differ and the states do not, give Subject::digest)\n";
 
 std::string in_quotes(BytesView bytes) {
   return '"' + util::printable(bytes, shown_bytes_max) + '"';
@@ -82,10 +80,12 @@ std::string Comparison::state_difference(NodeId node, Index index, const Bytes& 
 
 std::string Comparison::cause() const {
   const std::string general =
-      indented("so apply() uses something that is not saved, or not the same everywhere");
+      indented("so apply() uses something that is not the same everywhere,") +
+      indented("or a part of the state is lost when it is saved and read again");
   if (clock_reader_.empty()) return general;
   return general + indented("apply() has read the wall clock, last for " + clock_reader_) +
-         indented("each node has another date here: let the client put the time into the command");
+         indented(
+             "each node has another date here: if the date counts, put the time into the command");
 }
 
 void Comparison::restored(NodeId node, Index index, const std::optional<Bytes>& snapshot,
@@ -100,7 +100,9 @@ void Comparison::restored(NodeId node, Index index, const std::optional<Bytes>& 
       indented(the_node(node) + " " + origins_[node] + ", and then has another state") +
       difference_of("the snapshot", saved, the_node(node), state) +
       indented("so restore() or load() keeps something of the old state, or leaves something out") +
-      (snapshot ? digest_advice : ""));
+      (snapshot
+           ? (has_digest_ ? "" : digest_advice)
+           : indented("or capture() leaves something out, or is not a frozen view of the state")));
 }
 
 void Comparison::found(const std::string& difference) {

@@ -47,7 +47,9 @@ class FaultyMachine::Port : public Base {
  public:
   Port(Base& inner, FaultyMachine& owner) : inner_(inner), owner_(owner) {}
 
-  void expect(std::span<const BytesView> commands) override { inner_.expect(commands); }
+  void expect(std::span<const BytesView> commands) override {
+    named("expect()", [&] { inner_.expect(commands); });
+  }
   Bytes apply(const AppliedEntry& entry) override {
     owner_.begin("apply", {State::whole, State::staged});
     owner_.require(std::exchange(owner_.reached_, entry.index) < entry.index,
@@ -56,35 +58,47 @@ class FaultyMachine::Port : public Base {
     owner_.throw_if_due(MachineCall::apply);
     const MachineCosts& costs = owner_.node_.machine_faults.costs;
     if (entry.index.value % costs.of_every == 0) owner_.spent_ += costs.command;
-    return inner_.apply(entry);
+    return named("apply()", [&] { return inner_.apply(entry); });
   }
   std::unique_ptr<SnapshotReader> capture() override {
     owner_.begin("capture", {State::whole});
     owner_.throw_if_due(MachineCall::capture);
-    return owner_.captured(inner_.capture());
+    return owner_.captured(named("capture()", [&] { return inner_.capture(); }));
   }
   std::unique_ptr<SnapshotReader> capture_for_digest() override {
     owner_.begin("capture_for_digest", {State::whole});
     owner_.throw_if_due(MachineCall::capture);
-    return owner_.captured(inner_.capture_for_digest());
+    return owner_.captured(
+        named("capture_for_digest()", [&] { return inner_.capture_for_digest(); }));
   }
   Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override {
     owner_.require(entry.index == owner_.reached_, "remembers the reply of another entry");
-    return inner_.reply_to_remember(entry, reply);
+    return named("reply_to_remember()", [&] { return inner_.reply_to_remember(entry, reply); });
   }
   bool applies_again(const AppliedEntry& entry, BytesView remembered) const override {
-    return inner_.applies_again(entry, remembered);
+    return named("applies_again()", [&] { return inner_.applies_again(entry, remembered); });
   }
   void on_restored(Index last) override {
     owner_.begin("on_restored", {State::restored});
     owner_.require(std::exchange(owner_.reached_, last) <= last,
                    "restores a snapshot that is older than the state");
     owner_.state_ = State::whole;
-    inner_.on_restored(last);
+    named("on_restored()", [&] { inner_.on_restored(last); });
   }
   bool may_block() const override { return inner_.may_block(); }
 
  protected:
+  /// Makes the call, and notes its name for the report if it throws.
+  template <class Call>
+  auto named(const char* name, Call call) const {
+    try {
+      return call();
+    } catch (const std::exception& error) {
+      owner_.world_.transcript(owner_.group_).throwing_calls[error.what()] = name;
+      throw;
+    }
+  }
+
   /// `after_refusal`: what a restore without space leaves.
   template <class Restore>
   Result<void> restore_by(State after_refusal, Restore restore) {
@@ -93,7 +107,7 @@ class FaultyMachine::Port : public Base {
       if (refused.code() == Errc::storage_full) owner_.state_ = after_refusal;
       return refused;
     }
-    Result<void> restored = restore();
+    Result<void> restored = named("restore()", restore);
     owner_.state_ = restored ? State::restored : after_refusal;
     if (restored) owner_.unwritten_.clear();
     return restored;
@@ -127,7 +141,7 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
       owner_.require(owner_.unwritten_.empty(), "repeats a commit without all of its records");
     }
     Result<void> result = owner_.refusal(MachineCall::commit);
-    if (result) result = inner_.commit(applied, meta);
+    if (result) result = named("commit()", [&] { return inner_.commit(applied, meta); });
     if (result) {
       owner_.state_ = State::whole;
     } else if (result.code() == Errc::storage_full) {
@@ -163,11 +177,11 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
     if (const auto failed = owner_.error_if_due(MachineCall::load_meta); !failed) {
       return failed.error();
     }
-    return inner_.load_meta();
+    return named("load_meta()", [&] { return inner_.load_meta(); });
   }
   void request_durable(Index upto) override {
     owner_.throw_if_due(MachineCall::request_durable);
-    inner_.request_durable(upto);
+    named("request_durable()", [&] { inner_.request_durable(upto); });
   }
   Index durable_index() const override { return inner_.durable_index(); }
   std::optional<Error> damage() const override { return inner_.damage(); }
@@ -234,6 +248,12 @@ Result<void> FaultyMachine::error_if_due(MachineCall call) {
 /// For the calls that write. The store is on the node's disk, and may also have a quota of its own.
 Result<void> FaultyMachine::refusal(MachineCall call) {
   if (Result<void> failed = error_if_due(call); !failed) return failed;
+  // Only a user's store itself can say that it keeps its staged changes. Many stores never do, and
+  // need not bear the calls that may follow.
+  if (call == MachineCall::commit && world_.subject().durable_machine) {
+    is_blocked_ = false;
+    return {};
+  }
   const bool is_disk_full =
       world_.profile().has(Fault::machine_full) && node_.disk->faults().free_bytes() == 0;
   is_blocked_ = is_disk_full || world_.now() < node_.machine_faults.full_until;

@@ -40,6 +40,7 @@ class ObservedMachine final : public StateMachine {
   void compare();
   /// What is compared: the subject's digest, or else capture_for_digest().
   Bytes state_of(StateMachine& machine);
+  bool has_digest() const { return static_cast<bool>(subject_.digest); }
   Bytes state() { return state_of(*machine_); }
 
   /// From now on the digests show this damage, and a restore ends it.

@@ -3,68 +3,20 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/bytes.hpp>
 #include "replica/machine/guarded.hpp"
 #include "sandbox/probe.hpp"
 #include "sandbox/space.hpp"
 #include "sandbox/wait.hpp"
-#include "util/printable.hpp"
+#include "sim/machine/own_command.hpp"
 
 namespace raft::sim {
 namespace {
 
-/// A meta record of the simulator: `applied` of the commit that wrote it.
-const Bytes commit_key = "simulator";
-
 constexpr std::chrono::seconds flush_patience{30};
-
-std::vector<MetaRecord> with_index(std::span<const MetaRecord> meta, Index applied) {
-  std::vector<MetaRecord> records(meta.begin(), meta.end());
-  Bytes value;
-  util::Writer(value).u64(applied.value);
-  records.push_back({commit_key, std::move(value)});
-  return records;
-}
-
-std::string commit_at(Index applied) {
-  return applied == Index{} ? "a new store" : "the commit at " + to_string(applied);
-}
-
-/// The first key that the two do not have with the same value.
-Bytes differing_key(const Store::Meta& one, const Store::Meta& other) {
-  const auto [in_one, in_other] = std::ranges::mismatch(one, other);
-  if (in_one == one.end()) return in_other->first;
-  return in_other == other.end() ? in_one->first : std::min(in_one->first, in_other->first);
-}
-
-std::string lines_of_losses(const std::vector<std::string>& losses) {
-  constexpr std::size_t shown_max = 10;
-  std::string lines;
-  for (std::size_t at = 0; at < std::min(losses.size(), shown_max); ++at) {
-    lines += "  the file " + util::printable(losses[at], 200) + '\n';
-  }
-  return losses.size() > shown_max ? lines + "  and more files have changed\n" : lines;
-}
-
-/// For a store that has read something wrong.
-std::string lines_of_damage(const std::vector<std::string>& losses) {
-  std::string lines = lines_of_losses(losses);
-  if (lines.find("has zeros") == std::string::npos) return lines;
-  return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
-}
-
-/// `is_inherited`: the store has found what it lost when it last opened.
-std::string advice_on_loss(const std::string& when, bool is_inherited) {
-  const auto names = [&](const char* event) { return when.find(event) != std::string::npos; };
-  if (names("full disk")) return "check every write, and leave no part of a failed one in the way";
-  if (names("the middle of restore()")) {
-    return "restore() must keep the old state until the new one is synced, and replace it in one "
-           "step";
-  }
-  if (is_inherited) return "sync what the store finds when it opens: a kill leaves it unsynced";
-  return "raise durable_index() only after the files are synced, and the folder whose names have "
-         "changed";
-}
+/// A power cut may spare what is not synced, so a trial with space proves little if it passes once.
+constexpr int trials_with_space = 12;
+constexpr const char* cut_after_kill = "a kill, a restart and a power cut";
+constexpr const char* restore_name = "restore()";
 
 }  // namespace
 
@@ -106,7 +58,7 @@ StoredMachine::StoredMachine(ObservedMachine& observed, Store& store, StoreOpene
     : observed_(observed),
       machine_(dynamic_cast<DurableStateMachine&>(observed.inner())),
       store_(store),
-      open_(std::move(open)) {}
+      checks_(observed, store, std::move(open)) {}
 
 std::unique_ptr<SnapshotReader> StoredMachine::capture() {
   std::erase_if(captures_, [](const auto& reader) { return *reader == nullptr; });
@@ -117,26 +69,29 @@ std::unique_ptr<SnapshotReader> StoredMachine::capture() {
 // --- the calls ---
 
 Bytes StoredMachine::apply(const AppliedEntry& entry) {
-  if (store_.fills) staged_.emplace_back(entry, entry.command);
+  if (store_.fills && !is_own_command(entry.command)) staged_.emplace_back(entry, entry.command);
   return observed_.apply(entry);
 }
 
 Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
   if (store_.commits.empty()) store_.commits[Index{}].state = observed_.state();
-  const Result<Index> applied =
-      check_opened(machine_, {"a restart", store_.promised, store_.losses});
-  if (!applied) return applied.error();
-  store_.inherited = committed_ = *applied;
+  const auto opened = checks_.check_opened(machine_, {.when = "a restart",
+                                                      .promised = store_.promised,
+                                                      .inherited = store_.inherited,
+                                                      .losses = store_.losses});
+  if (!opened) return opened.error();
+  report(opened->breach);
+  store_.inherited = committed_ = opened->applied;
   const Store::Commit& commit = store_.commits[committed_];
   observed_.reopened(commit.command);
   follow_durable_index();
   if (std::exchange(store_.was_killed, false)) {
-    check_image(store_.folder->after_power_cut(), store_.promised,
-                "a kill, a restart and a power cut");
+    report(checks_.check_image(store_.folder->after_power_cut(),
+                               {cut_after_kill, store_.promised, store_.inherited}));
   }
   std::vector<MetaRecord> records;
   for (const auto& [key, value] : commit.meta) {
-    if (key != commit_key) records.push_back({key, value});
+    if (!is_index_record(key)) records.push_back({key, value});
   }
   return records;
 }
@@ -176,7 +131,7 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
   const auto restore_bytes = [&](DurableStateMachine& machine) {
     return machine.restore(*snapshot_of(bytes), applied, records);
   };
-  Result<void> result = with_power_cut("restore()", 1, [&] {
+  Result<void> result = with_power_cut(restore_name, 1, [&] {
     Result<void> restored =
         observed_.restore_by(snapshot, [&](SnapshotReader& own) -> Result<void> {
           Result<Bytes> all = read_all(own);
@@ -194,7 +149,7 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
   });
   if (!result) return result;
   staged_.clear();
-  if (image) try_on_full_disk({"restore()", *std::move(image), std::nullopt, {}, restore_bytes});
+  if (image) try_on_full_disk({restore_name, *std::move(image), std::nullopt, {}, restore_bytes});
   return result;
 }
 
@@ -254,82 +209,17 @@ Result<void> StoredMachine::with_power_cut(const std::string& name, std::uint64_
   if (!result) return result;
   follow_durable_index();
   if (within) {
-    check_image(*within, promised_within, "a power cut in the middle of " + name);
+    report(checks_.check_image(*within, {"a power cut in the middle of " + name, promised_within,
+                                         store_.inherited, name == restore_name}));
   } else if (cuts) {
-    check_image(store_.folder->after_power_cut(), store_.promised, "a power cut after " + name);
+    report(checks_.check_image(store_.folder->after_power_cut(),
+                               {"a power cut after " + name, store_.promised, store_.inherited}));
   }
   return result;
 }
 
-void StoredMachine::check_image(const sandbox::Image& image, Index promised,
-                                const std::string& when) {
-  const sandbox::Folder folder(image, false, 0);
-  const auto opened = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<Index> {
-    const auto machine = open_(folder.path());
-    if (!machine) return machine.error();
-    return check_opened(dynamic_cast<DurableStateMachine&>(**machine),
-                        {when, promised, image.losses});
-  });
-  if (opened) return;
-  observed_.violated("recovery", "does not open after " + when + ": " + opened.error().detail,
-                     lines_of_damage(image.losses));
-}
-
-/// Returns `applied` of the commit that the machine has found in its files.
-Result<Index> StoredMachine::check_opened(DurableStateMachine& machine, const Crash& crash) {
-  const Result<std::vector<MetaRecord>> records = machine.load_meta();
-  if (!records) return records.error();
-  Store::Meta meta;
-  for (const MetaRecord& record : *records) meta[record.key] = record.value.value_or(Bytes{});
-  const auto own = meta.find(commit_key);
-  const Index applied{own == meta.end() ? 0 : util::Reader(own->second).u64()};
-  if (applied < crash.promised) {
-    observed_.violated("S2", "has lost what it called durable",
-                       "  durable_index() has returned " + to_string(crash.promised) + '\n' +
-                           lines_of_losses(crash.losses) + "  after " + crash.when +
-                           ", load_meta() returns the records of " + commit_at(applied) +
-                           "\n  libraft may have erased its log up to " +
-                           to_string(crash.promised) + "\n  so " +
-                           advice_on_loss(crash.when, applied < store_.inherited) + '\n');
-  }
-  check_commit(applied, observed_.state_of(machine), meta, crash);
-  if (const Index durable = machine.durable_index(); durable > applied) {
-    observed_.violated("S3", "opens with a durable_index() that is ahead of its data",
-                       "  after " + crash.when + ", durable_index() returns " + to_string(durable) +
-                           "\n  but load_meta() returns the records of " + commit_at(applied) +
-                           "\n  so write the index in the same atomic write as the records\n");
-  }
-  return applied;
-}
-
-void StoredMachine::check_commit(Index applied, const Bytes& state, const Store::Meta& meta,
-                                 const Crash& crash) {
-  const auto commit = store_.commits.find(applied);
-  const std::string loaded =
-      lines_of_damage(crash.losses) + "  after " + crash.when + ", load_meta() returns ";
-  if (commit == store_.commits.end()) {
-    return observed_.violated(
-        "S1", "has meta records that it was never given",
-        loaded + "a damaged record: there was no commit at " + to_string(applied) + '\n');
-  }
-  if (commit->second.meta != meta) {
-    return observed_.violated(
-        "S1", "has other meta records than it was given",
-        loaded + "the records of " + commit_at(applied) + ", except for \"" +
-            util::printable(differing_key(commit->second.meta, meta), 100) +
-            "\"\n  so commit() must write all records at once and erase those without a value,"
-            "\n  and restore() must replace all records, also those in the snapshot\n");
-  }
-  if (commit->second.state == state) return;
-  const auto same = std::find_if(store_.commits.rbegin(), store_.commits.rend(),
-                                 [&](const auto& other) { return other.second.state == state; });
-  observed_.violated(
-      "S1", "has data and meta records of different commits",
-      loaded + "the records of " + commit_at(applied) + "\n  but the data is that of " +
-          (same == store_.commits.rend() ? "no commit" : commit_at(same->first)) + '\n' +
-          difference_of("committed", commit->second.state, "found", state) +
-          "  libraft would apply commands twice, or leave some out"
-          "\n  so commit() and restore() must each write data and records in one atomic write\n");
+void StoredMachine::report(const std::optional<Breach>& breach) {
+  if (breach) observed_.violated(breach->invariant, breach->what, breach->explanation);
 }
 
 // --- a full disk ---
@@ -340,54 +230,111 @@ std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   return store_.folder->after_kill();
 }
 
-/// The store may stop, but its files must stay whole. Other checks report what fails with space.
+/// A trial has a kill, a second machine and a power cut too, and any of them may expose a bug. So
+/// the report names the full disk only if the trial passes with space.
 void StoredMachine::try_on_full_disk(const Trial& trial) {
   core::Random random(store_.random.next());
   const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));
-  sandbox::Folder folder(trial.before, store_.loses, random.next());
-  const auto second = open_(folder.path());
-  if (!second) return;
-  auto& machine = dynamic_cast<DurableStateMachine&>(**second);
-  Index promised;
-  const auto tried = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<void> {
-    const Result<Index> found = check_opened(machine, {"a kill", {}, {}});
-    if (!found || *found != trial.needs.value_or(*found)) return Errc::conflict;
-    promised = machine.durable_index();
-    if (trial.prepare) trial.prepare(machine);
-    return call_on_full_disk(trial, machine, folder.path(), room);
-  });
-  if (!tried && tried.code() == Errc::conflict) return;
-  if (tried) promised = machine.durable_index();
-  check_image(folder.after_power_cut(), promised, trial.name + " on a full disk and a power cut");
+  const std::optional<Breach> on_full_disk = run_trial(trial, random.next(), room);
+  if (!on_full_disk) return;
+  for (int tried = 0; tried < trials_with_space; ++tried) {
+    if (const auto breach = run_trial(trial, random.next(), std::nullopt)) return report(breach);
+  }
+  report(on_full_disk);
 }
 
-Result<void> StoredMachine::call_on_full_disk(const Trial& trial, DurableStateMachine& machine,
-                                              const std::string& folder, std::uint64_t room) {
+/// Without `room`, the disk has space. The store may stop, but its files must stay whole.
+std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t seed,
+                                               std::optional<std::uint64_t> room) {
+  sandbox::Folder folder(trial.before, store_.loses, seed);
+  const auto made = checks_.open(folder.path());
+  if (!made) return std::nullopt;
+  Second second{dynamic_cast<DurableStateMachine&>(**made), folder, {}, {}};
+  std::optional<Breach> breach;
+  const auto tried = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<void> {
+    const auto opened = checks_.check_opened(second.machine, {"a kill"});
+    if (!opened) return {};
+    breach = opened->breach;
+    second.found = opened->applied;
+    if (breach || second.found != trial.needs.value_or(second.found)) return {};
+    second.promised = second.machine.durable_index();
+    breach = room ? call_on_full_disk(trial, second, *room) : call_with_space(trial, second);
+    return {};
+  });
+  return tried ? breach : cut_power(trial, second, room.has_value());
+}
+
+std::optional<Breach> StoredMachine::call_on_full_disk(const Trial& trial, Second& second,
+                                                       std::uint64_t room) {
+  DurableStateMachine& machine = second.machine;
+  if (trial.prepare) trial.prepare(machine);
   Result<void> result;
   {
-    const sandbox::Shortage shortage(folder, room);
+    const sandbox::Shortage shortage(second.folder.path(), room);
     result = trial.call(machine);
     if (result) machine.request_durable(committed_);
   }
   const auto waits = [&] { return !result && result.code() == Errc::storage_full; };
-  if (!waits()) return result;
-  const auto has_ended = [&] {
-    result = trial.call(machine);
-    return !waits();
-  };
-  if (!sandbox::wait_until(has_ended, flush_patience)) {
-    observed_.violated("S3", "still returns storage_full from " + trial.name + " with space");
+  if (waits()) {
+    // libraft asks for a sync to free space, also while changes are staged.
+    machine.request_durable(second.found);
+    if (auto breach = cut_power(trial, second, true)) return breach;
+    const auto has_ended = [&] {
+      result = trial.call(machine);
+      return !waits();
+    };
+    if (!sandbox::wait_until(has_ended, flush_patience)) {
+      return Breach{"S3", "still returns storage_full from " + trial.name + " with space"};
+    }
+    if (!result) return cut_power(trial, second, true);
+    const Bytes& expected = store_.commits[committed_].state;
+    if (const Bytes found = observed_.state_of(machine); found != expected) {
+      return Breach{"S1", "has another state after " + trial.name + " was repeated",
+                    difference_of("with space", expected, "after a full disk", found) +
+                        "  so return storage_full only if all staged changes are kept,"
+                        "\n  and if the failed call has changed nothing else\n"};
+    }
+    machine.request_durable(committed_);
+    sandbox::wait_until([&] { return machine.durable_index() >= committed_; }, flush_patience);
   }
-  if (!result) return result;
+  if (result) second.promised = machine.durable_index();
+  return cut_power(trial, second, true);
+}
+
+/// A full disk may stop the call anywhere, so this cuts the power before, within and after it.
+std::optional<Breach> StoredMachine::call_with_space(const Trial& trial, Second& second) {
+  Crash crash{cut_after_kill, second.promised, second.found};
+  if (auto breach = checks_.check_image(second.folder.after_power_cut(), crash)) return breach;
+  if (trial.prepare) trial.prepare(second.machine);
+  Result<void> result;
+  const auto within =
+      second.folder.after_power_cut_in([&] { result = trial.call(second.machine); });
+  if (!result) return std::nullopt;
   const Bytes& expected = store_.commits[committed_].state;
-  if (const Bytes found = observed_.state_of(machine); found != expected) {
-    observed_.violated("S1", "has another state after " + trial.name + " was repeated",
-                       difference_of("with space", expected, "after a full disk", found) +
-                           "  so return storage_full only if all staged changes are kept\n");
+  if (const Bytes found = observed_.state_of(second.machine); found != expected) {
+    return Breach{"D8", "has another state if it is opened anew before " + trial.name,
+                  difference_of("the running machine", expected, "the reopened one", found) +
+                      "  so a part of the state is only in memory,"
+                      "\n  or the machine uses something that is not in the log\n" +
+                      (observed_.has_digest() ? "" : digest_advice)};
   }
-  machine.request_durable(committed_);
-  sandbox::wait_until([&] { return machine.durable_index() >= committed_; }, flush_patience);
-  return result;
+  crash.when = "a power cut in the middle of " + trial.name;
+  crash.is_in_restore = trial.name == restore_name;
+  if (auto breach = within ? checks_.check_image(*within, crash) : std::nullopt) return breach;
+  second.machine.request_durable(committed_);
+  second.promised = second.machine.durable_index();
+  return cut_power(trial, second, false);
+}
+
+std::optional<Breach> StoredMachine::cut_power(const Trial& trial, Second& second,
+                                               bool is_disk_full) {
+  return checks_.check_image(
+      second.folder.after_power_cut(),
+      {.when = trial.name + (is_disk_full ? " on a full disk" : "") + " and a power cut",
+       .promised = second.promised,
+       .inherited = second.found,
+       .is_in_restore = is_disk_full && trial.name == restore_name,
+       .is_disk_full = is_disk_full});
 }
 
 }  // namespace raft::sim

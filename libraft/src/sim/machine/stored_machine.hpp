@@ -13,6 +13,7 @@
 #include "core/random.hpp"
 #include "sandbox/folder.hpp"
 #include "sim/machine/observed_machine.hpp"
+#include "sim/machine/store_checks.hpp"
 
 namespace raft::sim {
 
@@ -46,9 +47,6 @@ struct Store {
   Index inherited;  ///< What the store held when it last opened.
   Index promised;   ///< The highest durable_index() so far.
 };
-
-/// Makes the user's machine on the files in a folder. Errors: what that has thrown.
-using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
 
 /// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
 /// second machine on what such a cut would have left, and checks that one in the same way. A
@@ -85,12 +83,6 @@ class StoredMachine final : public DurableStateMachine {
  private:
   class Capture;
   using Call = std::function<Result<void>()>;
-  /// What has happened to a store before it is opened.
-  struct Crash {
-    std::string when;  ///< Continues "after".
-    Index promised;
-    std::vector<std::string> losses;
-  };
   /// A call that the machine has completed, to be made again on a full disk.
   struct Trial {
     std::string name;
@@ -99,22 +91,30 @@ class StoredMachine final : public DurableStateMachine {
     std::function<void(DurableStateMachine&)> prepare;
     std::function<Result<void>(DurableStateMachine&)> call;
   };
+  /// The machine of a trial, on a copy of the files.
+  struct Second {
+    DurableStateMachine& machine;
+    sandbox::Folder& folder;
+    Index found;     ///< The commit with which it has opened.
+    Index promised;  ///< Its durable_index() when that was last read.
+  };
 
   Result<void> with_power_cut(const std::string& name, std::uint64_t one_in, const Call& call);
-  void check_image(const sandbox::Image& image, Index promised, const std::string& when);
-  Result<Index> check_opened(DurableStateMachine& machine, const Crash& crash);
-  void check_commit(Index applied, const Bytes& state, const Store::Meta& meta, const Crash& crash);
+  void report(const std::optional<Breach>& breach);
   std::optional<sandbox::Image> draw_trial(std::uint64_t one_in);
   void try_on_full_disk(const Trial& trial);
-  Result<void> call_on_full_disk(const Trial& trial, DurableStateMachine& machine,
-                                 const std::string& folder, std::uint64_t room);
+  std::optional<Breach> run_trial(const Trial& trial, std::uint64_t seed,
+                                  std::optional<std::uint64_t> room);
+  std::optional<Breach> call_on_full_disk(const Trial& trial, Second& second, std::uint64_t room);
+  std::optional<Breach> call_with_space(const Trial& trial, Second& second);
+  std::optional<Breach> cut_power(const Trial& trial, Second& second, bool is_disk_full);
   void record(Index applied, Store::Meta meta, std::span<const MetaRecord> changes);
   void follow_durable_index();
 
   ObservedMachine& observed_;
   DurableStateMachine& machine_;
   Store& store_;
-  const StoreOpener open_;
+  const StoreChecks checks_;
   Index committed_;  ///< `applied` of the last commit() or restore().
   Index reported_;   ///< By durable_index() in this process.
   /// Since the last commit, with their commands, if the store's disk fills.

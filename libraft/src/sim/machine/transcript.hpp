@@ -4,7 +4,9 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <libraft/sim.hpp>
@@ -27,6 +29,8 @@ struct RecordedCommand {
 };
 
 struct Transcript {
+  /// A command, and the reply that its client has got.
+  using Exchange = std::pair<Bytes, Bytes>;
   struct Restore {
     Index before;  ///< The last command that the machine had applied.
     Index after;   ///< The last command in the snapshot, or in the store that was opened.
@@ -47,6 +51,12 @@ struct Transcript {
   /// The first reply that differs from RecordedCommand::reply.
   std::optional<Place> other_replier;
   Bytes other_reply;
+  /// For each command that a client has made of a reply: the exchanges that have led to it.
+  std::map<Bytes, std::set<Exchange>> parents;
+  /// What Subject::command has made, if the subject also makes commands of replies.
+  std::set<Bytes> fresh_commands;
+  /// By the text of an exception: the call of libraft that it has ended.
+  std::map<std::string, std::string> throwing_calls;
 };
 
 /// As Subject::describe gives them, or else the bytes. Neither is escaped or shortened.

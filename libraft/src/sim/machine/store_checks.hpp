@@ -1,0 +1,70 @@
+// Checks what a user's store holds after a crash, and says what may be wrong with the store.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <libraft/state_machine.hpp>
+#include "sandbox/image.hpp"
+
+namespace raft::sim {
+
+class ObservedMachine;
+struct Store;
+
+/// Makes the user's machine on the files in a folder. Errors: what that has thrown.
+using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
+
+/// A violation of a store's contract that is not reported yet.
+struct Breach {
+  const char* invariant;
+  std::string what;           ///< Continues "the store of node 3".
+  std::string explanation{};  ///< Whole lines.
+};
+
+/// What has happened to a store before it is opened.
+struct Crash {
+  std::string when;   ///< Continues "after".
+  Index promised{};   ///< The highest durable_index() before it.
+  Index inherited{};  ///< What the store held when it last opened.
+  bool is_in_restore = false;
+  bool is_disk_full = false;
+  std::vector<std::string> losses{};
+};
+
+/// Adds the meta record by which the checks recognise a commit.
+std::vector<MetaRecord> with_index(std::span<const MetaRecord> meta, Index applied);
+bool is_index_record(BytesView key);
+
+class StoreChecks {
+ public:
+  struct Opened {
+    Index applied;  ///< Of the commit that the machine has found in its files.
+    std::optional<Breach> breach;
+  };
+
+  StoreChecks(ObservedMachine& observed, const Store& store, StoreOpener open)
+      : observed_(observed), store_(store), open_(std::move(open)) {}
+
+  Result<std::unique_ptr<StateMachine>> open(const std::string& folder) const {
+    return open_(folder);
+  }
+  /// Errors: those of load_meta().
+  Result<Opened> check_opened(DurableStateMachine& machine, const Crash& crash) const;
+  /// Opens a second machine on the image, and checks that one.
+  std::optional<Breach> check_image(const sandbox::Image& image, Crash crash) const;
+
+ private:
+  std::optional<Breach> check_state(Index applied, const Bytes& state, const Crash& crash) const;
+
+  ObservedMachine& observed_;
+  const Store& store_;
+  const StoreOpener open_;
+};
+
+}  // namespace raft::sim
