@@ -35,6 +35,7 @@ class _Hold:
     def __init__(self, number: int) -> None:
         self.number, self.pid, self.is_released = number, os.getpid(), False
         self.thread, self.is_claimed = threading.get_native_id(), True
+        self.is_in_doubt = False  # Its holder may have called `release`.
 
 
 class _Claim:
@@ -59,6 +60,7 @@ class Lock:
     """
 
     _holds: Sequence[_Hold] = ()
+    _is_wanted = False  # An `acquire` has found the lock taken through this object.
 
     def __init__(self, cache: Cache, name: str, ttl: Seconds = 30, *, prefix: str = "") -> None:
         """All contenders must use the same `prefix`, which is put before the key lock/NAME."""
@@ -95,6 +97,7 @@ class Lock:
         path = "kv/" + self.key
         deadline = time.monotonic() + (math.inf if timeout is None else _seconds(timeout))
         while (response := self.cache.send("PUT", path, cas=0, ttl=self.ttl)).status == 412:
+            self._is_wanted = bool(self._holds)
             if (left := deadline - time.monotonic()) <= 0:
                 return False
             # Another client holds the lock. Wait until the key changes.
@@ -138,7 +141,8 @@ class Lock:
 
     def _hold(self) -> _Hold | None:
         holds = list(self._holds)
-        return self._own_hold() or (holds[0] if len(holds) == 1 else None)
+        is_certain = len(holds) == 1 and not holds[0].is_in_doubt
+        return self._own_hold() or (holds[0] if is_certain else None)
 
     def _own_hold(self) -> _Hold | None:
         return next((own.hold for own in _claims.get()
@@ -149,13 +153,23 @@ class Lock:
 
         Their contexts are gone while the pool's thread lives on, so no holder could release them.
         """
-        holds, threads = list(self._holds), [each.native_id for each in threading.enumerate()]
+        holds, threads = list(self._holds), {each.native_id for each in threading.enumerate()}
+        threads -= {threading.main_thread().native_id, os.getpid()}  # It runs tasks and greenlets.
         if not holds or holds[-1].thread not in threads or any(h.is_claimed for h in holds[:-1]):
             return None
         deadline = time.monotonic() + 1  # A pool drops the context just after it has answered.
         while holds[-1].is_claimed and time.monotonic() < deadline:
             time.sleep(0.001)
-        return None if holds[-1].is_claimed else holds[-1]
+        if holds[-1].is_claimed:
+            return None
+        unreleased = [hold for hold in holds if not hold.is_in_doubt]
+        # If the caller is the expired holder, each later holder would free its successor's lock.
+        # So a lock that is wanted stays until the next release, or expires once.
+        if self._is_wanted and len(unreleased) > 1:
+            holds[-1].is_in_doubt = True
+            self._end(unreleased[0])
+            return None
+        return holds[-1]
 
     def _end(self, hold: _Hold) -> None:
         hold.is_released = True

@@ -267,10 +267,14 @@ def a_helper_never_acts_on_the_lock_of_a_later_holder(node: Node) -> None:
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(call, *arguments).result()
 
+    def in_new_greenlet(call):
+        return contextvars.Context().run(call)
+
     cache = Cache(node.http, patience=PATIENCE)
     with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
         for name, first, second in [
                 ("ended", in_new_thread, in_new_thread),
+                ("greenlets", in_new_greenlet, in_new_greenlet),
                 ("living", lambda call: a.submit(call).result(),
                  lambda call: b.submit(call).result())]:
             lock = Lock(cache, name, 3600)
@@ -314,6 +318,24 @@ def a_lock_releases_after_an_abandoned_acquisition(node: Node) -> None:
 
     cache = Cache(node.http, patience=PATIENCE)
     lock = Lock(cache, "job", 3600)
+    asyncio.run(jobs())
+
+
+def a_late_task_does_not_free_a_lock_that_others_want(node: Node) -> None:
+    async def jobs() -> None:
+        for is_abandoned in (False, True):
+            await asyncio.to_thread(lock.acquire)
+            cache.delete(lock.key)  # It expires.
+            same([await asyncio.to_thread(lock.acquire, 0) for _ in range(2)], [True, False])
+            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [False, b""])
+            raised(LockLost, lock.set, "late", "perhaps for the expired holder")
+            if is_abandoned:
+                cache.delete(lock.key)  # No second release comes, so it expires once.
+                same([await asyncio.to_thread(lock.acquire, 0) for _ in range(2)], [True, False])
+            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [True, None])
+
+    cache = Cache(node.http, patience=PATIENCE)
+    lock = Lock(cache, "late", 3600)
     asyncio.run(jobs())
 
 
@@ -552,6 +574,7 @@ CASES = [
     a_helper_never_acts_on_the_lock_of_a_later_holder,
     an_inherited_context_does_not_unfence_a_former_holder,
     a_lock_releases_after_an_abandoned_acquisition,
+    a_late_task_does_not_free_a_lock_that_others_want,
     a_relative_token_file_outlasts_a_chdir,
     the_waiters_of_an_asynchronous_fill_share_a_result,
     durations_may_be_timedeltas,
