@@ -90,30 +90,27 @@ export default class Store extends EventEmitter {
   }
 
   async set(key, value, ttl) {
-    const operation = this.#operation({ key, value, ttl });
-    // A set replaces one that is still waiting, so that the writes of a busy key do not pile up.
-    let turn = this.#turns.get(String(operation.key));
-    if (!turn?.operation || turn.hasBegun) {
-      turn = this.#inOrder([String(operation.key)], () => this.#write(turn.operation));
-    }
-    turn.operation = operation;
-    await turn.result;
+    const [error] = await this.#enqueue([this.#operation({ key, value, ttl })]);
+    if (error) throw error;
     return true;
   }
 
   // Resolves to whether each entry was stored, and emits the errors of the others.
   async setMany(entries) {
-    const operations = entries.map((entry) => this.#operation(entry));
-    // A key may appear only once in a batch, so its last entry wins.
-    const last = new Map(operations.map((each) => [String(each.key), each]));
-    const turn = this.#inOrder([...last.keys()], () => this.#writeAll([...last.values()]));
-    const failed = await turn.result;
-    return operations.map(({ key }) => !failed.has(String(key)));
+    const errors = await this.#enqueue(entries.map((entry) => this.#operation(entry)));
+    if (this.listenerCount("error")) new Set(errors).forEach((e) => e && this.emit("error", e));
+    return errors.map((error) => !error);
   }
 
   async delete(key) {
     const storedKey = this.#storedKey(key);
-    return this.#inOrder([String(storedKey)], () => this.cache.remove(storedKey)).result;
+    const [id, last] = [String(storedKey), this.#turns.get(String(storedKey))];
+    const remove = () => this.cache.remove(storedKey);
+    if (!last || last.hasBegun) return this.#inOrder([id], remove).result;
+    const existed = last.operations?.get(id).op === "put";  // The waiting write decides that.
+    const [error] = await this.#enqueue([{ op: "delete", key: storedKey }]);
+    if (error) throw error;
+    return existed;
   }
 
   async clear() {
@@ -156,6 +153,26 @@ export default class Store extends EventEmitter {
     return { op: "put", key: storedKey, value: head + value, ttl: ttlOf(ttl) ?? this.#defaultTtl };
   }
 
+  // Resolves to the error of each operation, if it has one. An operation replaces one that is still
+  // waiting, so that the writes of a busy key do not pile up, and no batch has a key twice.
+  async #enqueue(operations) {
+    const [own, results] = [new Map(), new Set()];
+    for (const operation of operations) {
+      const id = String(operation.key);
+      const last = this.#turns.get(id);
+      const mayJoin = last?.operations && !last.hasBegun;
+      (mayJoin ? last.operations : own).set(id, operation);
+      if (mayJoin) results.add(last.result);
+    }
+    if (own.size) {
+      const turn = this.#inOrder([...own.keys()], () => this.#writeAll([...own.values()]));
+      turn.operations = own;
+      results.add(turn.result);
+    }
+    const errors = new Map((await Promise.all(results)).flat());
+    return operations.map(({ key }) => errors.get(String(key)));
+  }
+
   // Runs `write` after the earlier writes of these keys, since the client's calls may overtake each
   // other. As in the client's own queue, waiting counts against the patience only in an outage.
   #inOrder(keys, write) {
@@ -175,19 +192,18 @@ export default class Store extends EventEmitter {
     return turn;
   }
 
-  // Resolves to the keys that were not stored.
+  // Resolves to the keys that were not stored, each with its error.
   async #writeAll(waiting) {
-    const failed = new Set();
+    const failed = [];
     while (waiting.length) {
       const part = waiting.splice(0, BATCH_MAX);
       try {
-        await this.cache.batch(part);
+        await (part.length > 1 ? this.cache.batch(part) : this.#write(part[0]));
       } catch (error) {
         if (!isTooLargeOrFull(error)) throw error;
-        await Promise.all(part.map((operation) => this.#write(operation).catch((own) => {
-          failed.add(String(operation.key));
-          if (this.listenerCount("error")) this.emit("error", own);
-        })));
+        const fail = ({ key }, own) => failed.push([String(key), own]);
+        if (part.length === 1) fail(part[0], error);
+        else await Promise.all(part.map((one) => this.#write(one).catch((own) => fail(one, own))));
       }
     }
     return failed;

@@ -125,6 +125,31 @@ test("the sets of a busy key do not pile up", async () => {
   expect([await store.get("a"), sent.mock.calls.length]).toEqual(["499", 1]);
 });
 
+test("the deletions and batches of a busy key do not pile up", async () => {
+  const store = new Store({ patience: 240 });
+  const sent = ["set", "batch", "remove", "delete"].map((name) => vi.spyOn(store.cache, name));
+  const repeat = (call) => Promise.all(Array.from({ length: 100 }, (_, at) => call(at)));
+  await store.set("a", "old");
+  expect(await repeat(() => store.delete("a"))).toEqual([true, ...Array(99).fill(false)]);
+  const results = await repeat((at) => at % 2 ? store.delete("a") : store.set("a", "1"));
+  expect(results).not.toContain(false);
+  expect(await store.get("a")).toBe(undefined);
+  expect(sent.flatMap(({ mock }) => mock.calls).length).toBe(4);
+
+  // No call ends before all have been sent.
+  let [count, open] = [0];
+  const together = new Promise((resolve) => { open = resolve; });
+  for (const name of ["set", "batch"]) {
+    store.cache[name] = async (...given) => {
+      if (++count === 100) open();
+      await together;
+      return cache[name](...given);
+    };
+  }
+  await repeat((at) => store.setMany(["a", `b${at}`].map((key) => ({ key, value: `${at}` }))));
+  expect(await store.getMany(["a", "b0", "b99"])).toEqual(["99", "0", "99"]);
+});
+
 test("after a call has used up its patience, further calls try each node once", async () => {
   const nodes = await madeUpNodes();
   const [store, plain] = [new Store(nodes.urls), new Cache(nodes.urls)];
