@@ -302,6 +302,14 @@ class Outage(unittest.TestCase):
         self.sleep(10.1)
         self.assertEqual(self.failure_of(own)[0], 10)
 
+    def test_asynchronous_calls_do_not_queue_beyond_their_patience(self):
+        own = DjangoCache(self.nodes, {"OPTIONS": {"IGNORE_EXCEPTIONS": True}})
+        self.assertRaises(RequestFailed, own.client.get, "a")
+        self.attempts = []
+        with mock.patch("kvserver_client.django.time", monotonic=iter([0, 11]).__next__), \
+                self.assertLogs("kvserver_client", "WARNING"):
+            self.assertEqual([asyncio.run(own.aget("a", 5)), self.attempts], [5, []])
+
     def test_a_plain_cache_keeps_its_patience(self):
         plain = Cache(self.nodes)
         self.assertEqual([self.failure_of(plain)[0] for _ in range(2)], [10, 10])
@@ -348,6 +356,17 @@ class Asynchronous(Case):
             return await asyncio.gather(*(request() for _ in range(together.parties)))
 
         self.assertEqual(asyncio.run(requests()), [None] * together.parties)
+
+    def test_calls_with_plain_arguments_run_side_by_side(self):
+        together = threading.Barrier(40, timeout=20)
+        own = backend()
+        own.validate_key = lambda key: together.wait()
+
+        async def view():
+            return await asyncio.gather(*(call for n in range(20) for call in (
+                own.aget(n), own.aset("a", {"list": [n, None]}, timeout=60))))
+
+        self.assertEqual(async_to_sync(view)(), [None] * together.parties)
 
     def test_each_call_has_its_twin(self):
         async def calls():

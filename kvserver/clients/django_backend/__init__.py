@@ -9,16 +9,20 @@ import functools
 import hashlib
 import json
 import logging
+import os
 import pickle
 import re
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, TypeVar
 
 from asgiref.sync import sync_to_async
 from django.core.cache.backends import base  # type: ignore[import]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 
-from ..cache import (_BATCH_OPERATIONS_MAX, Cache, RequestFailed, Response, Value, _change_index,
-                     _duration_text)
+from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Value,
+                     _change_index, _duration_text)
 
 __all__ = ["DjangoCache"]
 
@@ -35,8 +39,10 @@ class _Client(Cache):
     """Fails fast during an outage, and names the cure for a full cluster."""
 
     _fails_fast = True
+    _queued = threading.local()  # How long an asynchronous call has waited for its thread.
 
     def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
+        self._patience_after(getattr(self._queued, "seconds", 0))
         try:
             return super().send(method, path, body, **parameters)
         except RequestFailed as error:
@@ -79,11 +85,37 @@ def _batches(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T
         yield batch
 
 
+@functools.lru_cache(maxsize=None)
+def _threads(pid: int) -> ThreadPoolExecutor:
+    """Each process needs its own, since a fork copies no threads."""
+    return ThreadPoolExecutor(_CALLS_MAX, "kvserver")
+
+
+def _is_plain(*values: object) -> bool:
+    """Whether the values certainly run no code of the site. It gives up on large ones."""
+    parts: list[Any] = list(values)
+    for part in parts:
+        if type(part) in (list, tuple, dict) and len(parts) + len(part) < 2000:
+            parts += part.items() if type(part) is dict else part
+        elif type(part) not in (str, bytes, int, float, bool, type(None), object):
+            return False
+    return True
+
+
 def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
     """Django's own versions send a request per key, and lose increments."""
     async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
-        # The request's own thread runs the call, since `default` and pickling may use the ORM.
-        return await sync_to_async(getattr(self, name))(*arguments, **named)
+        method, made = getattr(self, name), time.monotonic()
+        # The site's code may use the ORM, and so needs the request's thread. Other calls avoid that
+        # thread, which all callers share in Django 3.2 and outside requests.
+        if self.key_func is not base.default_key_func or not _is_plain(arguments, named):
+            return await sync_to_async(method)(*arguments, **named)
+
+        def run() -> Any:
+            _Client._queued.seconds = time.monotonic() - made
+            return method(*arguments, **named)
+
+        return await sync_to_async(run, thread_sensitive=False, executor=_threads(os.getpid()))()
 
     call.__name__ = call.__qualname__ = "a" + name
     return call
