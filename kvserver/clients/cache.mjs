@@ -625,7 +625,7 @@ export class Cache {
   // A lone read, such as that of a session, says nothing about the values that are read together.
   #readTurn(reads) {
     if (reads.length === 1) return this.#readPart(reads, undefined, { isLone: true });
-    const cost = Math.min(reads.length, READ_KEYS_MAX) * SHARED_VALUE_MAX;
+    const cost = Math.min(reads.length * SHARED_VALUE_MAX, LARGE_BYTES_MAX);
     if (this.#largeBytes < cost) return this.#readAll(reads);
     this.#largeBytes -= cost;
     for (const read of reads) this.#readPart([read]);

@@ -197,6 +197,8 @@ test("reads share no request while the values are large", async (context) => {
   assert.deepEqual(await requestsFor([1, "js/word"], pages, words, pages), [1, 4, 4, 4]);
   assert.deepEqual(await requestsFor([127, "js/word"], pages), [1, 4]);
   assert.equal((await requestsFor(...times(40, () => words))).at(-1), 1);
+  await requestsFor(pages, [25, "js/page"]);
+  assert.ok((await requestsFor([200, "js/word"])).at(0) < 10, "few large values split many reads");
 });
 
 test("a relative token file outlasts a chdir", async (context) => {
