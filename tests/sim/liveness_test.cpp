@@ -15,6 +15,8 @@ namespace {
 using namespace std::chrono_literals;
 
 struct Yard : CalmCluster {
+  using CalmCluster::CalmCluster;
+
   void play(void (*scenario)(Stage&)) {
     Stage stage(*this);
     scenario(stage);
@@ -46,6 +48,42 @@ TEST_CASE("a cluster in good order owes nothing", "[sim][liveness]") {
   yard.liveness.idles();
   yard.liveness.takes_snapshots();
   CHECK(yard.violated() == "");
+}
+
+TEST_CASE("a write that a sync has held up until the leader's loss is not V22", "[sim][liveness]") {
+  World* world = nullptr;
+  Yard yard(profile_of(3, GENERATE(range<std::uint64_t>(1, 5))),
+            [&](NodeId, const std::string& line) {
+              if (world == nullptr || !line.starts_with("pauses")) return;
+              for (const NodeId id : world->ids()) world->node(id).held_until = world->now() + 8ms;
+            });
+  world = &yard.world;
+  yard.play(scenarios::loses_leader);
+  CHECK(yard.violation() == "");
+}
+
+TEST_CASE("a preferred node that takes over from an idle leader is not V23", "[sim][liveness]") {
+  Profile profile = profile_of(3);
+  profile.faults = {Fault::priorities};
+  Yard yard(profile);
+  yard.world.later(100ms * GENERATE(range(10, 18)),
+                   [&yard] { yard.its_operator.transfer(yard.follower()); });
+  yard.play(scenarios::rests);
+  CHECK(yard.violation() == "");
+}
+
+// Full disks keep the groups awake until the suspension, and a probe gives them their next turn.
+TEST_CASE("a leader that falls asleep right after a suspension is not V31", "[sim][liveness]") {
+  Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 9)));
+  profile.groups = 2;
+  profile.group.probe_members = true;
+  Yard yard(profile);
+  yard.fill_disks();
+  yard.world.run_for(3s);
+  for (const NodeId id : yard.world.ids()) yard.world.node(id).disk_weather->is_full = false;
+  yard.world.pause(yard.leader(), 2s);
+  yard.world.run_for(3s);
+  CHECK(yard.violation() == "");
 }
 
 TEST_CASE("no leader in time is V1", "[sim][liveness]") {

@@ -65,6 +65,8 @@ void loses_leader(Stage& stage) {
     replica.read(ReadLevel::linearizable, replica::never, {}, without_reply(answer));
   });
   world.run_for(std::chrono::milliseconds(5));
+  // A sync on the peer's loop may delay the requests, which would then wait for the next leader.
+  world.run_until([&] { return world.replica(peer)->awaits_answer_of(former); }, stage.timeout);
   const std::uint64_t said = world.checkers().news(peer, former);
   const Term term = world.checkers().newest_term();
   if (dies) {

@@ -171,6 +171,11 @@ void counts_heartbeats(Stage& stage) {
   if (!peer) return;
   const std::uint64_t before = stage.world.checkers().heartbeats(leader, peer);
   stage.world.run_for(periods * (stage.timing.heartbeat + stage.timing.tick));
+  // A preferred node may take over at any time. Its own heartbeats are counted then.
+  if (stage.world.profile().has(Fault::priorities) && stage.leader() != leader) {
+    if (stage.settles()) counts_heartbeats(stage);
+    return;
+  }
   const std::uint64_t sent = stage.world.checkers().heartbeats(leader, peer) - before;
   stage.require(sent >= periods - 2 && sent <= 2 * periods + 2, "V23",
                 std::to_string(sent) + " heartbeats in the time for ten");

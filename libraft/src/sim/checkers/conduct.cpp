@@ -227,8 +227,13 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
       return id == node_.id ||
              now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
     };
+    // The core has yet to learn of a suspension that has just ended, which is no silence.
+    const auto was_heard = [&](NodeId id) {
+      return id == node_.id ||
+             core.now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
+    };
     is_idle = is_idle && !leader->transfer && !members.is_joint() &&
-              has(members.version, Feature::sleep) && core::has_quorum(members, is_heard);
+              has(members.version, Feature::sleep) && core::has_quorum(members, was_heard);
     for (const auto& [id, peer] : leader->peers) {
       const Member* const member = members.find(id);
       is_idle = is_idle && member != nullptr &&
