@@ -57,6 +57,27 @@ TEST_CASE("the removal of the leader through a follower loses no answer", "[sim]
   CHECK(callers.violation().empty());
 }
 
+// Would catch a wait for the former leader that begins before any node has applied its entries.
+TEST_CASE("a transfer behind a backlog loses no answer", "[sim][liveness]") {
+  constexpr int commands = 100;
+  Profile profile = profile_of(3);
+  profile.machine_blocks = true;
+  Callers callers(profile);
+  World& world = callers.world;
+  const NodeId former = callers.leader();
+  const NodeId follower = callers.follower();
+  for (const NodeId id : world.ids()) {
+    world.node(id).machine_faults.slow_until = world.now() + 1h;
+    world.node(id).machine_faults.costs.command = 50ms;
+  }
+  for (int times = 0; times < commands; ++times) callers.propose(follower);
+  world.run_for(300ms);
+  callers.its_operator.transfer(GENERATE(true, false) ? follower : NodeId{});
+  REQUIRE(world.run_until([&] { return world.leader() && world.leader() != former; }, 1s));
+  world.run_for(default_deadline);
+  CHECK(callers.outcomes == Outcomes{{"applied", commands}});
+}
+
 // Would catch callers that keep all places of the next leader until their deadline.
 TEST_CASE("a new leader commits although its callers wait for one that hangs", "[sim][liveness]") {
   Profile profile = profile_of(3);

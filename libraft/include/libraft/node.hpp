@@ -43,9 +43,9 @@ auto as_result(Token&& token);
 /// hop. While there is no leader, or leadership is handed over, requests wait until their deadline,
 /// by default `default_deadline`. If a leader dies during a request, reads and proposals with a
 /// session continue with the next leader; other requests that may have been carried out end with
-/// `unknown_outcome`. If the leader is replaced but still runs, those requests wait for its answer
-/// for at most four election timeouts. Then they end with `unknown_outcome` too, and are never sent
-/// again.
+/// `unknown_outcome`. If the leader is replaced but still runs, those requests wait for its answer.
+/// Four election timeouts after this node has applied that leader's entries, they end with
+/// `unknown_outcome` too, and are never sent again.
 ///
 /// **Completion.** Every operation completes exactly once, on the handler's associated executor (by
 /// default the node's), never inside the initiating call. A node that shuts down completes all

@@ -54,11 +54,14 @@ void Load::answered(std::size_t number, const Result<Applied>& result) {
   world_.later(result ? pause : pause_after_error, [this, number] { propose(number); });
 }
 
-/// The deadline has passed, or a caller without a session has waited out a former leader.
+/// The deadline has passed, or a caller without a session has waited out a former leader. That
+/// leader is not late while the caller's own node has yet to apply its entries.
 bool Load::may_be_unknown(const Service& service) const {
   const Duration took = world_.now() - service.asked;
   if (took >= service.caller.deadline) return true;
-  return !service.caller.has_session && term_of(service.caller.node) > service.asked_in &&
+  const replica::Replica* const replica = world_.replica(service.caller.node, group_);
+  if (replica == nullptr || service.caller.has_session) return false;
+  return replica->core().log().term_at(replica->core().applied_index()) > service.asked_in &&
          took >= 4 * world_.profile().group.timing.election_timeout;
 }
 

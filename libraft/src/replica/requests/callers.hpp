@@ -146,7 +146,7 @@ struct Caller {
   Instant asked{};
   NodeId asked_node{};           ///< The node it was last forwarded to,
   Term asked_in{};               ///< and the term that it led.
-  Instant answer_due = never;    ///< Set once that node has a successor.
+  Instant answer_due = never;    ///< Set once an entry of its successor is applied.
   bool may_be_applied = false;   ///< An earlier attempt was sent and never answered.
   std::size_t bytes = 0;         ///< Of its command, while no entry has it; counted by Callers.
   std::size_t logged_bytes = 0;  ///< The same while one has.

@@ -8,7 +8,8 @@
 namespace raft::replica {
 namespace {
 
-/// In election timeouts: how long callers wait for a former leader once it has a successor.
+/// In election timeouts: how long callers wait for a former leader after this node has applied all
+/// of that leader's entries.
 constexpr int former_leader_wait_max = 4;
 
 /// Whether the request may be sent twice without harm.
@@ -277,11 +278,13 @@ void Requests::leave_former_leaders() {
   const Instant now = sleep_.last_look();
   const Duration wait_max = former_leader_wait_max * context_.options.timing.election_timeout;
   const bool is_due = leader && now >= refusals_due_;
+  // A backlog delays the former leader's answers as much as it delays this node's machine.
+  const bool has_caught_up = leader && core_.log().term_at(context_.applied) == core_.term();
   const bool lacks_room = !callers_.has_room(context_.options.limits.command_bytes_max);
   for (const Ticket ticket : callers_.all(Awaited::answer)) {
     if (!is_former(ticket)) break;
     Caller& caller = callers_.at(ticket);
-    if (leader) caller.answer_due = std::min(caller.answer_due, now + wait_max);
+    if (has_caught_up) caller.answer_due = std::min(caller.answer_due, now + wait_max);
     if (is_repeatable(caller)) {
       lost(ticket, "the leader changed");
     } else if (now >= caller.answer_due) {
