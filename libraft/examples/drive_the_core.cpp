@@ -67,6 +67,11 @@ struct Node {
   std::string state;                     // The state machine appends each command.
 };
 
+struct Packet {
+  raft::InstanceId sender;  // A real driver sends it once, when a connection opens.
+  raft::Bytes bytes;
+};
+
 class Cluster {
  public:
   // A group begins with the same committed entry on all disks, which names the members.
@@ -137,10 +142,15 @@ class Cluster {
  private:
   static constexpr std::uint32_t version = raft::newest_library_version;
 
-  void deliver(const raft::Bytes& bytes) {
-    const auto message = raft::decode<raft::Message>(bytes, version);
+  void deliver(const Packet& packet) {
+    const auto message = raft::decode<raft::Message>(packet.bytes, version);
     if (!message) throw std::runtime_error("a message is malformed");
-    if (auto& core = nodes_.at(message->to).core) core->receive(*message, now_);
+    auto& core = nodes_.at(message->to).core;
+    if (!core) return;
+    // A leader must not hear a member that has lost its disk, and with it its log and its term.
+    const raft::Member* member = core->membership().membership->find(message->from);
+    if (core->is_leader() && member != nullptr && member->instance != packet.sender) return;
+    core->receive(*message, now_);
   }
 
   void carry_out(Node& node, const raft::core::Ready& ready) {
@@ -148,7 +158,8 @@ class Cluster {
     if (!ready.accusations.empty()) throw std::runtime_error("a peer contradicts this node");
     // These may leave before the write: the core holds back whatever depends on it.
     for (const raft::Message& message : ready.send) {
-      raft::encode(message, network_.emplace_back(), version);
+      network_.push_back({.sender = node.instance, .bytes = {}});
+      raft::encode(message, network_.back().bytes, version);
     }
     if (ready.persist) {
       node.disk.write(*ready.persist);
@@ -162,7 +173,7 @@ class Cluster {
   }
 
   std::map<NodeId, Node> nodes_;
-  std::deque<raft::Bytes> network_;
+  std::deque<Packet> network_;
   raft::Instant now_ = raft::Instant{} + 1h;
 };
 
