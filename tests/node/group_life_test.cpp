@@ -235,13 +235,9 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
 }
 
 // Node 3 never learns that group 2 has removed it and node 2.
-TEST_CASE("the log names an outdated replica, and stopping it lets a replaced node in",
+TEST_CASE("a replica that was left behind does not lock a replaced node out of other groups",
           "[node][group-life]") {
-  std::atomic<bool> is_named = false;
   GroupNodes nodes;
-  nodes.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
-    if (line.find("group 2 on node 3 objects") != line.npos) is_named = true;
-  };
   form_shards(nodes);
   nodes.stop_group(3, 2);
   nodes.remove(1, 2, 3);
@@ -255,12 +251,35 @@ TEST_CASE("the log names an outdated replica, and stopping it lets a replaced no
 
   nodes.open(2);
   nodes.start(2, 1, test::join(nodes.address(1)));
-  nodes.run_until([&] { return is_named.load(); });
-  nodes.stop_group(3, 2);
   nodes.run_until_voters(2, 1, {1, 2, 3});
   nodes.stop(1);
   nodes.propose(3, 1, "with the replacement");
   CHECK(nodes.read(2, 1) == 2);
+}
+
+TEST_CASE("a wiped node serves the group that has replaced it, and no other",
+          "[node][group-life]") {
+  std::atomic<bool> is_told = false;
+  GroupNodes nodes;
+  nodes.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
+    if (line.find("group 2: ignoring the connected node 2") != line.npos) is_told = true;
+  };
+  form_shards(nodes);
+  nodes.stop(2);
+  std::filesystem::remove_all(nodes.directory(2));
+  nodes.remove(1, 1, 2);
+  nodes.open(2);
+  nodes.start(2, 2, waiting);
+  nodes.start(2, 1, test::join(nodes.address(1)));
+  nodes.run_until_voters(2, 1, {1, 2, 3});
+  nodes.propose(1, 2, "without the replacement");
+  nodes.run_until([&] { return is_told.load(); });
+  CHECK(nodes.group(2, 2).status().last_index == raft::Index{});
+
+  nodes.remove(1, 2, 2);
+  CHECK(nodes.add(1, 2, 2) == "");
+  nodes.run_until_voters(2, 2, {1, 2, 3});
+  CHECK(nodes.read(2, 2) == 2);
 }
 
 TEST_CASE("a removed node comes back across restarts", "[node][group-life]") {

@@ -24,6 +24,7 @@ raft_test(replica_parts_test QUICK SOURCES
   order_test.cpp
   open_test.cpp
   options_check_test.cpp
+  other_directory_test.cpp
   overload_test.cpp
   past_bugs_test.cpp
   promises_test.cpp

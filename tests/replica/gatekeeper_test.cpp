@@ -336,41 +336,32 @@ TEST_CASE("removal from one group costs no link that another group needs",
   CHECK_FALSE(concerns(*alone, other.group));
 }
 
-// If the replica yielded, other groups would come to rely on the replacement, and lose it when the
-// replica objects again after a restart.
-TEST_CASE("an outdated replica refuses a replacement also for a stalled group, and is named",
-          "[replica][gatekeeper][groups]") {
+// A replica that was left behind would lock the replacement out of all groups of its node.
+TEST_CASE("a taken id costs no link that another group may need", "[replica][gatekeeper][groups]") {
   Members first;
   GroupOptions other;
   other.group = GroupId{9};
   NoWitness witness;
-  const auto make = [&](NodeId) {
+  HandGroup second(3, other, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
-  };
-  HandGroup second(2, other, make);
-  const NodeId leader = first.group.leader();
-  const NodeId host{leader == NodeId{1} ? 2U : 1U};
-  Replica& outdated = first.group.replica(host);
-  Replica& stalled = second.replica(second.follower());
-  Hello hello = first.hello(NodeId{3});
+  });
+  const NodeId host = first.host(GENERATE(true, false));
+  const bool second_leads = GENERATE(true, false);
+  const Replica& beside = second.replica(second_leads ? second.leader() : second.follower());
+  Hello hello = first.hello(first.guest(host));
   hello.instance.low += 100;
-  hello.standings = {{other.group, Index{9}, Term{1}, Index{9}}};
-  first.group.node(host).outbox.proves_all = false;
-  outdated.peer_lost(leader);
-  stalled.peer_lost(second.leader());
-  if (GENERATE(false, true)) {
-    outdated.receive(
-        {leader, host, outdated.core().term(), Removed{first.membership(host).next()}});
+  const auto is_let_in = [&] {
+    return !Gatekeeper().judge(hello, first.identity(host), {&first.group.replica(host), &beside});
+  };
+  CHECK_FALSE(is_let_in());
+  // Only a follower can lack the entry that has named the peer.
+  SECTION("the peer knows a later membership") {
+    hello.standings.push_back({other.group, Index{9}, Term{1}, Index{9}});
   }
-
-  const auto refused = Gatekeeper().judge(hello, first.identity(host), {&stalled, &outdated});
-  REQUIRE(refused);
-  CHECK(refused->reason == Refusal::id_taken);
-  CHECK_THAT(refused->detail, Catch::Contains("group " + to_string(outdated.group()) + " on node " +
-                                              to_string(host) + " objects"));
-  CHECK_THAT(refused->detail, !Catch::Contains("erase"));
-  CHECK(refused->detail.size() <= refusal_detail_bytes_max);
-  CHECK_FALSE(Gatekeeper().judge(hello, first.identity(host), {&stalled}));
+  SECTION("the hello has no room for the group") {
+    hello.standings.resize(standings_max, hello.standings.front());
+  }
+  CHECK(is_let_in() == !second_leads);
 }
 
 // Whom no membership names yet may be on its way in; what it lacks is not held against it.

@@ -73,6 +73,10 @@ struct HandDriver final : replica::Driver {
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
+  std::optional<InstanceId> directory_of(NodeId peer) const override {
+    const auto found = directories.find(peer);
+    return found == directories.end() ? std::nullopt : std::optional(found->second);
+  }
   bool shares_heartbeats() const override { return lets_sleep; }
   std::optional<replica::LastHeartbeat> last_heartbeat(NodeId) override {
     if (!lets_sleep) return std::nullopt;
@@ -84,6 +88,7 @@ struct HandDriver final : replica::Driver {
   bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
   int wakes = 0;
+  std::map<NodeId, InstanceId> directories;  ///< Of connected peers, where a test cares.
   std::set<NodeId> judged_again;
   std::vector<Error> failures;
 };

@@ -24,8 +24,8 @@ bool removes(Stage& stage, GroupId group, NodeId id) {
   });
 }
 
-/// Stops all groups but the first on all other nodes, so that none objects to the newcomer.
-void hide_objections(Stage& stage, NodeId newcomer) {
+/// Stops all groups but the first on all other nodes.
+void stop_other_groups(Stage& stage, NodeId newcomer) {
   for (const NodeId id : stage.world.ids()) {
     for (const GroupId group : stage.world.groups()) {
       if (id == newcomer || group == GroupId{}) continue;
@@ -38,8 +38,8 @@ void hide_objections(Stage& stage, NodeId newcomer) {
 
 }  // namespace
 
-// The node becomes a voter of the first group, so it is connected when the last group starts again
-// and elects a leader. The checkers see whether that leader counts it.
+// The node becomes a voter of the first group while the last group still names its old directory.
+// That group's leader is elected before or after the node connects, and must not count it (M11).
 void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();
@@ -56,7 +56,7 @@ void returns_too_early(Stage& stage) {
     if (group != last && !removes(stage, group, wiped)) return;
   }
   world.wipe(wiped);
-  hide_objections(stage, wiped);
+  if (stage.chance(50)) stop_other_groups(stage, wiped);
   stage.its_operator.start(wiped);
   const auto votes = [&] {
     return stage.members().is_voter(wiped) && !stage.members().is_joint()

@@ -45,13 +45,22 @@ std::optional<Error> Context::shortage() const {
   return lack != nullptr ? lack->error : ports.storage.shortage();
 }
 
+bool Context::is_other_directory(NodeId peer) const {
+  const Member* const member = core.membership().membership->find(peer);
+  const std::optional<InstanceId> directory = ports.driver.directory_of(peer);
+  return member != nullptr && directory && *directory != member->instance;
+}
+
+std::optional<LastHeartbeat> Context::last_heartbeat(NodeId peer) const {
+  return is_other_directory(peer) ? std::nullopt : ports.driver.last_heartbeat(peer);
+}
+
 std::pair<std::size_t, std::size_t> Context::voters_in_reach() const {
   const Membership& membership = *core.membership().membership;
   if (membership.members.empty()) return {0, 0};
   const auto count = [&](const std::vector<NodeId>& voters) {
-    const auto reached = std::count_if(voters.begin(), voters.end(), [&](NodeId id) {
-      return id == self.id || connected.contains(id);
-    });
+    const auto reached = std::count_if(voters.begin(), voters.end(),
+                                       [&](NodeId id) { return id == self.id || reaches(id); });
     return std::pair(static_cast<std::size_t>(reached), voters.size() / 2 + 1);
   };
   const auto incoming = count(membership.voters());

@@ -55,6 +55,16 @@ struct Context {
   }
   /// What the machine or the log lacks for writes.
   std::optional<Error> shortage() const;
+  /// Whether the peer has a member's id, but is connected with another data directory than the
+  /// membership names. That connection serves other groups.
+  bool is_other_directory(NodeId peer) const;
+  /// A leader exchanges no messages with such a peer, which lacks the member's log and promises.
+  /// Other replicas do, because their membership may be out of date.
+  bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
+  /// Whether the member itself is connected.
+  bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
+  /// The last heartbeat of the member's own node.
+  std::optional<LastHeartbeat> last_heartbeat(NodeId peer) const;
   /// Returns how many voters this node reaches, itself included, and how many make a majority. In a
   /// joint membership, both numbers describe the half that is further from its majority. Both are 0
   /// while no membership is known.

@@ -108,6 +108,8 @@ class Driver {
   virtual void leader_changed(GroupId group, NodeId leader, Term term) = 0;
   /// Whether another group shares its connection with the node.
   virtual bool is_needed_beside(GroupId, NodeId) const { return false; }
+  /// The data directory at the other end of the control connection. Absent: there is none.
+  virtual std::optional<InstanceId> directory_of(NodeId) const { return std::nullopt; }
   /// The node's disk lacks what it had acknowledged. Its next hello is judged as that of a new
   /// life.
   virtual void judge_again(NodeId) {}

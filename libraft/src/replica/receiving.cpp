@@ -11,6 +11,7 @@ namespace raft::replica {
 // --- messages ---
 
 void Replica::receive(const Message& message) try {
+  if (context_.ignores(message.from)) return;
   // No correct node raises its term by this much in one step. Adopting such a term could exhaust
   // the range of terms.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
@@ -46,6 +47,8 @@ void Replica::receive(const Message& message) try {
 
 void Replica::receive(ServiceMessage message, Reply reply) try {
   const NodeId from = message.from;
+  // A request to join comes on a connection of its own, and names its sender's directory.
+  if (context_.ignores(from) && !std::holds_alternative<JoinRequest>(message.body)) return;
   if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
     sleep_.received(from, *sleep);
     return context_.wake();
@@ -146,7 +149,7 @@ void Replica::peer_lost(NodeId peer) {
 }
 
 void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
-  if (context_.has_failed() || sleep_.since()) return;
+  if (context_.has_failed() || sleep_.since() || context_.ignores(peer)) return;
   core_.peer_is_sending(peer, clock, at, sleep_.now());
   if (core_.has_ready()) context_.wake();
 }

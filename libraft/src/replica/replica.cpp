@@ -206,6 +206,10 @@ void Replica::tell_trouble(Instant now) {
   } else if (health.apply_delay >= stuck && !context_.shortage()) {
     trouble = "entries wait " + in_milliseconds(health.apply_delay) + " for the state machine";
   }
+  for (const Member& member : core_.membership().membership->members) {
+    if (!trouble.empty() || !context_.ignores(member.id)) continue;
+    trouble = "ignoring the connected node " + to_string(member.id) + ": " + id_is_taken(member);
+  }
   if (trouble.empty()) return tell_trouble_at_.reset();
   if (!tell_trouble_at_) tell_trouble_at_ = context_.is_healing() ? now + stuck : now;
   if (now < *tell_trouble_at_) return;
@@ -273,6 +277,7 @@ void Replica::carry_out(core::Ready& ready) {
   fail_if_too_old();
   if (context_.has_failed()) return;
   for (Message& message : ready.send) {
+    if (context_.ignores(message.to)) continue;
     message.clock = core_.now().time_since_epoch();
     // After a failure, above all of a sync, a replica sends nothing until its process restarts.
     RAFT_ASSERT(!context_.has_failed(), "D5: a failed replica sends: " + describe(message));

@@ -9,11 +9,12 @@
 
 #include <libraft/options.hpp>
 #include "core/core.hpp"
+#include "protocol/hello.hpp"
 
 namespace raft::replica {
 
-/// The nodes that are connected, with the instance of each.
-using Directories = std::map<NodeId, InstanceId>;
+/// The nodes that are connected, with the hello of each.
+using Directories = std::map<NodeId, Hello>;
 
 /// Members may have moved while this node was down. An introduction tells both nodes each other's
 /// address. The search goes on when there is a leader, since the missing member may only know old

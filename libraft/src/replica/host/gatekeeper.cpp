@@ -57,13 +57,11 @@ std::optional<Refused> judge_version(const Hello& hello, const Replica& group) {
   return Refused{Refusal::version, group.group(), current.index, fits.error().detail};
 }
 
-/// A replica that has missed its own removal keeps its old membership, and objects on behalf of all
-/// groups of its node until the operator stops it. But the objection may also be right, and the
-/// replica may hold the last copy of a write. So the advice is never to erase it.
-std::string name_objector(const Replica& group) {
-  const std::string host = "node " + to_string(group.core().id());
-  return "; group " + to_string(group.group()) + " on " + host + " objects: if " + host +
-         " is no longer a member of that group, stop the group there";
+/// A hello has no room for all groups of a large node. What it leaves out, only a leader can judge,
+/// whose membership is the newest.
+bool cannot_judge(const Hello& hello, const Replica& group) {
+  return !group.core().is_leader() && hello.standings.size() == standings_max &&
+         standing_in(hello, group.group()) == nullptr;
 }
 
 /// `is_new_life`: this is the peer's first hello since its restart. Later ones may be older than
@@ -74,13 +72,8 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
   const Standing* standing = standing_in(hello, group.group());
   const Index named_at = standing == nullptr ? Index{} : standing->named_at;
   const Member* member = current.membership->find(hello.node);
-  // A hello has no room for all groups of a large node. What it leaves out, only a leader can
-  // judge, whose membership is the newest.
-  const bool is_cut = standing == nullptr && hello.standings.size() == standings_max;
-  if (is_cut && !core.is_leader()) return std::nullopt;
-  // Unless this node leads, its membership may be older than the entry that named the peer.
-  const bool is_newest = core.is_leader() || named_at <= current.index;
-  if (member != nullptr && member->instance != hello.instance && is_newest) {
+  if (cannot_judge(hello, group)) return std::nullopt;
+  if (member != nullptr && member->instance != hello.instance) {
     return Refused{Refusal::id_taken, group.group(), current.index, id_is_taken(*member)};
   }
   // The peer was a member and is none any more. No leader replicates to it, so it learns of its
@@ -108,6 +101,18 @@ std::optional<Refused> judge_member(const Hello& hello, bool is_new_life, const 
 }
 
 }  // namespace
+
+bool may_be_member(const Hello& hello, const Replica& group) {
+  const core::Core& core = group.core();
+  const LoggedMembership& reliable = reliable_membership(core);
+  const Standing* standing = standing_in(hello, group.group());
+  // Unless this node leads, its membership may be older than the entry that named the peer.
+  const bool is_named_later =
+      !core.is_leader() && standing != nullptr && standing->named_at > reliable.index;
+  return reliable.membership->names(hello.node, hello.instance) ||
+         core.membership().membership->names(hello.node, hello.instance) || is_named_later ||
+         cannot_judge(hello, group);
+}
 
 std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Identity& own,
                                          const std::vector<const Replica*>& groups,
@@ -140,16 +145,16 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
   }
   const bool was_claimed = is_proven ? hello.boot == seen.unproven : hello.boot <= seen.unproven;
   const bool is_new_life = hello.boot > seen.boot && !was_claimed;
-  // A removal concerns one group. A connection that another group needs stays, and the core tells
-  // the peer of the removal; see Core::peer_connected(). All other refusals concern the whole
-  // directory.
+  // A removal and a taken id concern one group, so a connection that another group needs stays. The
+  // core then tells the peer of the removal (Core::peer_connected()), and a leader ignores the
+  // wrong directory (Context::ignores()). All other refusals concern the whole directory.
+  const bool is_member_somewhere = std::ranges::any_of(
+      groups, [&](const Replica* group) { return may_be_member(hello, *group); });
   std::optional<Refused> removed;
   bool is_needed = false;
   for (const Replica* group : groups) {
     auto refused = judge_member(hello, is_new_life, *group);
-    if (refused && refused->reason == Refusal::id_taken && groups.size() > 1) {
-      refused->detail += name_objector(*group);
-    }
+    if (refused && refused->reason == Refusal::id_taken && is_member_somewhere) refused.reset();
     if (!refused) refused = judge_version(hello, *group);
     if (refused && refused->reason != Refusal::removed) return refused;
     if (!refused) {

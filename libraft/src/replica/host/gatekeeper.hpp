@@ -15,6 +15,10 @@ namespace raft::replica {
 
 class Replica;
 
+/// Whether the data directory that sent the hello is a member of the group, or may be one by an
+/// entry that this replica lacks.
+bool may_be_member(const Hello& hello, const Replica& group);
+
 /// Remembers, until the process ends, the highest boot number of each instance: a peer with a lower
 /// one was restored from an old copy and may have lost votes or entries. Instances that are members
 /// nowhere may be forgotten, so that strangers cannot fill the memory.

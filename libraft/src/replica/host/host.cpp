@@ -253,6 +253,11 @@ bool Host::is_needed_beside(GroupId group, NodeId peer) const {
   });
 }
 
+std::optional<InstanceId> Host::directory_of(NodeId peer) const {
+  const auto found = connected_.find(peer);
+  return found == connected_.end() ? std::nullopt : std::optional(found->second.instance);
+}
+
 // May be called twice: by `Beginning` and by the replica.
 void Host::failed(GroupId group, const Error& why) {
   if (!failed_.insert(group).second) return;
@@ -373,14 +378,19 @@ void Host::update_peers() {
 }
 
 // A member's id may be connected with another directory: one that was replaced and hangs, or one
-// that connected while the group did not run here. A leader must not count its acknowledgements, so
-// the connection is closed before any can arrive.
+// that connected while the group did not run here. A node has one connection for each id, so this
+// one makes way for the member's own, unless another group needs it.
 void Host::disconnect_replaced(const Replica& replica) {
   // Others may know an older membership than the peer.
   if (replica.failure() || !replica.core().is_leader()) return;
   for (const Member& member : replica.core().membership().membership->members) {
     const auto found = connected_.find(member.id);
-    if (found == connected_.end() || found->second == member.instance) continue;
+    if (found == connected_.end() || found->second.instance == member.instance) continue;
+    const auto needs_it = [&](const auto& item) {
+      const Replica* other = item.second->replica();
+      return other != nullptr && !other->failure() && may_be_member(found->second, *other);
+    };
+    if (std::ranges::any_of(groups_, needs_it)) continue;
     driver_.transport().disconnect(member.id, "its id now belongs to another data directory");
   }
 }
@@ -528,7 +538,7 @@ void Host::expelled_by(const Hello& peer, const Refused& why) {
 }
 
 void Host::connected(NodeId peer, const Hello& hello) {
-  connected_.insert_or_assign(peer, hello.instance);
+  connected_.insert_or_assign(peer, hello);
   inflows_[peer] = {};
   for_each_replica([&](Replica& replica) { replica.peer_connected(peer); });
   heartbeats_.forget(peer);

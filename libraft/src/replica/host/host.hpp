@@ -146,6 +146,7 @@ class Host : public TransportHandler, public Driver {
   void membership_changed() override { peers_changed_ = true; }
   void leader_changed(GroupId group, NodeId leader, Term term) override;
   bool is_needed_beside(GroupId group, NodeId peer) const override;
+  std::optional<InstanceId> directory_of(NodeId peer) const override;
   void judge_again(NodeId peer) override { gatekeeper_.forget(peer); }
   void failed(GroupId group, const Error& why) override;
   void opened(HostedGroup& group);

@@ -62,8 +62,8 @@ bool Upkeep::may_lead() const {
   if (core_.is_leader() || !core_.leader()) return true;
   return core::has_quorum(*core_.membership().membership, [&](NodeId voter) {
     if (voter == core_.id() || voter == core_.leader()) return true;
-    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(voter);
-    return heard ? !heard->is_silent : context_.connected.contains(voter);
+    const std::optional<LastHeartbeat> heard = context_.last_heartbeat(voter);
+    return heard ? !heard->is_silent : context_.reaches(voter);
   });
 }
 

@@ -228,8 +228,7 @@ bool Comparisons::ask_others(Round& round, Instant now) {
   if (asks) round.ask_at = now + timing.heartbeat;
   bool awaits = false;
   for (const Member& member : round.members->members) {
-    if (round.collected.digests.contains(member.id) || !context_.connected.contains(member.id))
-      continue;
+    if (round.collected.digests.contains(member.id) || !context_.reaches(member.id)) continue;
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }

@@ -34,12 +34,12 @@ bool Sleep::may_peers_sleep(Instant now) const {
     const Member* const member = membership.find(id);
     if (member == nullptr) return false;
     if (is_gone(peer, context_.options.timing, now)) {
-      if (context_.connected.contains(id) && peer.match < core_.commit()) return false;
+      if (context_.reaches(id) && peer.match < core_.commit()) return false;
       continue;
     }
     // Answers that come during the sleep are dropped, and its silence goes on afterwards.
     if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
-    const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(id);
+    const std::optional<LastHeartbeat> heard = context_.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
     if (!versions_.priority_of(id)) return false;  // Its versions are still to be asked for.
     if (member->promote && member->role == Role::learner) return false;

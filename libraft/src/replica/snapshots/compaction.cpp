@@ -151,7 +151,7 @@ void Compaction::drop_tail(Index upto, Instant now) {
 
 void Compaction::note_absence(Instant now) {
   const auto is_here = [&](const Member& member) {
-    return member.id == core_.id() || context_.connected.contains(member.id);
+    return member.id == core_.id() || context_.reaches(member.id);
   };
   if (std::ranges::all_of(core_.membership().membership->members, is_here)) {
     member_away_since_.reset();

@@ -1,6 +1,7 @@
 #include "sim/checkers/conduct.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "core/quorum.hpp"
@@ -65,6 +66,12 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
 void Conduct::gets(GroupId group, const ServiceMessage& message,
                    const std::function<void()>& deliver) {
   const replica::Replica* const replica = world_.replica(node_.id, group);
+  // These name their sender's directory, or concern the whole node.
+  const bool is_for_all =
+      is_any<JoinRequest, FoundingRequest, AdmissionRequest, NodeHeartbeat>(message.body);
+  if (!is_for_all && must_ignore(group, message.from)) {
+    return ignores(group, message.from, name_of(message.body), deliver);
+  }
   const auto due = answer_due(replica, node_.process->group(group) != nullptr, message);
   const char* const name = name_of(message.body);
   answers_.emplace();
@@ -117,28 +124,84 @@ void Conduct::restarts(GroupId group, const std::function<void()>& start) {
       group, "V30", "starts a group again, and tells no peer");
 }
 
+// --- other directories of members ---
+
+bool Conduct::must_ignore(GroupId group, NodeId peer) const {
+  const auto directory = directories_.find(peer);
+  const replica::Replica* const replica = world_.replica(node_.id, group);
+  if (directory == directories_.end() || replica == nullptr) return false;
+  const core::Core& core = replica->core();
+  const Member* const member = core.membership().membership->find(peer);
+  return core.is_leader() && member != nullptr && member->instance != directory->second;
+}
+
+// A replica that has stood still or slept moves all its instants, also the election deadline.
+Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
+  const core::Progress& progress = leader.leader_state()->peers.at(peer);
+  return {leader.term(),
+          progress.session,
+          progress.match,
+          progress.acked_round,
+          progress.last_heard - leader.election_deadline(),
+          progress.bytes_arrived - leader.election_deadline()};
+}
+
+void Conduct::ignores(GroupId group, NodeId peer, const std::string& what,
+                      const std::function<void()>& deliver) {
+  const replica::Replica& leader = *world_.replica(node_.id, group);
+  const auto look = [&] {
+    const Status status = leader.status();
+    return std::tuple(status.term, status.role, status.last_index, status.pending_reads,
+                      status.is_asleep, status.version_waits_for);
+  };
+  const auto before = look();
+  const Credit credit = credit_of(leader.core(), peer);
+  answers_.emplace();
+  deliver();
+  const bool is_unmoved =
+      answers_->empty() && look() == before && credit_of(leader.core(), peer) == credit;
+  answers_.reset();
+  world_.effects().reach("a leader ignores another directory");
+  require(is_unmoved, group, "M11", "leads, and heeds another directory's " + what);
+}
+
+/// Node heartbeats and arriving bytes reach the groups at a later tick. So this compares the turns.
+void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
+  const core::Core& core = leader.core();
+  const std::map<NodeId, Credit> earlier = std::exchange(groups_[group].credits, {});
+  for (const Member& member : core.membership().membership->members) {
+    if (!must_ignore(group, member.id)) continue;
+    const Credit& credit = groups_[group].credits[member.id] = credit_of(core, member.id);
+    const auto last = earlier.find(member.id);
+    const bool is_same_link = last != earlier.end() && last->second.term == credit.term &&
+                              last->second.session == credit.session;
+    require(!is_same_link || last->second == credit, group, "M11",
+            "leads, and counts another directory of " + node_name(member.id));
+    if (core.log().has_unstaged()) continue;  // A gathered entry has had no turn yet.
+    const bool is_connected = node_.process->host().driver().transport().is_connected(member.id);
+    require(!is_connected || world_.groups().size() > 1, group, "refusal",
+            "leads, and stays connected to another directory of " + node_name(member.id));
+  }
+}
+
 void Conduct::lets_in(const Hello& hello) {
+  if (hello.purpose == Purpose::introduce) return;
+  // Only a leader knows for certain that its group does not name a directory.
+  const auto may_name_it = [&](GroupId group) {
+    if (!world_.works(node_.id, group)) return false;
+    const core::Core& core = world_.replica(node_.id, group)->core();
+    return !core.is_leader() || core.membership().membership->names(hello.node, hello.instance);
+  };
   for (const GroupId group : world_.groups()) {
-    if (hello.purpose == Purpose::introduce || !world_.works(node_.id, group)) continue;
+    if (!world_.works(node_.id, group)) continue;
     const core::Core& core = world_.replica(node_.id, group)->core();
     const Membership& members = *core.membership().membership;
     const Member* const member = members.find(hello.node);
     if (member == nullptr || !core.is_leader()) continue;
-    const bool is_fit =
-        member->instance == hello.instance && hello.version_max >= members.version.library;
+    const bool is_fit = member->instance == hello.instance
+                            ? hello.version_max >= members.version.library
+                            : std::ranges::any_of(world_.groups(), may_name_it);
     require(is_fit, group, "refusal", "lets in another directory, or a release that is too old");
-  }
-}
-
-/// A connection may be older than the leader's term or its membership.
-void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
-  if (leader.core().log().has_unstaged()) return;  // A gathered entry has had no turn yet.
-  replica::Host& host = node_.process->host();
-  for (const Member& member : leader.core().membership().membership->members) {
-    const auto found = host.connected().find(member.id);
-    if (found == host.connected().end() || found->second == member.instance) continue;
-    require(!host.driver().transport().is_connected(member.id), group, "refusal",
-            "leads, and stays connected to another directory of " + node_name(member.id));
   }
 }
 

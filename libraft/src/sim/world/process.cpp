@@ -46,6 +46,7 @@ class Process::WatchedHost final : public replica::Host {
       const bool has_led = group->replica() && group->replica()->core().leader() == peer;
       if (is_new_life && has_led) led.push_back(id);
     }
+    process_.conduct_.connected(hello);
     Host::connected(peer, hello);
     for (const GroupId id : led) {
       world_.effects().hit(Fault::quick_restart);
@@ -54,6 +55,11 @@ class Process::WatchedHost final : public replica::Host {
                                              " waits for the leader " + to_string(peer) +
                                              ", which has restarted");
     }
+  }
+
+  void lost(NodeId peer) override {
+    process_.conduct_.lost(peer);
+    Host::lost(peer);
   }
 
   void receiving(NodeId peer, Purpose purpose) override {
@@ -71,6 +77,10 @@ class Process::WatchedHost final : public replica::Host {
     world_.trace().event(process_.node_.id, "gets",
                          {message.from.value, message.term.value, message.body.index()},
                          [&] { return text_of(id, describe(message)); });
+    if (Conduct& conduct = process_.conduct_; conduct.must_ignore(id, message.from)) {
+      return conduct.ignores(id, message.from, describe(message),
+                             [&] { Host::received(id, message); });
+    }
     const bool is_dropped = group->replica()->is_asleep() &&
                             message.term == group->replica()->core().term() &&
                             std::holds_alternative<HeartbeatReply>(message.body);

@@ -98,7 +98,9 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
     return core.membership().index <= core.commit() &&
            core.membership().membership->names(guest.node, guest.instance);
   };
-  if (why.reason == Refusal::removed && std::ranges::any_of(groups(), needs_guest)) {
+  const bool is_of_one_group =
+      why.reason == Refusal::removed || (why.reason == Refusal::id_taken && guest.node != host);
+  if (is_of_one_group && std::ranges::any_of(groups(), needs_guest)) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
   if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
