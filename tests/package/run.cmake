@@ -102,11 +102,9 @@ elseif(WAY STREQUAL find_package)
   run(${CMAKE_COMMAND} -G Ninja --fresh -S ${SOURCE}/tests/package/find_package -B ${work}
       -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_PREFIX_PATH=${prefix}
       -DEXAMPLES=${SOURCE}/libraft/examples)
-  run(${CMAKE_COMMAND} --build ${work}
-      --target counter drive_the_core simulate partition simulate_ledger)
+  run(${CMAKE_COMMAND} --build ${work} --target counter drive_the_core simulate simulate_ledger)
   expect_counting(${work}/counter)
   run(${work}/simulate 1..5)
-  run(${work}/partition)
   run(${work}/ledger/simulate_ledger 1..2)
   execute_process(COMMAND ${work}/drive_the_core OUTPUT_VARIABLE printed COMMAND_ERROR_IS_FATAL ANY)
   if(NOT printed STREQUAL "1: ab\n2: ab\n3: ab\n")

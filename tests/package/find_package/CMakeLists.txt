@@ -17,7 +17,5 @@ target_link_libraries(drive_the_core PRIVATE libraft::core)
 # So does the simulator.
 add_executable(simulate ${EXAMPLES}/tutorial/simulate.cpp)
 target_link_libraries(simulate PRIVATE libraft::sim)
-add_executable(partition ${EXAMPLES}/tutorial/partition.cpp)
-target_link_libraries(partition PRIVATE libraft::sim)
 
 add_subdirectory(${EXAMPLES}/ledger ledger)

@@ -12,6 +12,8 @@ add_executable(tutorial ${libraft_SOURCE_DIR}/libraft/examples/tutorial/main.cpp
 target_link_libraries(tutorial PRIVATE libraft::raft)
 add_executable(simulate ${libraft_SOURCE_DIR}/libraft/examples/tutorial/simulate.cpp)
 target_link_libraries(simulate PRIVATE libraft::sim)
+add_executable(partition ${libraft_SOURCE_DIR}/libraft/examples/tutorial/partition.cpp)
+target_link_libraries(partition PRIVATE libraft::sim)
 
 # Whoever contains libraft decides on the build by themselves.
 foreach(setting CMAKE_BUILD_TYPE CMAKE_CXX_STANDARD CMAKE_POSITION_INDEPENDENT_CODE BUILD_TESTING)
