@@ -55,6 +55,7 @@ TEST_CASE("a call that cannot have its effect throws", "[test-cluster]") {
       [&] { cluster.pause({1}); },
       [&] { cluster.machine<Counter>({1}); },
       [&] { cluster.spawn({1}, [](Task&) {}); },
+      [&] { cluster.machine<raft::DurableStateMachine>({3}); },
       [&] { cluster.pause({2}); },
       [&] { cluster.restart({2}); },
       [&] { cluster.resume({3}); },
@@ -118,6 +119,11 @@ TEST_CASE("a violation that only a server has thrown fails the test at its end",
     CHECK_THROWS(cluster.node({1}).execute("throw"));
   };
   CHECK_THROWS_WITH(test(), Contains("no such command"));
+}
+
+TEST_CASE("a task that the test never lets run fails the test", "[test-cluster]") {
+  const auto test = [] { TestCluster(counter(), 1).spawn([](Task&) {}); };
+  CHECK_THROWS_WITH(test(), Contains("a task has never run"));
 }
 
 TEST_CASE("machines that differ after the last command fail the test", "[test-cluster]") {

@@ -8,6 +8,7 @@
 #include <iosfwd>
 #include <memory>
 #include <stdexcept>
+#include <string>
 #include <vector>
 
 #include <libraft/abi.hpp>
@@ -68,7 +69,8 @@ class TestCluster {
   /// `durable_machine`.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
   /// Ends the tasks, and compares the machines. Throws a violation that no other function of the
-  /// cluster has thrown, since the test may have taken it for an error of a Server's call.
+  /// cluster has thrown, since the test may have taken it for an error of a Server's call. Also
+  /// throws if the test has spawned a task, and has not waited since.
   ~TestCluster() noexcept(false);
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
@@ -80,10 +82,11 @@ class TestCluster {
   /// dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
   /// group(), node() and backup() throw.
   Server& node(NodeId id);
-  /// The machine of a node that is up. Each start of the node makes a new one.
+  /// The machine of a node that is up. It is destroyed when the node goes down.
   template <class Machine>
   Machine& machine(NodeId id) {
-    return dynamic_cast<Machine&>(machine_of(id));
+    if (auto* const found = dynamic_cast<Machine*>(&machine_of(id))) return *found;
+    throw TestFailure("the machine of node " + to_string(id) + " is of another class");
   }
   /// Whether the node has a process, which may be paused.
   bool is_up(NodeId id) const;
@@ -168,9 +171,10 @@ class TestCluster {
 /// may share plain variables, which must outlive the cluster. A task must not wait for anything
 /// real, such as a mutex that another task holds, and must use no real clock or randomness.
 ///
-/// A task whose node goes down unwinds by an exception that is no std::exception, and calls from
-/// its destructors do nothing. So do all tasks at the end of the cluster. Any other exception that
-/// leaves a task fails the test.
+/// A task whose node goes down unwinds by an exception that is no std::exception, as all tasks do
+/// at the end of the cluster. Calls from its destructors then change nothing, and commands get an
+/// empty reply. If the task was waiting within a destructor, its remaining destructors never run.
+/// Any other exception that leaves a task fails the test.
 class Task {
  public:
   virtual ~Task() = default;

@@ -15,6 +15,11 @@ bool separates(const Controls::Cut& cut, NodeId from, NodeId to) {
   return leads_out(from, to) || (!cut.is_one_way && leads_out(to, from));
 }
 
+std::string sides_of(const Controls::Cut& cut) {
+  return names_of(cut.side) + (cut.is_one_way ? " to " : " from ") +
+         (cut.other_side.empty() ? "the rest" : names_of(cut.other_side));
+}
+
 }  // namespace
 
 std::string names_of(const std::set<NodeId>& nodes) {
@@ -81,17 +86,17 @@ void Controls::revive(NodeId id) {
 // --- links ---
 
 void Controls::cut(Cut cut, Cause cause) {
-  const std::string others = cut.other_side.empty() ? "the rest" : names_of(cut.other_side);
-  tell(cut.side.size() == 1 ? *cut.side.begin() : NodeId{}, cause,
-       (cut.is_one_way ? "cut " : "partition ") + names_of(cut.side) +
-           (cut.is_one_way ? " to " : " from ") + others);
+  const NodeId only = cut.side.size() == 1 ? *cut.side.begin() : NodeId{};
+  tell(only, cause, (cut.is_one_way ? "cut " : "partition ") + sides_of(cut));
   cuts_.emplace(cause, std::move(cut));
   update_links();
 }
 
 void Controls::heal(Cause cause) {
-  if (cuts_.erase(cause) == 0) return;
-  tell({}, cause, "heal");
+  for (const auto& [of, cut] : cuts_) {
+    if (of == cause) tell({}, cause, "heal " + sides_of(cut));
+  }
+  cuts_.erase(cause);
   update_links();
 }
 

@@ -34,9 +34,13 @@ void Tasks::spawn(NodeId node, bool is_awaited, std::function<void()> function) 
 
 void Tasks::run(const std::function<void()>& function) {
   const Entry& task = *current_;
-  const auto tell = [&](const char* what) {
+  const auto tell = [&](const std::string& what) {
     world_.trace().event(task.node, "task", {task.number},
                          [&] { return std::to_string(task.number) + " " + what; });
+  };
+  const auto fail = [&](const std::string& what) {
+    tell(what);
+    world_.violated({}, task_failure, task.name() + " " + what);
   };
   tell("begins");
   try {
@@ -45,9 +49,9 @@ void Tasks::run(const std::function<void()>& function) {
   } catch (const TaskEnded&) {
     tell("is ended");
   } catch (const std::exception& error) {
-    world_.violated({}, task_failure, task.name() + " has thrown: " + error.what());
+    fail(std::string("has thrown: ") + error.what());
   } catch (...) {
-    world_.violated({}, task_failure, task.name() + " has thrown what is no std::exception");
+    fail("has thrown what is no std::exception");
   }
 }
 
@@ -83,6 +87,12 @@ std::string Tasks::awaited() const {
 bool Tasks::has_awaited_but(std::uint64_t caller) const {
   return std::ranges::any_of(
       tasks_, [&](const Entry& task) { return task.is_awaited && task.number != caller; });
+}
+
+bool Tasks::has_unrun() const {
+  return std::ranges::any_of(tasks_, [this](const Entry& task) {
+    return task.is_awaited && task.number > last_number_at_step_;
+  });
 }
 
 // --- waiting ---
@@ -136,6 +146,7 @@ void Tasks::after_action() {
 
 /// Runs one of the tasks that can go on, or else the next event.
 void Tasks::step() {
+  last_number_at_step_ = last_number_;
   std::vector<Entry*> ready;
   for (Entry& task : tasks_) {
     if (is_ready(task)) ready.push_back(&task);
@@ -147,6 +158,7 @@ void Tasks::step() {
   current_ = ready[random_.between(0, ready.size())];
   current_->coroutine.resume();
   current_ = nullptr;
+  last_number_at_step_ = last_number_;
   tasks_.remove_if([](const Entry& task) { return task.coroutine.has_ended(); });
   unwind_ending();
 }

@@ -37,6 +37,9 @@ class Tasks {
   /// Whether any of them is left. Within a condition, `caller` is the number of the waiting task.
   bool has_awaited_but(std::uint64_t caller) const;
 
+  /// Whether the test has spawned an awaited task since time last passed.
+  bool has_unrun() const;
+
   // --- for the caller ---
   /// False if it is a destructor of a task that unwinds: its call must then do nothing.
   bool may_act();
@@ -85,6 +88,7 @@ class Tasks {
   Entry* current_ = nullptr;  ///< Null: the test runs.
   bool is_stepping_ = false;
   std::uint64_t last_number_ = 0;
+  std::uint64_t last_number_at_step_ = 0;
 };
 
 }  // namespace raft::sim

@@ -201,6 +201,9 @@ void TestCluster::Impl::compare_machines() {
 }
 
 void TestCluster::Impl::finish() {
+  if (tasks.has_unrun() && std::uncaught_exceptions() == exceptions_before_) {
+    world.violated({}, task_failure, "a task has never run: wait for it with await_tasks()");
+  }
   tasks.end_all();
   if (is_reported_ || std::uncaught_exceptions() > exceptions_before_) return;
   if (!world.checkers().violation()) compare_machines();
