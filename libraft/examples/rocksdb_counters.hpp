@@ -136,6 +136,9 @@ class Counters final : public raft::DurableStateMachine {
     rocksdb::Options options;
     options.create_if_missing = true;
     options.max_file_opening_threads = 1;
+    // By default the manifest grows to 1 GiB, and RocksDB's own log files grow without a limit.
+    options.max_manifest_file_size = options.max_log_file_size = 4 << 20;
+    options.keep_log_file_num = 4;
 #if ROCKSDB_MAJOR >= 10
     std::unique_ptr<rocksdb::DB> db;
     check(rocksdb::DB::Open(options, path, &db));

@@ -62,6 +62,15 @@ if(NOT LIBRAFT_SANITIZE)
       lost_end_test.cpp
       map_folder_test.cpp
     USES raft_rocks raft_replica raft_storage raft_protocol raft_util libraft::rocksdb)
+  # Apart, because it replaces operator new.
+  raft_test(storage_manifest_test
+    SOURCES
+      counted_heap.cpp
+      disk_journal.cpp
+      fault_file_system.cpp
+      manifest_test.cpp
+      watched_env.cpp
+    USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(rocksdb_versions
     COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
 endif()

@@ -11,6 +11,7 @@ namespace {
 
 // Relaxed, or it would order the threads and hide their races from ThreadSanitizer.
 std::atomic<std::ptrdiff_t> allocated_bytes{0};
+std::atomic<std::ptrdiff_t> peak_bytes{0};
 thread_local std::size_t allocations_left = SIZE_MAX;
 
 std::ptrdiff_t size_of(void* memory) {
@@ -24,7 +25,11 @@ void* operator new(std::size_t size, const std::nothrow_t&) noexcept {
   if (allocations_left == 0) return nullptr;
   --allocations_left;
   void* const memory = std::malloc(size == 0 ? 1 : size);
-  allocated_bytes.fetch_add(size_of(memory), std::memory_order_relaxed);
+  const std::ptrdiff_t now =
+      allocated_bytes.fetch_add(size_of(memory), std::memory_order_relaxed) + size_of(memory);
+  std::ptrdiff_t peak = peak_bytes.load(std::memory_order_relaxed);
+  while (peak < now && !peak_bytes.compare_exchange_weak(peak, now, std::memory_order_relaxed)) {
+  }
   return memory;
 }
 
@@ -43,6 +48,13 @@ void operator delete(void* memory, std::size_t) noexcept { operator delete(memor
 namespace raft {
 
 std::ptrdiff_t heap_bytes() { return allocated_bytes.load(std::memory_order_relaxed); }
+
+std::ptrdiff_t peak_heap_bytes_of(const std::function<void()>& work) {
+  const std::ptrdiff_t before = heap_bytes();
+  peak_bytes = before;
+  work();
+  return peak_bytes - before;
+}
 
 bool succeeds_with(std::size_t allocations, const std::function<void()>& work) {
   allocations_left = allocations;

@@ -28,6 +28,7 @@ raft_layer(rocks TOGETHER
     directory_lock.cpp
     disk_map.cpp
     disk_space.cpp
+    manifest/summary.cpp
     map_database.cpp
     map_folder.cpp
     posix_files.cpp
@@ -40,7 +41,8 @@ raft_layer(rocks TOGETHER
     wal_tail.cpp
   USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
-set_source_files_properties(rocks_engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(manifest/summary.cpp rocks_engine.cpp
+  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # RocksDB's own release build has no RTTI, and a class with RTTI cannot derive from one without.
 include(CheckCXXSourceCompiles)

@@ -9,6 +9,7 @@
 #include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_manager.h>
@@ -16,7 +17,9 @@
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
+#include "storage/manifest/summary.hpp"
 #include "storage/posix_files.hpp"
+#include "storage/synced_ends.hpp"
 #include "storage/wal_tail.hpp"
 
 namespace raft::storage {
@@ -25,6 +28,8 @@ namespace {
 constexpr std::uint64_t trash_bytes_max = std::uint64_t{256} << 20;
 // A sync of the log waits while the file system frees a piece of this size.
 constexpr std::uint64_t freed_at_once = std::uint64_t{2} << 20;
+// A start replays the whole manifest, to which each flush and compaction appends.
+constexpr std::uint64_t manifest_bytes_max = std::uint64_t{4} << 20;
 
 // Lets a database's tables grow at the rate of all large files. RocksDB's own limiter may leave one
 // of two waiting threads asleep for ever before 8.5.3; here no thread has to wake another.
@@ -79,16 +84,6 @@ class CheckedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   }
 };
 
-std::uint64_t take_varint(util::Reader& in) {
-  std::uint64_t number = 0;
-  for (unsigned shift = 0; shift < 64; shift += 7) {
-    const std::uint8_t byte = in.u8();
-    number |= std::uint64_t{byte & 0x7fU} << shift;
-    if (byte < 0x80) break;
-  }
-  return number;
-}
-
 // table  := ... properties trailer metaindex trailer footer
 // footer := checksum_type:u8 metaindex_offset:varint metaindex_size:varint ...
 //
@@ -135,13 +130,69 @@ class CheckedReads final : public rocksdb::FileSystemWrapper {
     file->reset();
     return rocksdb::IOStatus::Corruption("the properties of " + path + " are damaged");
   }
+
+  rocksdb::IOStatus NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
+                                      std::unique_ptr<rocksdb::FSSequentialFile>* file,
+                                      rocksdb::IODebugContext* context) override {
+    const bool is_manifest = manifest_number(path.substr(path.rfind('/') + 1)).has_value();
+    *file = is_manifest ? summarize_manifest(path) : nullptr;
+    return *file ? rocksdb::IOStatus::OK()
+                 : target()->NewSequentialFile(path, options, file, context);
+  }
+
+  // After a failed change of manifest, RocksDB before 9.5 takes the present one for obsolete.
+  rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* context) override {
+    const std::size_t name = path.rfind('/') + 1;
+    if (manifest_number(path.substr(name))) {
+      std::string current;
+      rocksdb::IOStatus read =
+          rocksdb::ReadFileToString(target(), path.substr(0, name) + "CURRENT", &current);
+      if (!read.ok() || current == path.substr(name) + "\n") return read;
+    }
+    return target()->DeleteFile(path, options, context);
+  }
 };
+
+// A crash or a full disk can leave such a file, and RocksDB never deletes it.
+void remove_unfinished_options(rocksdb::Env& env, const std::string& folder) {
+  std::vector<std::string> names;
+  env.GetChildren(folder, &names).PermitUncheckedError();
+  for (const std::string& name : names) {
+    if (!name.starts_with("OPTIONS-") || !name.ends_with(".dbtmp")) continue;
+    env.DeleteFile(folder + "/" + name).PermitUncheckedError();
+  }
+}
+
+rocksdb::Status open_unchecked(const rocksdb::Options& options, const std::string& folder,
+                               bool read_only, std::unique_ptr<rocksdb::DB>& db) {
+  db.reset();
+#if RAFT_ROCKSDB_VERSION >= 1000
+  std::unique_ptr<rocksdb::DB> opened;
+#else
+  rocksdb::DB* opened = nullptr;
+#endif
+  rocksdb::Status status = read_only ? rocksdb::DB::OpenForReadOnly(options, folder, &opened)
+                                     : rocksdb::DB::Open(options, folder, &opened);
+  db = std::unique_ptr<rocksdb::DB>(std::move(opened));  // NOLINT(performance-move-const-arg)
+  return status;
+}
 
 }  // namespace
 
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files) {
   return std::make_shared<CheckedReads>(files);
+}
+
+std::uint64_t take_varint(util::Reader& in) {
+  std::uint64_t number = 0;
+  for (unsigned shift = 0; shift < 64; shift += 7) {
+    const std::uint8_t byte = in.u8();
+    number |= std::uint64_t{byte & 0x7fU} << shift;
+    if (byte < 0x80) break;
+  }
+  return number;
 }
 
 bool names_error(const rocksdb::Status& status, int error_number) {
@@ -192,22 +243,25 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
   return table;
 }
 
-rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
-                              bool read_only, std::unique_ptr<rocksdb::DB>& db) {
+rocksdb::Status open_database(rocksdb::Options options, const std::string& folder, bool read_only,
+                              std::unique_ptr<rocksdb::DB>& db) {
   if (const Result<void> checked = check_manifests(folder); !checked) {
     const std::string& detail = checked.error().detail;
     return checked.code() == Errc::corrupt ? rocksdb::Status::Corruption(detail)
                                            : rocksdb::Status::IOError(detail);
   }
-#if RAFT_ROCKSDB_VERSION >= 1000
-  std::unique_ptr<rocksdb::DB> opened;
-#else
-  rocksdb::DB* opened = nullptr;
-#endif
-  rocksdb::Status status = read_only ? rocksdb::DB::OpenForReadOnly(options, folder, &opened)
-                                     : rocksdb::DB::Open(options, folder, &opened);
-  db = std::unique_ptr<rocksdb::DB>(std::move(opened));  // NOLINT(performance-move-const-arg)
-  return status;
+  options.max_manifest_file_size = manifest_bytes_max;
+  rocksdb::Status status = open_unchecked(options, folder, read_only, db);
+  if (!status.ok() || read_only) return status;
+  remove_unfinished_options(*options.env, folder);
+  // The new manifest holds only the list of live files. If that list reached the limit, each flush
+  // would rewrite it, and RocksDB 7.8 cannot raise the limit of an open database.
+  std::vector<std::string> files;
+  std::uint64_t list_bytes = 0;
+  db->GetLiveFiles(files, &list_bytes, /*flush_memtable=*/false).PermitUncheckedError();
+  options.max_manifest_file_size = 4 * list_bytes;
+  if (options.max_manifest_file_size <= manifest_bytes_max) return status;
+  return open_unchecked(options, folder, read_only, db);
 }
 
 // The limit on trash is in choose_rate(), not a share of the database.

@@ -16,6 +16,7 @@
 #include <rocksdb/table.h>
 #include <rocksdb/version.h>
 
+#include <libraft/bytes.hpp>
 #include <libraft/types.hpp>
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
@@ -29,6 +30,8 @@ namespace raft::storage {
 
 inline rocksdb::Slice to_slice(BytesView bytes) { return {bytes.data(), bytes.size()}; }
 inline BytesView to_view(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
+/// Reads a number as RocksDB's files encode it.
+std::uint64_t take_varint(util::Reader& in);
 
 /// Passes RocksDB's warnings to libraft's log. RocksDB writes no file of messages: where that finds
 /// no space, it ends the process.
@@ -60,16 +63,17 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
 
 /// Reports as a corruption a block of a table or blob file that cannot be read twice in a row, and
-/// damage to a table on which RocksDB would abort.
+/// damage to a table on which RocksDB would abort. Summarizes a long manifest, and never deletes
+/// the one that CURRENT names.
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files);
 
 /// Whether the status has the system's message for this error, for which RocksDB has no code.
 bool names_error(const rocksdb::Status& status, int error_number);
 
-/// Checks the manifest first. Sets `db` if it succeeds.
-rocksdb::Status open_database(const rocksdb::Options& options, const std::string& folder,
-                              bool read_only, std::unique_ptr<rocksdb::DB>& db);
+/// Checks the manifest first, and limits the size of later ones. Sets `db` if it succeeds.
+rocksdb::Status open_database(rocksdb::Options options, const std::string& folder, bool read_only,
+                              std::unique_ptr<rocksdb::DB>& db);
 
 /// Deletes a database's files in pieces and at a limited rate: every sync on the disk waits while
 /// the file system frees one. Files go at once while space is short or many wait already.

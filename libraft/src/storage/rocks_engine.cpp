@@ -78,6 +78,42 @@ class SyncWatch final : public rocksdb::EventListener {
   SyncedEndsWriter ends;
 };
 
+// Tells `ends` when a new CURRENT is durable, for which RocksDB has no event.
+class CurrentWatch final : public rocksdb::EnvWrapper {
+ public:
+  CurrentWatch(rocksdb::Env* env, SyncedEndsWriter& ends) : EnvWrapper(env) {
+    file_system_ = std::make_shared<Files>(env->GetFileSystem(), ends);
+  }
+
+ private:
+  struct Folder final : rocksdb::FSDirectoryWrapper {
+    Folder(std::unique_ptr<rocksdb::FSDirectory> folder, SyncedEndsWriter& writer)
+        : FSDirectoryWrapper(std::move(folder)), ends(writer) {}
+    rocksdb::IOStatus FsyncWithDirOptions(const rocksdb::IOOptions& options,
+                                          rocksdb::IODebugContext* context,
+                                          const rocksdb::DirFsyncOptions& reason) override {
+      rocksdb::IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(options, context, reason);
+      if (status.ok() && reason.renamed_new_name.ends_with("/CURRENT")) ends.changed_manifest();
+      return status;
+    }
+    SyncedEndsWriter& ends;
+  };
+
+  struct Files final : rocksdb::FileSystemWrapper {
+    Files(const std::shared_ptr<rocksdb::FileSystem>& files, SyncedEndsWriter& writer)
+        : FileSystemWrapper(files), ends(writer) {}
+    const char* Name() const override { return "CurrentWatch"; }
+    rocksdb::IOStatus NewDirectory(const std::string& path, const rocksdb::IOOptions& options,
+                                   std::unique_ptr<rocksdb::FSDirectory>* folder,
+                                   rocksdb::IODebugContext* context) override {
+      rocksdb::IOStatus status = target()->NewDirectory(path, options, folder, context);
+      if (status.ok()) *folder = std::make_unique<Folder>(std::move(*folder), ends);
+      return status;
+    }
+    SyncedEndsWriter& ends;
+  };
+};
+
 // The ranges of keys in which reads have met damage. Any thread.
 class DamagedRanges {
  public:
@@ -179,7 +215,7 @@ class RocksEngine::Impl {
     // logged.
     const auto warnings = std::make_shared<RocksWarnings>(options_.log, is_waiting_);
     rocksdb::Options options = make_options(options_, warnings);
-    options.env = env_;
+    options.env = &watched_env_;
     if (options_.read_only) {
       options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     } else {
@@ -219,6 +255,9 @@ class RocksEngine::Impl {
     options.sync = true;
     if (const Result<void> done = written(db_->Write(options, &out)); !done) return done;
     syncs_->ends.acknowledged();
+    // A new manifest may list a deleted write-ahead log until the next flush; see summary.hpp.
+    // Release 0.5.0 cannot open such a database.
+    if (syncs_->ends.take_manifest_change() && has_space_to_flush()) request_flush();
     purge_erased_damage(batch);
     return {};
   }
@@ -283,14 +322,17 @@ class RocksEngine::Impl {
       const std::string files = std::to_string(is_short ? 1 : files_merged);
       db_->SetOptions({{"level0_file_num_compaction_trigger", files}}).PermitUncheckedError();
     }
-    if (!is_short || !std::exchange(has_erased_, false)) return;
+    if (is_short && std::exchange(has_erased_, false)) request_flush();
+  }
+
+ private:
+  void request_flush() {
     rocksdb::FlushOptions options;
     options.wait = false;
     options.allow_write_stall = true;  // Else this call would wait for earlier flushes.
     db_->Flush(options).PermitUncheckedError();
   }
 
- private:
   // Before 8.6 a scan reads the values under a range tombstone too, until a compaction drops their
   // keys. So it would meet a damaged blob again. A compaction reads no blobs, but a damaged table
   // would make it fail, and with it the database. The next write reports a failure.
@@ -441,6 +483,7 @@ class RocksEngine::Impl {
       std::make_shared<PacedDeletion>(env_, folder_, growth_per_second);
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
   const std::shared_ptr<SyncWatch> syncs_ = std::make_shared<SyncWatch>();
+  CurrentWatch watched_env_{env_, syncs_->ends};
   mutable DamagedRanges damaged_;
   /// Held by readers, and by resume() alone while it exchanges the database.
   mutable util::SharedMutex reopening_;

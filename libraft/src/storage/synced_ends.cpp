@@ -64,6 +64,7 @@ Result<SyncedEnds> read_synced_ends(const FileSystem& files) {
 Result<void> SyncedEndsWriter::begin(const std::string& folder) {
   const util::MutexLock lock(mutex_);
   wal_ = manifest_ = {};
+  recorded_ = {};
   if (file_) return {};
   const std::string path = folder + "/" + std::string(synced_ends_name);
   // A copy of the directory by hard links must not follow what is written here.
@@ -114,6 +115,17 @@ void SyncedEndsWriter::synced(std::string_view path) {
   if (growing != &manifest_ || manifest_.synced.file != recorded_.manifest.file) return;
   recorded_.manifest = manifest_.synced;
   write();
+}
+
+void SyncedEndsWriter::changed_manifest() {
+  {
+    const util::MutexLock lock(mutex_);
+    if (recorded_.manifest.file == 0) return;  // An attempt to open that fails changes nothing.
+    recorded_.manifest = manifest_.synced;
+    write();
+  }
+  has_changed_manifest_ = true;
+  sync();
 }
 
 // Null: the file is of another kind, or not the newest.

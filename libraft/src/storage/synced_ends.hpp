@@ -3,6 +3,7 @@
 // miss its newest write-ahead log at all.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -52,6 +53,10 @@ class SyncedEndsWriter {
   /// What RocksDB has done to any of its files.
   void appended(std::string_view path, std::size_t bytes) RAFT_EXCLUDES(mutex_);
   void synced(std::string_view path) RAFT_EXCLUDES(mutex_);
+  /// CURRENT names the newest manifest, and will do so after a power cut.
+  void changed_manifest() RAFT_EXCLUDES(mutex_);
+  /// Whether the open database has changed its manifest since the last call.
+  bool take_manifest_change() { return has_changed_manifest_.exchange(false); }
 
  private:
   /// The newest file of its kind.
@@ -63,6 +68,7 @@ class SyncedEndsWriter {
   Growing* follow(std::string_view path) RAFT_REQUIRES(mutex_);
   void write() RAFT_REQUIRES(mutex_);
 
+  std::atomic<bool> has_changed_manifest_{false};
   util::Mutex mutex_;
   FileDescriptor file_ RAFT_GUARDED_BY(mutex_);  ///< Stays open from the first begin() on.
   Growing wal_ RAFT_GUARDED_BY(mutex_);

@@ -24,6 +24,7 @@
 #include "storage/wal_tail.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -48,6 +49,7 @@ constexpr std::size_t crc_bytes = 4;
 constexpr std::size_t sector_bytes = 512;
 constexpr std::size_t mark_offset = 12;  // Of the mark in a record.
 constexpr BytesView mark_begin = "\x03\x08";
+constexpr std::uint32_t crc_mask = 0xa282ead8u;
 constexpr std::size_t mark_bytes = mark_begin.size() + 8;
 
 enum class Type : std::uint8_t { full = 1, first = 2, middle = 3, last = 4 };
@@ -58,7 +60,7 @@ struct Fragment {
 };
 
 std::uint32_t unmasked(std::uint32_t crc) {
-  const std::uint32_t rotated = crc - 0xa282ead8u;
+  const std::uint32_t rotated = crc - crc_mask;
   return (rotated >> 17) | (rotated << 15);
 }
 
@@ -239,12 +241,32 @@ Error lost_end(Errc code, const std::string& what) {
                     "directory and let the node join again"};
 }
 
+// Visits the first `max` bytes of a file in pieces of whole blocks, and returns how many there are.
+// A manifest of release 0.5.0 or earlier may have 1 GiB.
+template <class Visit>
+Result<std::uint64_t> read_in_pieces(const FileSystem& files, const std::string& name,
+                                     std::uint64_t max, Visit visit) {
+  constexpr std::uint64_t piece_bytes = 32 * block_bytes;
+  for (std::uint64_t offset = 0;; offset += piece_bytes) {
+    const Result<Bytes> piece = files.read(name, offset, std::min(piece_bytes, max - offset));
+    if (!piece) return piece.error();
+    visit(offset, BytesView(*piece));
+    if (piece->size() < piece_bytes) return offset + piece->size();
+  }
+}
+
 Result<void> check_reaches(const FileSystem& files, const std::string& name, std::uint64_t synced) {
-  const Result<Bytes> file = files.read(name, 0, synced);
-  if (!file) return file.error();
-  const std::size_t valid = valid_bytes(*file);
+  std::uint64_t valid = 0;
+  bool is_rest_zero = true;
+  const auto size = read_in_pieces(files, name, synced, [&](std::uint64_t offset, BytesView piece) {
+    // The valid fragments continue here only if no more than padding lies before this piece.
+    const std::size_t more = offset - valid < header_bytes ? valid_bytes(piece) : 0;
+    if (more > 0) valid = offset + more;
+    is_rest_zero = is_rest_zero && is_zero(piece.substr(more));
+  });
+  if (!size) return size.error();
   if (valid == synced) return {};
-  const bool is_gone = file->size() < synced || is_zero(BytesView(*file).substr(valid));
+  const bool is_gone = *size < synced || is_rest_zero;
   return lost_end(is_gone ? Errc::data_missing : Errc::corrupt,
                   files.path_of(name) + " was synced up to offset " + std::to_string(synced) +
                       ", but its records end at " + std::to_string(valid));
@@ -324,9 +346,9 @@ Result<void> check_manifests(const std::string& folder) {
   for (const std::string& name : *names) {
     if (!manifest_number(name)) continue;
     // RocksDB would report a bad block in it as a fault of the disk, not as damage.
-    const Result<Bytes> whole = (*files)->read(name, 0, name == *current ? Bytes().max_size() : 0);
-    if (!whole) return whole.error();
-    const Result<std::uint64_t> size = (*files)->size(name);
+    const auto size = name == *current
+                          ? read_in_pieces(**files, name, Bytes().max_size(), [](auto...) {})
+                          : (*files)->size(name);
     if (!size) return size.error();
     const std::uint64_t begin = *size / block_bytes * block_bytes;
     const Result<Bytes> block = (*files)->read(name, begin, block_bytes);
@@ -341,6 +363,44 @@ Result<void> check_manifests(const std::string& folder) {
     }
   }
   return {};
+}
+
+bool visit_records(const FileSystem& files, const std::string& name,
+                   const std::function<bool(BytesView record)>& visit) {
+  Bytes record;
+  bool in_record = false;
+  for (std::uint64_t begin = 0;; begin += block_bytes) {
+    const Result<Bytes> block = files.read(name, begin, block_bytes);
+    if (!block) return false;
+    for (std::size_t at = 0; at < block->size() && block_bytes - at >= header_bytes;) {
+      const std::optional<Fragment> fragment = fragment_at(*block, at);
+      if (!fragment) return is_cut_short(*block, at);
+      const bool begins = fragment->type == Type::full || fragment->type == Type::first;
+      if (begins == in_record) return false;
+      in_record = fragment->type == Type::first || fragment->type == Type::middle;
+      if (begins) record.clear();
+      record.append(*block, at + header_bytes, fragment->end - at - header_bytes);
+      if (!in_record && !visit(record)) return false;
+      at = fragment->end;
+    }
+    if (block->size() < block_bytes) return true;
+  }
+}
+
+void append_record(Bytes& file, BytesView record) {
+  for (bool begins = true; begins || !record.empty(); begins = false) {
+    if (end_of_block(file.size()) - file.size() < header_bytes) {
+      file.resize(end_of_block(file.size()));
+    }
+    const BytesView part = record.substr(0, end_of_block(file.size()) - file.size() - header_bytes);
+    record.remove_prefix(part.size());
+    const Type type =
+        record.empty() ? (begins ? Type::full : Type::last) : (begins ? Type::first : Type::middle);
+    const Bytes summed = Bytes(1, static_cast<char>(type)).append(part);
+    util::Writer(file).u32(std::rotr(util::crc32c(summed), 15) + crc_mask);
+    util::Writer(file).u16(static_cast<std::uint16_t>(part.size()));
+    file += summed;
+  }
 }
 
 Bytes wal_mark(std::uint64_t random) {

@@ -3,12 +3,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
+#include "storage/file_system.hpp"
 #include "util/log.hpp"
 
 namespace raft::storage {
@@ -37,6 +39,13 @@ Result<void> mend_wal(const std::string& folder, const util::Log& log);
 /// for a torn end too, forgets the tables that later records name, and deletes them. This function
 /// reports it, as corrupt, and changes nothing.
 Result<void> check_manifests(const std::string& folder);
+
+/// Visits the records of a manifest or write-ahead log, except a last one that was cut short.
+/// False: the file is damaged or unreadable, or `visit` has returned false.
+bool visit_records(const FileSystem& files, const std::string& name,
+                   const std::function<bool(BytesView record)>& visit);
+/// Appends a record to the content of such a file.
+void append_record(Bytes& file, BytesView record);
 
 /// The log data with which each batch of a database begins, the same in all of a file. No client
 /// knows the number.

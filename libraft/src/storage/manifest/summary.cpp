@@ -1,0 +1,199 @@
+// RocksDB's manifest is a log like its write-ahead log, with these records:
+//
+//   record := ( tag:varint value )*        layout_of() has the value of each tag
+#include "storage/manifest/summary.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include <libraft/bytes.hpp>
+#include "storage/posix_files.hpp"
+#include "storage/rocks_common.hpp"
+#include "storage/wal_tail.hpp"
+
+namespace raft::storage {
+namespace {
+
+constexpr std::uint64_t long_manifest_bytes = std::uint64_t{32} << 20;
+
+enum Tag : std::uint64_t {
+  comparator = 1,
+  log_number = 2,
+  next_file_number = 3,
+  last_sequence = 4,
+  deleted_table = 6,
+  previous_log_number = 9,
+  oldest_log_number = 10,
+  added_table = 103,
+  last_column_family = 203,
+  added_blob_file = 400,
+  blob_garbage = 401,
+  skippable = 8192,  // The tags with this bit have a string, and older versions skip them.
+  added_wal = 8199,
+  deleted_wals = 8200,
+};
+
+// 'n' is a varint, and 's' a string with a varint length. A digit is a list of tagged strings that
+// ends with this tag. Empty: the tag is unknown.
+std::string_view layout_of(std::uint64_t tag) {
+  switch (tag) {
+    case log_number:
+    case next_file_number:
+    case last_sequence:
+    case previous_log_number:
+    case oldest_log_number:
+    case last_column_family:
+      return "n";
+    case deleted_table:
+      return "nn";  // It begins with the level and the file's number, as does the next.
+    case added_table:
+      return "nnnssnn1";
+    case added_blob_file:
+      return "nnnss0";  // It begins with the file's number and a count of blobs, as does the next.
+    case blob_garbage:
+      return "nnn0";
+    default:
+      return tag == comparator || (tag & skippable) != 0 ? "s" : "";
+  }
+}
+
+struct Field {
+  std::uint64_t tag = 0;
+  std::array<std::uint64_t, 2> numbers{};  ///< The first two; a string counts as its first varint.
+  Bytes bytes;                             ///< All of the field, with its tag.
+};
+
+// Takes a field from the front of `record`. Absent: it is unknown or incomplete.
+std::optional<Field> take_field(BytesView& record) {
+  util::Reader in(record);
+  Field field;
+  field.tag = take_varint(in);
+  const std::string_view layout = layout_of(field.tag);
+  for (std::size_t part = 0; part < layout.size(); ++part) {
+    std::uint64_t number = take_varint(in);
+    if (layout[part] == 's') {
+      util::Reader text(in.take(number));
+      number = take_varint(text);
+    } else if (layout[part] != 'n') {
+      const std::uint64_t end = layout[part] == '1' ? 1 : 0;
+      for (; in.ok() && number != end; number = take_varint(in)) in.take(take_varint(in));
+    }
+    if (part < field.numbers.size()) field.numbers[part] = number;
+  }
+  if (layout.empty() || !in.ok()) return std::nullopt;
+  field.bytes = record.substr(0, record.size() - in.remaining());
+  record.remove_prefix(field.bytes.size());
+  return field;
+}
+
+// The fields that are still in force. A file leaves only by a field that deletes it.
+class LiveFields {
+ public:
+  /// False: the record is unknown, or contradicts earlier ones.
+  bool apply(BytesView record) {
+    while (!record.empty()) {
+      const std::optional<Field> field = take_field(record);
+      if (!field || !apply(*field)) return false;
+    }
+    return true;
+  }
+
+  /// Forgets the write-ahead logs that RocksDB will not read. False: none was listed.
+  bool drop_flushed_wals() {
+    const std::uint64_t oldest = settings_[oldest_log_number].numbers[0];
+    return std::erase_if(wals_, [&](const auto& wal) { return wal.first < oldest; }) > 0;
+  }
+
+  /// RocksDB needs a blob file before the tables that refer to it.
+  Bytes to_manifest() const {
+    Bytes settings;
+    for (const auto& [tag, field] : settings_) settings += field.bytes;
+    Bytes manifest;
+    append_record(manifest, settings);
+    for (const Fields* files : {&blob_files_, &tables_, &wals_}) {
+      for (const auto& [number, field] : *files) append_record(manifest, field.bytes);
+    }
+    return manifest;
+  }
+
+ private:
+  using Fields = std::map<std::uint64_t, Field>;
+
+  bool apply(const Field& field) {
+    const auto [first, second] = field.numbers;
+    switch (field.tag) {
+      case added_table:
+        return tables_.emplace(second, field).second;
+      case deleted_table: {
+        const auto table = tables_.extract(second);
+        return table && table.mapped().numbers[0] == first;
+      }
+      case added_blob_file:
+        return blob_files_.emplace(first, field).second;
+      case blob_garbage: {
+        const auto file = blob_files_.find(first);
+        if (file == blob_files_.end() || file->second.numbers[1] < second) return false;
+        file->second.bytes += field.bytes;
+        if ((file->second.numbers[1] -= second) == 0) blob_files_.erase(file);
+        return true;
+      }
+      case added_wal:
+        if (first >= oldest_wal_) wals_[first].bytes += field.bytes;
+        return true;
+      case deleted_wals:
+        oldest_wal_ = std::max(oldest_wal_, first);
+        wals_.erase(wals_.begin(), wals_.lower_bound(oldest_wal_));
+        return true;
+      default:  // Of numbers the highest is in force, and of strings the last.
+        Field& known = settings_[field.tag];
+        if (layout_of(field.tag) == "s" || first >= known.numbers[0]) known = field;
+        return true;
+    }
+  }
+
+  Fields settings_;  ///< By tag; the others are by the file's number.
+  Fields tables_;
+  Fields blob_files_;  ///< Each with its garbage, and the count of its live blobs.
+  Fields wals_;
+  std::uint64_t oldest_wal_ = 0;
+};
+
+class FileInMemory final : public rocksdb::FSSequentialFile {
+ public:
+  explicit FileInMemory(Bytes content) : content_(std::move(content)) {}
+
+  rocksdb::IOStatus Read(std::size_t bytes, const rocksdb::IOOptions&, rocksdb::Slice* result,
+                         char* scratch, rocksdb::IODebugContext*) override {
+    *result = {scratch, rest_.copy(scratch, bytes)};
+    return Skip(bytes);
+  }
+  rocksdb::IOStatus Skip(std::uint64_t bytes) override {
+    rest_.remove_prefix(std::min<std::uint64_t>(bytes, rest_.size()));
+    return rocksdb::IOStatus::OK();
+  }
+
+ private:
+  const Bytes content_;
+  BytesView rest_ = content_;
+};
+
+}  // namespace
+
+std::unique_ptr<rocksdb::FSSequentialFile> summarize_manifest(const std::string& path) {
+  const std::size_t slash = path.rfind('/');
+  const std::string name = path.substr(slash + 1);
+  const auto files = PosixFiles::open_present(path.substr(0, slash));
+  const Result<std::uint64_t> size = files ? (*files)->size(name) : files.error();
+  LiveFields live;
+  const auto apply = [&](BytesView record) { return live.apply(record); };
+  if (!size || !visit_records(**files, name, apply)) return nullptr;
+  if (!live.drop_flushed_wals() && *size < long_manifest_bytes) return nullptr;
+  return std::make_unique<FileInMemory>(live.to_manifest());
+}
+
+}  // namespace raft::storage

@@ -1,0 +1,22 @@
+// Gives RocksDB a summary of a manifest that it could not use as it is, for one of two reasons:
+//
+// The manifest is long. RocksDB's replay keeps every file that the manifest ever named, and needs
+// up to three times its size in memory.
+//
+// The manifest lists a write-ahead log that was flushed, and RocksDB would miss that file. Before
+// 7.10 this happens if a flush, a change of manifest and a write come in this order.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include <rocksdb/file_system.h>
+
+namespace raft::storage {
+
+/// Returns a manifest in memory that describes the same state as the one at `path`, without the
+/// deleted files. Changes nothing on disk. Null: the manifest needs no summary, is damaged or has
+/// an unknown field, so RocksDB must read the file itself.
+std::unique_ptr<rocksdb::FSSequentialFile> summarize_manifest(const std::string& path);
+
+}  // namespace raft::storage
