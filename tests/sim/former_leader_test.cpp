@@ -44,7 +44,7 @@ TEST_CASE("the removal of the leader through a follower loses no answer", "[sim]
   Callers callers(profile);
   const NodeId leader = callers.leader();
   const NodeId follower = callers.follower();
-  if (profile.machine_blocks) {
+  if (profile.machine_blocks.value()) {
     callers.world.node(leader).machine_faults.hung_until = callers.world.now() + 300ms;
   }
   callers.remove(leader, follower);

@@ -29,7 +29,8 @@ void slows_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
   Node& node = world.node(world.leader());
-  const bool is_of_machine = world.profile().machine_blocks && stage.random.between(0, 2) == 0;
+  const bool is_of_machine =
+      world.profile().machine_blocks.value() && stage.random.between(0, 2) == 0;
   if (node.disk_weather->is_shared && !is_of_machine) return;
   if (is_of_machine) {
     node.machine_faults.costs = {.job = stage.timeout / 2};

@@ -75,8 +75,8 @@ void writes(Stage& stage) {
     quickest = std::min(quickest, stage.write(node).took);
   }
   // Each worker's job takes as long as a disk does, and an apply may need a read of the log.
-  const bool needs_worker =
-      stage.world.profile().machine_blocks || stage.world.profile().has(Fault::small_limits);
+  const bool needs_worker = stage.world.profile().machine_blocks.value() ||
+                            stage.world.profile().has(Fault::small_limits);
   stage.require(quickest <= 4 * hop + (needs_worker ? 3 : 1) * disk_trip, "V22",
                 "all writes are slow");
   stage.expect(stage.write(node, {"unnumbered", 0, stage.inquiries.fresh_command().bytes}),
@@ -120,7 +120,8 @@ void streams(Stage& stage) {
   }
   stage.require(stage.status(leader).counters.sync_us.count() <= syncs + count / 10, "V21",
                 "writes that come together do not share their syncs");
-  if (!stage.spare() || stage.options.probe_members || world.profile().machine_blocks) return;
+  if (!stage.spare() || stage.options.probe_members || world.profile().machine_blocks.value())
+    return;
   if (!stage.settles()) return;
 
   const auto appends = [&] {

@@ -23,7 +23,7 @@ std::vector<Scenario> table(const Stage& stage) {
   const World& world = stage.world;
   const Profile& profile = world.profile();
   const std::size_t voters = stage.members().voters().size();
-  const bool hangs = profile.machine_blocks && voters >= 3;
+  const bool hangs = profile.machine_blocks.value() && voters >= 3;
   const bool keeps_leader = !profile.has(priorities);
   const bool can_differ =
       stage.options.integrity.compare && is_sound(world, {}) &&
