@@ -35,7 +35,7 @@ void detail::check_patience(Duration patience) {
 class Server::Impl {
  public:
   Impl(std::unique_ptr<detail::ServerPort> port, Duration patience)
-      : patience_(patience), port_(std::move(port)), sessions_(port_->new_sessions()) {}
+      : patience_(patience), sessions_(port->new_sessions()), port_(std::move(port)) {}
 
   /// Checks that the caller may block, and returns the end of its call.
   Time begin_call(Duration deadline);
@@ -61,10 +61,12 @@ class Server::Impl {
   Failure explained(const Error& error);
 
   const Duration patience_;
-  const std::unique_ptr<detail::ServerPort> port_;
 
   util::Mutex mutex_;
   SessionPool sessions_ RAFT_GUARDED_BY(mutex_);
+
+  /// Last, because its destructor completes the pending calls, which use all of the above.
+  const std::unique_ptr<detail::ServerPort> port_;
 };
 
 Time Server::Impl::begin_call(Duration deadline) {
