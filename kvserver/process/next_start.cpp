@@ -85,8 +85,13 @@ std::string NextStart::check_data(const Options& next) const {
       if (error) return "cannot use " + file + ": " + error.message();
       return file + " is missing; " +
              (options == &next ? "correct --data, or move the data while the node is stopped"
-                               : "replace this node now, while the other members have a majority");
+                               : "take a backup before you stop this node, and then replace this "
+                                 "node while the other members have a majority");
     }
+  }
+  if (!running_.options.dev &&
+      !std::filesystem::equivalent(running_.options.data, next.data, error)) {
+    return "--data=" + next.data + " is not the directory that this node runs on";
   }
   if (next.node != running_.options.node) {
     return "--node=" + raft::to_string(next.node) + ": the data belongs to another node";

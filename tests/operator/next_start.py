@@ -54,7 +54,12 @@ def test_a_setting_that_conflicts_with_the_data_gets_a_warning(node: Node) -> No
     configure(data="elsewhere")
     wait_warned(node, "elsewhere/identity is missing", "correct --data")
     output_of(node, "--check-config", "--config=conf")
-    configure()
+    (node.folder / "other/log").mkdir(parents=True)
+    for name in ("identity", "log/CURRENT"):
+        shutil.copy(node.data / name, node.folder / "other" / name)
+    configure(data="other")
+    wait_warned(node, "--data=other is not the directory")
+    configure(data="./node-1/")
     wait_warned(node)
 
 
@@ -65,7 +70,7 @@ def test_lost_data_gets_a_warning(node: Node) -> None:
     (node.folder / "log").rename(node.data / "log")
     wait_warned(node)
     shutil.rmtree(node.data)
-    wait_warned(node, "node-1/identity is missing", "replace this node")
+    wait_warned(node, "node-1/identity is missing", "take a backup", "replace this node")
     expect(node.metric("kv_files_unusable") == 1, "the metric differs from the status")
 
 

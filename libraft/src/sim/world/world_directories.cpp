@@ -31,7 +31,7 @@ void World::wipe(NodeId id) {
 }
 
 // No peer can tell a node that its copy is old if the copy is from when it was the only voter: it
-// knows of none, and leads at once. docs/server/operations.md says so.
+// knows of none, and leads at once. docs/internals/policies.md says so.
 void World::back_up(NodeId id) {
   Node& node = *nodes_.at(id);
   if (replica(id) == nullptr || node.process->is_interrupted() || profile_.is_durable) return;
@@ -45,7 +45,7 @@ void World::back_up(NodeId id) {
 }
 
 // Peers notice an old copy by its boot number only if they have seen a higher one than its next
-// start uses; docs/server/operations.md says so.
+// start uses; decision 8 in docs/internals says so.
 bool World::roll_back(NodeId id) {
   const auto copy = copies_.find(id);
   Node& node = *nodes_.at(id);
