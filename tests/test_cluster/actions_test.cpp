@@ -71,7 +71,10 @@ class StoredCounter final : public raft::DurableStateMachine {
  private:
   static std::string spelled(const raft::Bytes& bytes) {
     std::string text = "x";
-    for (const unsigned char c : bytes) text += {char('a' + c / 16), char('a' + c % 16)};
+    for (const char c : bytes) {
+      const auto byte = static_cast<unsigned char>(c);
+      text += {static_cast<char>('a' + byte / 16), static_cast<char>('a' + byte % 16)};
+    }
     return text;
   }
   static raft::Bytes unspelled(const std::string& text) {
