@@ -71,7 +71,7 @@ class TestCluster {
   /// Ends the tasks, and compares the machines. Throws a violation that no other function of the
   /// cluster has thrown, since the test may have taken it for an error of a Server's call. Also
   /// throws if the test has spawned a task, and has not waited since.
-  ~TestCluster() noexcept(false);
+  ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
 

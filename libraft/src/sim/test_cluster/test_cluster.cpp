@@ -282,6 +282,7 @@ TestCluster::TestCluster(Subject subject, std::uint64_t seed, const TestOptions&
   await_agreement();
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): it is declared to throw.
 TestCluster::~TestCluster() noexcept(false) { impl_->finish(); }
 
 Server& TestCluster::node(NodeId id) { return impl_->servers.at(impl_->known(id)); }
