@@ -167,6 +167,9 @@ struct Subject {
   std::function<std::optional<Bytes>(BytesView command, BytesView reply)> next_attempt{};
   /// Optional, for commands and replies that are no text.
   Describe describe{};
+  /// With `durable_machine`: a power cut may keep the length of an unsynced append, however short,
+  /// and leave zeros in its first or last sector, as ext4 does. Off: only in the sectors between.
+  bool tears_appends = false;
 };
 
 /// The machine of the command raft-sim: named values, each replaced as a whole.
