@@ -167,8 +167,8 @@ struct Subject {
   std::function<std::optional<Bytes>(BytesView command, BytesView reply)> next_attempt{};
   /// Optional, for commands and replies that are no text.
   Describe describe{};
-  /// With `durable_machine`: a power cut may keep the length of an unsynced append, however short,
-  /// and leave zeros in its first or last sector, as ext4 does. Off: only in the sectors between.
+  /// With `durable_machine`: a power cut may also keep the length of an unsynced append, however
+  /// short, and leave zeros in all of it or from one of its sectors on, as ext4 does.
   bool tears_appends = false;
 };
 
