@@ -55,7 +55,8 @@ target_include_directories(libraft_core INTERFACE
   $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/libraft-core>)
 
 # The simulator, for the tests of a user's own machine.
-raft_archive(sim raft-cpp-sim LAYERS util protocol core wire storage replica server sandbox sim)
+raft_archive(sim raft-cpp-sim
+  LAYERS util protocol core wire storage replica server sandbox checkers sim)
 
 # The whole library. Debian has a C library named libraft, hence the name of the file.
 raft_archive(raft raft-cpp

@@ -5,4 +5,4 @@ add_library(core_model STATIC EXCLUDE_FROM_ALL
   ${PROJECT_SOURCE_DIR}/tests/core/stored_entries.cpp)
 set_target_properties(core_model PROPERTIES UNITY_BUILD ON)
 target_include_directories(core_model PUBLIC ${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(core_model PUBLIC raft_sim raft_core PRIVATE libraft_flags)
+target_link_libraries(core_model PUBLIC raft_checkers raft_core PRIVATE libraft_flags)

@@ -1,11 +1,16 @@
+# The invariants that need only the core. Its tests link them without the rest of the simulator.
+raft_layer(checkers TOGETHER SOURCES
+  checkers/checkers.cpp checkers/claims.cpp checkers/clients.cpp checkers/commits.cpp
+  checkers/committed_log.cpp checkers/disk_view.cpp checkers/electable.cpp checkers/election.cpp
+  checkers/fingerprint.cpp checkers/followed_log.cpp checkers/ghost.cpp checkers/limits.cpp
+  checkers/logs.cpp checkers/machines.cpp checkers/memberships.cpp checkers/reads.cpp
+  checkers/receipts.cpp
+  USES raft_core raft_protocol raft_util)
+
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
 raft_layer(sim TOGETHER SOURCES
   sim.cpp simulate.cpp
-  checkers/checkers.cpp checkers/claims.cpp checkers/clients.cpp checkers/commits.cpp
-  checkers/committed_log.cpp checkers/conduct.cpp checkers/disk_view.cpp checkers/electable.cpp
-  checkers/election.cpp checkers/fingerprint.cpp checkers/followed_log.cpp checkers/ghost.cpp
-  checkers/limits.cpp checkers/logs.cpp checkers/machines.cpp checkers/memberships.cpp
-  checkers/reads.cpp checkers/receipts.cpp
+  checkers/conduct.cpp
   clients/calls.cpp clients/clients.cpp clients/history.cpp clients/inquiries.cpp
   clients/linearizability_search.cpp clients/linearizability_witness.cpp clients/operator.cpp
   clients/outstanding_changes.cpp clients/register_search.cpp
@@ -25,9 +30,12 @@ raft_layer(sim TOGETHER SOURCES
   test_cluster/simulated_port.cpp test_cluster/tasks.cpp test_cluster/test_cluster.cpp
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
-  USES raft_sandbox raft_server raft_replica raft_wire raft_storage raft_core raft_protocol raft_util)
-libraft_precompile(raft_sim ${libraft_first_less_optimised})
-target_compile_options(raft_sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
+  USES raft_checkers raft_sandbox raft_server raft_replica raft_wire raft_storage raft_core
+       raft_protocol raft_util)
+foreach(layer raft_checkers raft_sim)
+  libraft_precompile(${layer} ${libraft_first_less_optimised})
+  target_compile_options(${layer} PRIVATE ${LIBRAFT_LESS_OPTIMISED})
+endforeach()
 
 # Four units, so that several cores share the work.
 set_target_properties(raft_sim PROPERTIES UNITY_BUILD_MODE GROUP)
