@@ -1,6 +1,6 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -36,7 +36,7 @@ add_dependencies(raft_tests compat_programs)
 
 raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
-          interface_8814f5e_test.cpp interface_c03c8b7_test.cpp)
+          interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp)
 raft_test(compat_core_test USES libraft::core
   SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
 
@@ -67,16 +67,22 @@ target_link_libraries(c03c8b7_json PUBLIC Boost::headers PRIVATE test_flags)
 compat_program(c03c8b7_ledger examples/c03c8b7/ledger/main.cpp c03c8b7_json libraft::raft)
 compat_program(c03c8b7_simulate_ledger examples/c03c8b7/ledger/simulate.cpp
   c03c8b7_json libraft::sim)
+compat_program(8d9fa19_drive_the_core examples/8d9fa19/drive_the_core.cpp libraft::core)
+compat_program(8d9fa19_readme examples/8d9fa19/readme.cpp libraft::sim)
+compat_program(8d9fa19_partition examples/8d9fa19/tutorial/partition.cpp libraft::sim)
+target_include_directories(8d9fa19_partition PRIVATE examples/8814f5e/tutorial)
+compat_program(8d9fa19_test_ledger examples/8d9fa19/ledger/test.cpp c03c8b7_json libraft::sim)
+target_include_directories(8d9fa19_test_ledger PRIVATE examples/c03c8b7/ledger)
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
   compat_test(library.${release} library.${release}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
-foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7)
+foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19)
   compat_test(groups.${release} library.${release}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
 endforeach()
-foreach(release 9ee54bd 8814f5e c03c8b7)
+foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19)
   compat_test(marks.${release} library.${release}
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks)
 endforeach()
@@ -97,12 +103,13 @@ add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
 foreach(release ${releases})
-  compat_test(opens.${release} stored.${release} opens.py QUICK ${server} ${release})
+  string(REPLACE 8d9fa19 8814f5e ports stored.${release})  # These two have the same ports.
+  compat_test(opens.${release} ${ports} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of c03c8b7 include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of 8d9fa19 include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.c03c8b7 stored.b8cf9d4 surface.py ${server} c03c8b7)
-compat_test(kvctl.c03c8b7 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.8d9fa19 stored.b8cf9d4 surface.py ${server} 8d9fa19)
+compat_test(kvctl.8d9fa19 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -120,7 +127,9 @@ foreach(release 8814f5e c03c8b7)
   compat_test(clients.${release} own
     packages.py ${server} ${clients} ${release} $<TARGET_FILE:${release}_cache_user>)
 endforeach()
-compat_test(adapters.c03c8b7 own adapters.py ${server} ${clients} c03c8b7)
+foreach(release c03c8b7 8d9fa19)
+  compat_test(adapters.${release} own adapters.py ${server} ${clients} ${release})
+endforeach()
 
 foreach(part damage offline)
   compat_test(converts.${part} stored.aa8bf2e converts.py ${part} ${server})
@@ -149,7 +158,12 @@ endfunction()
 compat_rolling(c412ef1 rocksdb)
 compat_rolling(b8cf9d4 memory)
 compat_rolling(9ee54bd memory rocksdb)
-compat_rolling(c03c8b7 memory rocksdb)
+compat_rolling(8d9fa19 memory rocksdb)
+foreach(store memory rocksdb)
+  compat_test(mixed.8d9fa19.${store} own
+    mixed.py ${server} 8d9fa19 ${CMAKE_CURRENT_BINARY_DIR}/8d9fa19/kvserver ${store})
+  set_property(TEST ${test_prefix}compat.mixed.8d9fa19.${store} PROPERTY FIXTURES_REQUIRED 8d9fa19)
+endforeach()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)
 set_property(TEST ${test_prefix}compat.converts.previous PROPERTY FIXTURES_REQUIRED c412ef1)

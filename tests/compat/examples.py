@@ -52,6 +52,12 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    if release == "8d9fa19":
+        check(start("drive_the_core"), "1: ab\n2: ab\n3: ab\n")
+        check(start("partition"), "minority: unknown_outcome\nmajority: 1\n")
+        check(start("readme"), "")
+        check(start("test_ledger"), "")
+        return
     if release == "c03c8b7":
         for requests, answers in LEDGER_RUNS:
             ledger = start("ledger", "--id=1", "--data=node-1", f"--members={MEMBERS[0]}",

@@ -1,9 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release c03c8b7 still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 8d9fa19 still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
-The checks include those of release 8814f5e.
+The checks include those of releases 8814f5e and c03c8b7.
 """
 import json
 import os
@@ -154,16 +154,24 @@ def backups(kvctl, node):
 
 
 def warnings(kvctl, node):
-    """The node's certificate expires within 30 days, and it gets a token file that it refuses."""
+    """The certificate expires within 30 days. Then a token file is bad, and then data is gone."""
+
+    def expect_warning(is_unusable):
+        wait_for([node], lambda: node.status()["files_unusable"] == is_unusable, "a check",
+                 PATIENCE)
+        kvctl.json(HEALTHY, {"healthy": True, "warnings": [str] * (1 + is_unusable)})
+
     kvctl.json(HEALTHY, {"healthy": True, "warnings": [str]})
     expect(b"\nwarning: node 1" in kvctl.run(HEALTHY), "the status has no warning")
     tokens = kvctl.folder / "tokens"
     usable = tokens.read_text()
     for text, is_unusable in (("nonsense\n", True), (usable, False)):
         tokens.write_text(text)
-        wait_for([node], lambda: node.status()["files_unusable"] == is_unusable, "a reload",
-                 PATIENCE)
-        kvctl.json(HEALTHY, {"healthy": True, "warnings": [str] * (1 + is_unusable)})
+        expect_warning(is_unusable)
+    moved = (node.data / "identity").rename(kvctl.folder / "identity")
+    expect_warning(True)
+    moved.rename(node.data / "identity")
+    expect_warning(False)
 
 
 def administration(kvctl, cluster):

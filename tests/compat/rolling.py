@@ -65,13 +65,14 @@ class Load:
         expect(int(ask("GET", "count?")) >= total, "a read is stale")
 
     @contextlib.contextmanager
-    def without(self, *nodes):
+    def without(self, *nodes, then=()):
+        """After the block these nodes get requests again, unless `then` names their successors."""
         with self.changed:
             self.in_rotation -= set(nodes)
             self.changed.wait_for(lambda: not any(self.under_way[node] for node in nodes))
         yield
         with self.changed:
-            self.in_rotation |= set(nodes)
+            self.in_rotation |= set(then or nodes)
             self.changed.notify_all()
 
     def go_on(self, rounds):
@@ -253,11 +254,11 @@ class Rolling:
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
 
 
-def main(new, release, old, store):
+def main(new, release, old, store, kind=Rolling):
     if not os.path.exists(old):
         return skip(f"there is no kvserver of {release}")
     with scratch() as folder:
-        rolling = Rolling(new, release, old, store, folder)
+        rolling = kind(new, release, old, store, folder)
         try:
             rolling.run()
         except Exception:

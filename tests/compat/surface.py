@@ -30,7 +30,7 @@ from rig.process import scratch
 OLD = ("aa8bf2e",)
 V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
-SINCE_0_5 = since("c03c8b7")
+SINCE_0_5, SINCE_0_6 = since("c03c8b7"), since("8d9fa19")
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -844,6 +844,40 @@ class Surface:
         for name in ("ca.key", "node-1.key", "tokens"):
             expect((folder / name).stat().st_mode & 0o077 == 0, f"others can read {name}")
 
+    def certificates_with_care(self):
+        """The command warns of a CA that expires first, and a renewal destroys no file."""
+        folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        words = ["certificates", f"--dir={folder}"]
+        self.command(*words, "10.0.0.1")
+        for days, is_warned in ((30, False), (3650, True)):
+            if is_warned:
+                time.sleep(1)  # The CA has had ten years since its second of creation.
+            ended = self.leader.command(*words, "--renew", f"--days={days}")
+            expect((ended.returncode, "warning" in ended.stderr) == (0, is_warned), f"{ended}")
+        certificate, key = folder / "node-1.pem", folder / "node-1.key"
+        alone, both = certificate.read_text(), certificate.read_text() + key.read_text()
+        certificate.write_text(both)
+        self.command(*words, "--renew", code=2)
+        expect(certificate.read_text() == both, "a file with a certificate and a key is replaced")
+        certificate.write_text(alone)
+        key.symlink_to(key.rename(folder / "elsewhere"))
+        self.command(*words, "--renew", code=2)
+        expect(key.is_symlink(), "a symbolic link is replaced")
+
+    def next_start(self):
+        """A running node reports edited settings that conflict with its data."""
+        node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
+        settings = node.folder / "settings"
+        settings.write_text("store = memory\n")
+        try:
+            wait_ready([node.start("--bootstrap", "--config=settings")])
+            for store, is_unusable in (("rocksdb", True), ("memory", False)):
+                settings.write_text(f"store = {store}\n")
+                wait_for([node], lambda: node.metric("kv_files_unusable") == is_unusable,
+                         f"a check of the store {store}", 120)
+        finally:
+            node.stop(kill=True)
+
     def certificate_for_clients(self):
         """The HTTP port has a certificate of another CA than the Raft port."""
         node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
@@ -955,6 +989,8 @@ class Surface:
         self.check("503 healing", self.healing, releases=V2)
         self.check("--members, --io-threads, anonymous readers", self.listed, releases=V3)
         self.check("kvserver certificates", self.certificates, releases=V4)
+        self.check("the guards of certificates", self.certificates_with_care, releases=SINCE_0_6)
+        self.check("a warning of the next start", self.next_start, releases=SINCE_0_6)
         self.check("--http-cert, --http-key", self.certificate_for_clients, releases=V4)
         self.check(
             "exit code 69 for replace without a majority",

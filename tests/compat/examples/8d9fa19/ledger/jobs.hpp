@@ -1,0 +1,87 @@
+// The ledger's two background jobs. Each call of theirs has a short deadline, so that they notice
+// a request to stop within a second.
+#pragma once
+
+#include <chrono>
+#include <condition_variable>
+#include <functional>
+#include <iostream>
+#include <libraft/server.hpp>
+#include <mutex>
+#include <stop_token>
+
+#include "ledger.hpp"
+
+inline constexpr raft::Duration short_deadline = std::chrono::milliseconds(500);
+
+/// Returns false as soon as a stop is requested.
+inline bool wait_for(raft::Duration duration, const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait_for(lock, stop, duration, [] { return false; });
+  return !stop.stop_requested();
+}
+
+/// Writes each command with its reply. The log has no replies, so the feed applies the commands to
+/// a ledger of its own.
+class Feed {
+ public:
+  Feed(raft::Server& server, const Ledger& replicated, std::ostream& out)
+      : server_(server), replicated_(replicated), out_(out) {}
+
+  void run(const std::stop_token& stop) {
+    while (!stop.stop_requested()) {
+      try {
+        write_page();
+      } catch (const raft::Failure& failure) {
+        if (failure.code() == raft::Errc::timed_out) continue;  // No command has come.
+        std::cerr << "the feed waits: " << failure.what() << '\n';
+        wait_for(short_deadline, stop);
+      }
+    }
+  }
+
+ private:
+  void write_page() try {
+    const raft::LogPage page = server_.read_log(next_, 1 << 20, short_deadline);
+    for (const raft::LoggedCommand& logged : page.commands) {
+      const std::string reply = copy_.apply(
+          {logged.id.index, logged.id.term, logged.time, logged.command, logged.version});
+      out_ << logged.id.index.value << ' ' << logged.command << " -> " << reply << std::endl;
+    }
+    next_ = page.next;
+  } catch (const raft::Failure& failure) {
+    if (failure.code() != raft::Errc::compacted) throw;
+    start_over();
+  }
+
+  void start_over() {
+    const auto take_state = [&](raft::Index applied) {
+      copy_.load(replicated_.save());
+      next_ = applied.next();
+    };
+    server_.read(raft::ReadLevel::stale, take_state, short_deadline);
+    out_ << next_.prev().value << " books " << to_json(copy_.books()) << std::endl;
+  }
+
+  raft::Server& server_;
+  const Ledger& replicated_;
+  std::ostream& out_;
+  Ledger copy_;  ///< Has applied all commands before `next_`.
+  raft::Index next_{1};
+};
+
+/// Runs on every node, but only the leader pays. A new leader waits for a whole period first.
+/// `sleep` returns false when the job is to stop.
+inline void pay_interest(raft::Server& server, raft::Duration period,
+                         const std::function<bool(raft::Duration)>& sleep) {
+  do {
+    try {
+      raft::ProposeOptions options(short_deadline);
+      options.term = server.await_leadership(short_deadline);
+      while (sleep(period)) server.propose(encode(Command(PayInterest{1})), options);
+    } catch (const raft::Failure&) {
+      continue;  // This node does not lead, or no longer.
+    }
+  } while (sleep(short_deadline));
+}
