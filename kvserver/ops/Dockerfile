@@ -4,7 +4,10 @@ FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
       cmake curl g++ libboost-program-options1.81-dev libboost1.81-dev librocksdb-dev libssl-dev \
       make ninja-build
-COPY . /source
+# The host's build trees and data stay out: CMake would refuse a tree that was made at another path.
+COPY CMakeLists.txt /source/
+COPY libraft /source/libraft
+COPY kvserver /source/kvserver
 WORKDIR /source
 ARG BUILD_FLAGS=
 RUN kvserver/ops/build-server $BUILD_FLAGS && ninja -C build/server kvctl

@@ -41,6 +41,7 @@ if(TARGET kvserver)
   add_dependencies(raft_tests kvserver kvctl)
   raft_register(package.debs
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debs.sh ${PROJECT_BINARY_DIR} ${PROJECT_VERSION})
+  raft_register(package.image COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/image.sh)
   raft_register(package.training
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/training.sh $<TARGET_FILE:kvserver>)
 endif()
