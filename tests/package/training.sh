@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # training.sh KVSERVER: catches a training that no longer fits the server, that accepts wrong
-# answers, or that leaves a node or a file behind.
+# answers, that ends at one missed deadline, or that leaves a node or a file behind.
 set -euo pipefail
 train=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../kvserver/ops/train-server")
 server=$(realpath "$1")
@@ -28,7 +28,17 @@ fails() {
   grep -F -- "$2" output || { cat output && false; }
 }
 
-train
+# This curl reports a 504 in the first writes, as after one slow sync.
+mkdir bin
+cat >bin/curl <<END
+#!/bin/sh
+case \$* in *--parallel*PUT*) mkdir '$work/stalled' 2>/dev/null && edit='1s/^20./504/' ;; esac
+[ -n "\$edit" ] || exec '$(command -v curl)' "\$@"
+'$(command -v curl)' "\$@" | sed "\$edit"
+END
+chmod +x bin/curl
+PATH=$work/bin:$PATH train
+[ -d stalled ]
 fails --max-value=100 'at: small_values on node 1'
 grep -E '^ *200 413 ' output
 fails --colour=blue 'node 1 has exited'
