@@ -7,6 +7,9 @@
 // The state's format is the version of the machine. Version 2 has further records, and gives a
 // deadline a value: eviction_order.cpp.
 //
+// Deadlines are records of the same map, so that a restart or a snapshot has no index to rebuild,
+// and with RocksDB the index takes no memory.
+//
 // Numbers are little-endian, but for deadlines: big-endian bytes sort as the numbers do.
 #include "kvserver/kv/records.hpp"
 

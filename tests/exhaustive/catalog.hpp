@@ -3,6 +3,11 @@
 // What a node does depends on nothing but itself and its input. So each reaction is computed and
 // checked once, however many states of the cluster it occurs in, and a state of the cluster is a
 // few numbers. This is what makes tens of millions of states affordable.
+//
+// Nodes are equal if their digests are, and a digest that left out something that matters would
+// hide states. So for every digest the catalog keeps a second node that got there by another way,
+// and computes every reaction for both. They must send the same messages and have equal digests
+// again, so by induction they behave the same from then on.
 #pragma once
 
 #include <array>

@@ -151,7 +151,7 @@ bool Moves::makes_way(InputKind kind) const {
 
 // What waits for the disk of a node that neither leads nor campaigns is only messages, once nobody
 // will crash any more. To write at once leaves them to the network, which may keep them as long;
-// README.md has the argument.
+// moves.hpp has the argument.
 bool Moves::writes_at_once(const State& state, std::size_t node) const {
   const Facts& facts = catalog_.facts(state.nodes[node]);
   return facts.waiting_batches > 0 && !facts.leads && !facts.campaigns &&

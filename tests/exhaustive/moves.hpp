@@ -1,4 +1,17 @@
 // What may happen next in a state of the cluster, and what it leads to.
+//
+// Some states are skipped, because another one can do all that they can:
+// 1. An input that changes nothing leads to the same nodes with less left of the bounds. With
+//    --order sent a delivery still counts, since it makes way for the next message.
+// 2. A message that can never change anything is taken off the network: see is_dead().
+// 3. Entries are applied and read in the turn that asks for it. No snapshot is taken here, so the
+//    core only moves a mark.
+// 4. Once no crash is left, a node that neither leads nor campaigns writes at once. Only the
+//    messages of its batches matter to others, and the network may keep those as long. With
+//    --order sent this leaves out that an answer which claims nothing new overtakes one that waits
+//    for the disk. C2 ignores what such a node would lose, because it cannot crash any more.
+// 5. A leader that has lost a connection is told only that it is back: the loss would merely take
+//    one more session number. A node that neither leads nor follows the crashed one is not told.
 #pragma once
 
 #include <optional>

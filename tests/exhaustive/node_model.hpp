@@ -60,7 +60,7 @@ struct Led {
 };
 
 /// A value; copied to try what would happen. Entries are applied, and old entries fetched, in the
-/// turn that asks for it (README.md says why that loses nothing).
+/// turn that asks for it (moves.hpp says why that loses nothing).
 ///
 /// react() throws Violation if the node breaks a rule that needs no other node: the simulator's
 /// checkers judge it alone.

@@ -1,5 +1,16 @@
-// Of the orders of steps that do not affect each other, one: whose turn it is. README.md says why
-// nothing is missed.
+// Of the orders of steps that do not affect each other, one: whose turn it is.
+//
+// A step depends on another node's step only if that one sends the message which it takes. So the
+// result depends on each node's sequence of inputs, and not on how these sequences interleave. The
+// search therefore continues from a state with one node only. It tries each input of that node, and
+// also lets it wait for a message that a peer has yet to send. By induction every run that cannot
+// be continued is found in one order, and all other runs are prefixes of these. The shared bounds
+// only say how often something happens in a whole run. The order of two crashes could matter, so
+// the reduction allows only one.
+//
+// Not every state is visited, so rules between nodes must not depend on that order. E1, L7 and E13
+// compare what nodes did in the past, which no later step undoes. L1 and L4 follow from E1 and from
+// two rules of one node, T7 and L1. C1, C2, C3 and T2 are checked in the states that are visited.
 #pragma once
 
 #include <array>
