@@ -225,7 +225,8 @@ Answer remove_member(Service& service, Call& call) {
     throw Problem{ProblemCode::conflict,
                   "without node " + raft::to_string(id) +
                       " no majority of the voters would be up; first start or remove those that "
-                      "are down"};
+                      "are down (" +
+                      removed.error().detail + ")"};
   }
   if (!removed) throw Refusal(removed.error(), Attempt{});
   co_return done();

@@ -17,6 +17,7 @@ raft_test(core_operations_test QUICK SOURCES
   scenarios_learner.cpp
   scenarios_membership.cpp
   scenarios_read.cpp
+  scenarios_refused_changes.cpp
   scenarios_snapshot.cpp
   scenarios_transfer.cpp
   scenarios_trust.cpp

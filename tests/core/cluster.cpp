@@ -445,6 +445,10 @@ void Cluster::set_full(NodeId id, bool is_full) {
   feed(live(id), [&](core::Core& core) { core.disk_is_full(is_full, now_); });
 }
 
+void Cluster::lose_machine(NodeId id) {
+  feed(live(id), [](core::Core& core) { core.lose_machine(); });
+}
+
 std::size_t Cluster::waiting_batches(NodeId id) const { return node(id).batches.size(); }
 
 void Cluster::hold_machine(NodeId id) { node(id).machine_held = true; }

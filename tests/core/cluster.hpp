@@ -141,6 +141,8 @@ class Cluster {
   void release_disk(NodeId id);
   /// The disk has no space for more, or has some again. What is written still gets there.
   void set_full(NodeId id, bool is_full);
+  /// The node's state is unusable from now on.
+  void lose_machine(NodeId id);
   std::size_t waiting_batches(NodeId id) const;
   /// From now on entries wait for apply().
   void hold_machine(NodeId id);

@@ -85,9 +85,9 @@ TEST_CASE("EL-04 only a majority of votes makes a leader, for every combination 
   }
 }
 
-// Would catch a voter that gives its vote away twice, or denies it to whom it has given it.
-TEST_CASE("EL-05 a vote is given to one candidate of a term, and again to the same one",
-          "[EL-05][election]") {
+// Would catch a voter that gives its vote away twice. A second request under one id may come from
+// another data directory.
+TEST_CASE("EL-05 a vote is given to one request of a term", "[EL-05][election]") {
   Cluster cluster;
   cluster.inject(vote_request(cluster, n1, n3, 1, {}));
   CHECK(granted(cluster, n3, n1));
@@ -95,9 +95,10 @@ TEST_CASE("EL-05 a vote is given to one candidate of a term, and again to the sa
   CHECK_FALSE(granted(cluster, n3, n2));
   CHECK(cluster.noted(n3, NoteKind::vote_refused_already_voted));
   cluster.inject(vote_request(cluster, n1, n3, 1, {}));
-  CHECK(cluster.in_flight(n3, n1).size() == 2);
-  CHECK(granted(cluster, n3, n1));
   cluster.restart(n3);
+  cluster.inject(vote_request(cluster, n1, n3, 1, {}));
+  CHECK(cluster.in_flight(n3, n1).size() == 1);
+  CHECK(granted(cluster, n3, n1));
   cluster.inject(vote_request(cluster, n2, n3, 1, {}));
   CHECK_FALSE(granted(cluster, n3, n2));
 }

@@ -77,6 +77,23 @@ TEST_CASE("a vote is given for the own directory only", "[election]") {
   CHECK(votes(cluster, n4, {last, false, cluster.instance(n4)}, 2));
 }
 
+// Would catch a vote that reaches another directory of the candidate's id, which has taken over the
+// connection and campaigns in the same term.
+TEST_CASE("a vote does not leave on a later connection than its request came on", "[election]") {
+  const bool reconnects = GENERATE(false, true);
+  const bool waits_for_disk = GENERATE(false, true);
+  Cluster cluster;
+  cluster.hold_disk(n3);
+  cluster.inject({n1, n3, term(1), VoteRequest{{}, false, cluster.instance(n3)}});
+  cluster.begin_turn(n3);
+  if (!waits_for_disk) cluster.persist(n3);
+  if (reconnects) cluster.connect(n1, n3);
+  cluster.end_turn(n3);
+  cluster.release_disk(n3);
+  REQUIRE(cluster.disk(n3).hard_state().vote == n1);
+  CHECK(cluster.sent<VoteReply>(n3, n1) == (reconnects ? 0 : 1));
+}
+
 // Would catch an empty disk that votes in a term in which the lost one may have voted.
 TEST_CASE("an empty disk under an old id is asked for no vote", "[DU-07][bug-43][election]") {
   Cluster cluster;

@@ -109,7 +109,8 @@ TEST_CASE("an erased replica does not vote twice in a term", "[replica][erasure]
   node.start();
   CHECK(node.core->log().last_index() == Index{});
   CHECK_FALSE(node.votes_for(2, 5, {Term{4}, Index{2}}));
-  CHECK(node.votes_for(1, 5, {Term{4}, Index{2}}));
+  CHECK(node.core->hard_state().vote == NodeId{1});
+  CHECK(node.votes_for(2, 6, {Term{4}, Index{2}}));
 }
 
 TEST_CASE("an erased replica elects no leader that lacks what it had", "[replica][erasure]") {

@@ -186,4 +186,18 @@ TEST_CASE("the only voter records the log's time before it stops", "[replica][tr
   CHECK(only.is_idle());
 }
 
+TEST_CASE("members change while all disks are short", "[replica][space]") {
+  test::HandGroup group(3);
+  group.connect();
+  const NodeId asked = GENERATE(true, false) ? group.leader() : group.follower();
+  for (const NodeId id : group.ids()) group.node(id).storage.disk.free = 1;
+  REQUIRE(group.run_until([&] { return !group.replica(group.leader()).core().has_space(); }));
+  MembershipChange change;
+  change.demote.push_back(group.follower());
+  const auto told = test::HandGroup::nobody();
+  group.replica(asked).change_membership(change, test::HandGroup::tell(told));
+  REQUIRE(group.run_until([&] { return told->has_value(); }));
+  CHECK(**told);
+}
+
 }  // namespace raft::replica::requests_cases

@@ -262,6 +262,7 @@ void Core::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant
 void Core::peer_connected(NodeId id, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
+  withhold_vote(id);
   tell_if_removed(id);
   if (id == leader_) leader_heard_.clock = {};  // It may be that of another boot.
   if (Leader* leader = leading()) {

@@ -97,8 +97,9 @@ class Core {
 
   // --- inputs ---
   void tick(Instant now);
-  /// `is_proven`: the sender has proven its identity (see wire::Transport). If not, it is neither
-  /// accepted as leader while another one is heard, nor believed that this node was removed.
+  /// `is_proven`: the sender has proven its identity (see wire::Transport), and is the data
+  /// directory that the membership names. If not, it is neither accepted as leader while another
+  /// one is heard, nor believed that this node was removed.
   void receive(const Message& message, Instant now, bool is_proven = true);
 
   /// Leader only: not_leader, transferring, busy, too_large.
@@ -280,6 +281,7 @@ class Core {
   void on(const Message& message, const PreVoteReply& reply);
   void on(const Message& message, const VoteRequest& request);
   void on(const Message& message, const VoteReply& reply);
+  void withhold_vote(NodeId candidate);
   void count_pre_votes();
   void count_votes();
   void tell_if_removed(NodeId sender);
@@ -332,7 +334,6 @@ class Core {
 
   // core_membership.cpp
   EntryId append_membership(Membership membership);
-  std::optional<Error> why_no_majority(const Membership& next) const;
   void membership_in_force_changed();
   void memberships_committed_after(Index before);
   void membership_committed(const LoggedMembership& current);
@@ -343,6 +344,16 @@ class Core {
   Progress& add_peer(NodeId id);
   PeerSession fresh_session() { return {next_session_++}; }
   void on(const Message& message, const Removed& removed);
+
+  // core_change_checks.cpp
+  enum class Space : bool { not_needed, needed };
+  std::optional<Error> objection_to_change(const Membership& next) const;
+  const char* why_absent(NodeId id) const;
+  const char* why_stateless(NodeId id) const;
+  const char* why_cannot_write(NodeId id, Space space) const;
+  std::optional<Error> why_no_majority(const Membership& next) const;
+  std::optional<Error> why_writes_would_stop(const Membership& next, Space space) const;
+  std::optional<Error> why_no_sound_state(const Membership& next) const;
 
   // core_snapshot.cpp
   void request_snapshot(NodeId id, Progress& peer);

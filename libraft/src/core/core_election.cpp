@@ -300,8 +300,11 @@ void Core::on(const Message& message, const PreVoteReply& reply) {
 
 void Core::on(const Message& message, const VoteRequest& request) {
   tell_if_removed(message.from);
+  // A candidate asks once in a term, so a second request under its id may come from another data
+  // directory. If it is a duplicate instead, a refusal could overtake the vote.
+  if (hard_.vote == message.from) return note(NoteKind::vote_refused_already_voted, message.from);
   std::optional<NoteKind> refusal = reason_to_refuse(request.last, request.forced, request.voter);
-  if (hard_.vote && hard_.vote != message.from) refusal = NoteKind::vote_refused_already_voted;
+  if (hard_.vote) refusal = NoteKind::vote_refused_already_voted;
   if (refusal) {
     if (refusal == NoteKind::vote_refused_stale_log) has_refused_stale_log_ = true;
     note(*refusal, message.from);
@@ -314,6 +317,16 @@ void Core::on(const Message& message, const VoteRequest& request) {
   timeout_min_ = options_.timing.election_timeout;  // Time for the candidate to win.
   reset_election_timer();
   claim(message.from, VoteReply{true});
+}
+
+/// Drops a vote that has not left yet. A new connection may lead to another data directory than the
+/// one that has asked.
+void Core::withhold_vote(NodeId candidate) {
+  const auto is_vote = [candidate](const Message& message) {
+    return message.to == candidate && std::holds_alternative<VoteReply>(message.body);
+  };
+  std::erase_if(claims_, is_vote);
+  std::erase_if(ready_.send, is_vote);
 }
 
 void Core::on(const Message& message, const VoteReply& reply) {

@@ -31,8 +31,8 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     // The entry that set it may have been compacted; then the term of the base stands for its own.
     return EntryId{log_.term_at(current.index).value_or(log_.base().last.term), current.index};
   }
-  if (next->is_joint() && !change.force) {
-    if (auto refusal = why_no_majority(*next)) return *std::move(refusal);
+  if (!change.force) {
+    if (auto refusal = objection_to_change(*next)) return *std::move(refusal);
   }
   return append_membership(*std::move(next));
 }
@@ -48,35 +48,6 @@ bool Core::raise_version(ClusterVersion version, Instant now) {
   next.version = version;
   append_membership(std::move(next));
   return true;
-}
-
-/// Refuses a change after which no majority of the new voters is up and has caught up: nothing
-/// could be committed any more.
-std::optional<Error> Core::why_no_majority(const Membership& next) const {
-  std::string behind;
-  NodeId unheard;
-  const auto is_ready = [&](NodeId id) {
-    if (id == options_.id) return true;
-    const auto found = leader_state()->peers.find(id);
-    if (found == leader_state()->peers.end()) return false;
-    const Progress& peer = found->second;
-    if (now_ - peer.last_heard >= options_.timing.election_timeout) return false;
-    const bool is_learner = !membership().membership->is_voter(id);
-    if (peer.match.value > 0 && (!is_learner || peer.has_caught_up(hard_.commit))) return true;
-    if (is_learner) behind += (behind.empty() ? "" : ", ") + to_string(id);
-    if (!is_learner) unheard = id;
-    return false;
-  };
-  if (has_quorum(next, is_ready)) return std::nullopt;
-  if (!behind.empty()) {
-    return Error{Errc::conflict, "still catching up: node " + behind + "; try again in a moment"};
-  }
-  if (unheard) {
-    return Error{Errc::busy,
-                 "the new leader has not heard from node " + to_string(unheard) + " yet"};
-  }
-  return Error{Errc::invalid_argument,
-               "no majority of the new voters is up; add them as learners first"};
 }
 
 /// One change at a time: the last one must be committed and complete.
@@ -192,8 +163,9 @@ void Core::promote_learners() {
     if (member.role != Role::learner || !member.promote) continue;
     const auto peer = leader->peers.find(member.id);
     if (peer == leader->peers.end() || !peer->second.catch_up) continue;
-    const bool is_heard = now_ - peer->second.last_heard < options_.timing.election_timeout;
-    if (peer->second.catch_up->caught_up && is_heard) change.promote.push_back(member.id);
+    const bool can_write = !peer->second.is_silent(now_, options_.timing.election_timeout) &&
+                           why_cannot_write(member.id, Space::needed) == nullptr;
+    if (peer->second.catch_up->caught_up && can_write) change.promote.push_back(member.id);
   }
   if (change.promote.empty()) return;
   Result<Membership> next = enter(*membership().membership, change);

@@ -80,6 +80,10 @@ struct Progress {
   void become_snapshot();
   /// All committed entries were sent to it, or are deferred on purpose.
   bool has_caught_up(Index commit) const { return next > commit || is_append_spare; }
+  /// Its connection broke, or it has not answered for `timeout`.
+  bool is_silent(Instant now, Duration timeout) const {
+    return is_lost || now - last_heard >= timeout;
+  }
 
   PeerSession session;
   State state = State::probe;

@@ -21,7 +21,7 @@ constexpr int handovers_forgotten_after = 240;
 constexpr int slow_doublings_max = 4;
 
 bool is_silent(const Progress& peer, const Outlook& outlook) {
-  return peer.is_lost || outlook.now - peer.last_heard >= outlook.election_timeout;
+  return peer.is_silent(outlook.now, outlook.election_timeout);
 }
 
 /// Whether the peer acknowledges its appends in time.

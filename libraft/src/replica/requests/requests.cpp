@@ -147,8 +147,9 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
     return Error{Errc::busy, "too many reads are waiting"};
   }
   // A node without disk space still forwards requests, and leads while a majority has space.
+  // Changes of the members are small, and bring in larger disks.
   const auto* proposal = std::get_if<Proposal>(&request);
-  if (!core_.has_space() && (proposal == nullptr || !proposal->frees_space)) {
+  if (!core_.has_space() && proposal != nullptr && !proposal->frees_space) {
     return context_.shortage().value_or(Error{Errc::storage_full, "too few members have space"});
   }
   if (callers_.writes() >= context_.options.limits.pending_proposals_max) {

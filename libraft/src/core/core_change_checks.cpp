@@ -1,0 +1,143 @@
+// The changes of membership that a leader refuses unless they are forced, because the group could
+// not go on after them.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "core/core.hpp"
+#include "core/membership_change.hpp"
+#include "core/quorum.hpp"
+
+namespace raft::core {
+namespace {
+
+std::vector<NodeId> ids_of(const Membership& membership) {
+  std::vector<NodeId> ids;
+  for (const Member& member : membership.members) ids.push_back(member.id);
+  return ids;
+}
+
+/// Returns "node 2 is healing, node 3 is short of disk space", for the nodes that have a trouble.
+template <class TroubleOf>
+std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) {
+  std::string list;
+  for (const NodeId id : ids) {
+    const char* const trouble = trouble_of(id);
+    if (trouble == nullptr) continue;
+    list += (list.empty() ? "node " : ", node ") + to_string(id) + " " + trouble;
+  }
+  return list;
+}
+
+}  // namespace
+
+std::optional<Error> Core::objection_to_change(const Membership& next) const {
+  std::optional<Error> objection = next.is_joint() ? why_no_majority(next) : std::nullopt;
+  if (!objection) objection = why_writes_would_stop(next, Space::needed);
+  // While disks are short, the group still takes deletes and changes of its members.
+  if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
+  return objection ? objection : why_no_sound_state(next);
+}
+
+/// Why the leader cannot count on the node at all; null if it can.
+const char* Core::why_absent(NodeId id) const {
+  if (id == options_.id) return nullptr;
+  const auto found = leader_state()->peers.find(id);
+  if (found == leader_state()->peers.end()) return "is no member yet";
+  const Progress& peer = found->second;
+  if (peer.is_silent(now_, options_.timing.election_timeout)) return "is down";
+  const bool is_learner = !membership().membership->is_voter(id);
+  if (is_learner && (peer.match == Index{} || !peer.has_caught_up(hard_.commit))) {
+    return "is catching up";
+  }
+  return peer.match == Index{} ? "has acknowledged no entry yet" : nullptr;
+}
+
+/// Why the member has no state from which the group could go on; null if it has one.
+const char* Core::why_stateless(NodeId id) const {
+  if (id == options_.id) return lacks_machine() ? "is healing" : nullptr;
+  const Progress& peer = leader_state()->peers.at(id);
+  if (peer.health.state == Health::State::healing) return "is healing";
+  // Between two attempts to send a snapshot, the peer is probed.
+  const bool needs_snapshot =
+      peer.state == Progress::State::snapshot || peer.next <= log_.base().last.index;
+  return needs_snapshot ? "needs a snapshot" : nullptr;
+}
+
+/// Why the member could not take a new entry; null if it could.
+const char* Core::why_cannot_write(NodeId id, Space space) const {
+  if (const char* const trouble = why_stateless(id)) return trouble;
+  const Progress* const peer = id == options_.id ? nullptr : &leader_state()->peers.at(id);
+  const std::optional<Instant> since = peer != nullptr ? peer->inflight.oldest() : writing_since();
+  if (since && now_ - *since >= options_.timing.election_timeout) {
+    return "has not acknowledged an append for an election timeout";
+  }
+  const bool is_full = peer != nullptr ? peer->is_full : full_since_.has_value();
+  return is_full && space == Space::needed ? "is short of disk space" : nullptr;
+}
+
+/// Refuses a change after which no majority of the new voters is up and has caught up: nothing
+/// could be committed any more.
+std::optional<Error> Core::why_no_majority(const Membership& next) const {
+  std::string behind;
+  NodeId unheard;
+  std::string down;
+  const auto is_ready = [&](NodeId id) {
+    if (why_absent(id) == nullptr) return true;
+    const auto peer = leader_state()->peers.find(id);
+    if (peer == leader_state()->peers.end()) return false;
+    if (peer->second.is_silent(now_, options_.timing.election_timeout)) {
+      down = ": node " + to_string(id) + " is down";
+    } else if (membership().membership->is_voter(id)) {
+      unheard = id;
+    } else {
+      behind += (behind.empty() ? "" : ", ") + to_string(id);
+    }
+    return false;
+  };
+  if (has_quorum(next, is_ready)) return std::nullopt;
+  if (!behind.empty()) {
+    return Error{Errc::conflict, "still catching up: node " + behind + "; try again in a moment"};
+  }
+  if (unheard) {
+    return Error{Errc::busy,
+                 "the new leader has not heard from node " + to_string(unheard) + " yet"};
+  }
+  return Error{Errc::invalid_argument, "no majority of the new voters is up" +
+                                           (down.empty() ? "; add them as learners first" : down)};
+}
+
+/// A group that cannot write already may change its members, since that may be its way out.
+std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
+  const auto trouble_of = [&](NodeId id) {
+    const char* const absence = why_absent(id);
+    return absence != nullptr ? absence : why_cannot_write(id, space);
+  };
+  const auto can_write = [&](NodeId id) { return trouble_of(id) == nullptr; };
+  if (!has_quorum(*membership().membership, can_write) || has_quorum(next, can_write)) {
+    return std::nullopt;
+  }
+  return Error{Errc::conflict, "no majority of the new voters could write: " +
+                                   list_troubles(next.voters(), trouble_of)};
+}
+
+/// A healing member gets its state from another one, so one member must keep a usable state.
+std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
+  const auto trouble_of = [&](NodeId id) {
+    if (const char* const absence = why_absent(id)) return absence;
+    // A restore may still fail, and the member is healing then.
+    const bool restores =
+        id != options_.id && leader_state()->peers.at(id).health.state == Health::State::restoring;
+    return restores ? "is restoring its state" : why_stateless(id);
+  };
+  const auto is_sound = [&](NodeId id) { return trouble_of(id) == nullptr; };
+  const std::vector<NodeId> remaining = ids_of(leave(next));
+  if (std::ranges::any_of(remaining, is_sound) ||
+      std::ranges::none_of(ids_of(*membership().membership), is_sound)) {
+    return std::nullopt;
+  }
+  return Error{Errc::conflict, "no member with a sound state would remain: " +
+                                   list_troubles(remaining, trouble_of)};
+}
+
+}  // namespace raft::core
