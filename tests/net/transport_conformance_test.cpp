@@ -206,6 +206,18 @@ TEMPLATE_TEST_CASE("a peer that starts later is found", "[net][transport]", TcpW
   CHECK(world.run_until([&] { return node2.saw("connected 1"); }));
 }
 
+// Catches: a replaced node that is looked for only where one group still names its lost disk.
+TEMPLATE_TEST_CASE("a peer is dialled at each address that is named for it", "[net][transport]",
+                   TcpWorld, SimulatedWorld) {
+  Pair<TestType> pair;
+  PeerAddresses addresses{{two, pair.world.address(one, two)}};
+  addresses.emplace_hint(GENERATE(true, false) ? addresses.begin() : addresses.end(), two,
+                         pair.world.nobody());
+  pair.transport1.set_peers(addresses);
+  REQUIRE(pair.world.run_until([&] { return pair.transport1.is_connected(two); }));
+  CHECK(pair.transport1.is_proven(two));
+}
+
 // Catches: a stranger's term looked at before its cluster; a refusal that the dialler never learns.
 TEMPLATE_TEST_CASE("a node of another cluster is refused and told so", "[net][transport]", TcpWorld,
                    TlsWorld, SimulatedWorld) {

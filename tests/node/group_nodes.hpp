@@ -50,6 +50,8 @@ class GroupNodes {
   raft::Node& open(std::uint64_t id, const std::string& advertise = {});
   void start(std::uint64_t id, std::uint64_t group, raft::Founding how = {}, bool blocks = false);
   void stop(std::uint64_t id);
+  /// The node opens at another address next time.
+  void move(std::uint64_t id) { listening_.erase(id); }
   void stop_group(std::uint64_t id, std::uint64_t group);
   /// Stops it first.
   void erase(std::uint64_t id, std::uint64_t group);

@@ -500,6 +500,47 @@ TEST_CASE("who waits for a founder waits on while that one joins", "[replica][ga
         "node 1 at n1: node 1 joins a cluster and founds none; node 3 at n3: refused");
 }
 
+// It would undo a removal that has come while it was down.
+TEST_CASE("a node whose join was answered asks again only if its start says so",
+          "[replica][joining]") {
+  struct Answering final : test::HandTransport {
+    void introduce(const std::string&, GroupId, std::optional<ServiceBody> request,
+                   util::UniqueFunction<void(Result<Introduction>)> done) override {
+      ++(request ? joins : introductions);
+      Introduction answer = answer_of(1);
+      answer.reply->cluster = {7, 7};
+      if (answers) done(answer);
+    }
+    bool answers = false;
+    int joins = 0;
+    int introductions = 0;
+  };
+  sim::Disk disk;
+  const auto live = [&](Founding founding, bool answers) {
+    Life life(disk, 4);
+    Answering member;
+    member.answers = answers;
+    Beginning beginning(
+        {.founding = std::move(founding)}, {"n4", "here", {}},
+        {life, member, life.driver, life.worker, life.store, disk.engine(), life.log});
+    const auto log = beginning.open();
+    REQUIRE((log && *log));
+    core::Options options;
+    options.id = NodeId{4};
+    const core::Core core(options, core::Recovered{**log, {}}, life.driver.time);
+    beginning.opened();
+    beginning.tick(&core, {});
+    life.worker.run_all();
+    REQUIRE_FALSE(beginning.failure());
+    return std::pair(member.joins, member.introductions);
+  };
+  CHECK(live(join_through({"n1"}), false) == std::pair(1, 0));
+  CHECK(live({}, true) == std::pair(1, 0));
+  CHECK(live({}, true) == std::pair(0, 1));  // It still tells its address, which may be new.
+  CHECK(live(join_through({"n1"}), true) == std::pair(1, 0));
+  CHECK(live({}, true) == std::pair(0, 1));
+}
+
 // A large snapshot takes minutes, in which an operator would look for a fault of the network.
 TEST_CASE("a newcomer that the leader has reached waits for data", "[replica][founding]") {
   Three nodes;

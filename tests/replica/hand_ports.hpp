@@ -17,7 +17,7 @@ namespace raft::test {
 
 /// Keeps what was sent, and delivers nothing.
 struct HandTransport : Transport {
-  void set_peers(const std::map<NodeId, std::string>&) override {}
+  void set_peers(const PeerAddresses&) override {}
   void send(GroupId, const Message& message) override {
     if (lacks_memory) throw std::bad_alloc();
     messages.push_back(message);

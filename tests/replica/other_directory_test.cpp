@@ -163,6 +163,58 @@ TEST_CASE("a follower hears a leader whose directory it does not know", "[replic
   CHECK(group.replica(follower).core().commit() == group.replica(group.leader()).core().commit());
 }
 
+// The only leader that such a follower knows is gone, and a replaced member has been elected.
+TEST_CASE("a follower changes to a leader whose directory it does not know",
+          "[replica][directories]") {
+  HandGroup group(3);
+  group.connect();
+  const NodeId old = group.leader();
+  const NodeId follower = group.follower();
+  const NodeId next{6 - old.value - follower.value};
+  replica::Replica& replica = group.replica(follower);
+  group.node(follower).driver.directories[next] = new_disk;
+  const Message heartbeat{next, follower, replica.core().term().next(), Heartbeat{}};
+  group.isolate(follower);
+  replica.receive(heartbeat);
+  CHECK(replica.core().leader() == old);
+  group.run_for(timing.election_timeout + timing.heartbeat);
+  replica.receive(heartbeat);
+  CHECK(replica.core().leader() == next);
+}
+
+// Another directory may have another group of the same id.
+TEST_CASE("only the member's directory ends a follower", "[replica][directories]") {
+  const bool is_member = GENERATE(true, false);
+  const MessageBody claim = GENERATE(as<MessageBody>{}, Removed{Index{1000}}, Heartbeat{});
+  HandGroup group(3);
+  group.connect();
+  const NodeId follower = group.follower();
+  const NodeId other{6 - group.leader().value - follower.value};
+  replica::Replica& replica = group.replica(follower);
+  group.node(follower).driver.directories[other] =
+      is_member ? group.node(other).instance : new_disk;
+  replica.receive({other, follower, replica.core().term(), claim});
+  group.settle();
+  CHECK(replica.failure().has_value() == is_member);
+}
+
+TEST_CASE("only the member's directory contradicts a follower's log", "[replica][directories]") {
+  const bool is_member = GENERATE(true, false);
+  HandGroup group(3);
+  group.connect();
+  const NodeId leader = group.leader();
+  const NodeId follower = group.follower();
+  replica::Replica& replica = group.replica(follower);
+  if (!is_member) group.node(follower).driver.directories[leader] = new_disk;
+  AppendRequest append;
+  append.prev = {Term{77}, Index{1}};
+  for (int times = 0; times < 2; ++times) {
+    replica.receive({leader, follower, replica.core().term(), append});
+    replica.pump();
+  }
+  CHECK(replica.failure().has_value() == is_member);
+}
+
 /// Node 1 is the only voter of each group, and node 2 is a learner.
 struct LeadingHost final : replica::IdentityKeeper {
   struct Group {

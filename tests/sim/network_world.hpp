@@ -50,7 +50,7 @@ class NetworkWorld {
     process->loop = std::make_unique<ProcessLoop>(events);
     process->transport = std::make_unique<sim::SimulatedTransport>(
         network, *process->loop, id, addresses.at(id), process->recorder);
-    process->transport->set_peers(addresses);
+    process->transport->set_peers({addresses.begin(), addresses.end()});
     processes[id] = process;
   }
   void stop(NodeId id) { processes.erase(id); }

@@ -127,6 +127,7 @@ struct FoundingRequest {
 /// Since version 2.
 struct AdmissionRequest {
   RequestId id;
+  InstanceId asker{};  ///< Not sent: the receiver takes it from the hello.
 
   bool operator==(const AdmissionRequest&) const = default;
 };

@@ -15,6 +15,9 @@
 
 namespace raft {
 
+/// An id has several addresses while the groups of a node name different ones for it.
+using PeerAddresses = std::multimap<NodeId, std::string>;
+
 /// The node's side of a transport. All calls come on the node's strand, never from within a call
 /// into the transport.
 class TransportHandler {
@@ -53,7 +56,7 @@ class Transport {
   virtual ~Transport() = default;
 
   /// The peers to keep a control connection with, and their addresses. All others are disconnected.
-  virtual void set_peers(const std::map<NodeId, std::string>& addresses) = 0;
+  virtual void set_peers(const PeerAddresses& addresses) = 0;
 
   /// Queues a message on the control connection; without one it is dropped.
   virtual void send(GroupId group, const Message& message) = 0;

@@ -25,6 +25,11 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
 
 }  // namespace
 
+bool is_member(const core::Core& core, NodeId id, InstanceId directory) {
+  return core.membership().membership->names(id, directory) ||
+         core.log().membership_at(core.commit()).membership->names(id, directory);
+}
+
 Context::Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
                  std::unique_ptr<Machine> state, lifecycle::FirstState& first,
                  lifecycle::MachineRunner::Listener& listener)
@@ -49,6 +54,12 @@ bool Context::is_other_directory(NodeId peer) const {
   const Member* const member = core.membership().membership->find(peer);
   const std::optional<InstanceId> directory = ports.driver.directory_of(peer);
   return member != nullptr && directory && *directory != member->instance;
+}
+
+bool Context::is_proven_member(NodeId peer) const {
+  const std::optional<InstanceId> directory = ports.driver.directory_of(peer);
+  return ports.transport.is_proven(peer) &&
+         (directory ? is_member(core, peer, *directory) : core.knows(peer));
 }
 
 std::optional<LastHeartbeat> Context::last_heartbeat(NodeId peer) const {

@@ -37,6 +37,9 @@ inline Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
   return priority == 0 ? 5 * timing.election_timeout : Duration{0};
 }
 
+/// Whether the membership in force or the committed one names this data directory.
+bool is_member(const core::Core& core, NodeId id, InstanceId directory);
+
 /// No part keeps a flag for a failure, a healing or a stop. The machine's state has the first two,
 /// and the group's phase has the third.
 struct Context {
@@ -61,6 +64,9 @@ struct Context {
   /// A leader exchanges no messages with such a peer, which lacks the member's log and promises.
   /// Other replicas do, because their membership may be out of date.
   bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
+  /// Whether the peer has proven its id, and is connected with a member's data directory. Another
+  /// directory may have another group of the same id, and so is not believed against this log.
+  bool is_proven_member(NodeId peer) const;
   /// Whether the member itself is connected.
   bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
   /// The last heartbeat of the member's own node.

@@ -36,7 +36,7 @@ void Replica::receive(const Message& message) try {
   sleep_.forget_request();
   sleep_.wake_up(message.from);
   const Instant now = sleep_.now();
-  core_.receive(message, now, context_.ports.transport.is_proven(message.from));
+  core_.receive(message, now, context_.is_proven_member(message.from));
   if (message.from == core_.leader() && message.term == core_.term()) {
     context_.leader_clock.heard(message, now);
   }
@@ -204,12 +204,12 @@ void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
 }
 
 /// A peer's claim contradicts what this node knows. If the peer is a proven member, one of the two
-/// disks has lost data, and the replica fails so that the damage does not spread. Else only the
+/// disks has lost data, and the replica fails so that the damage does not spread. Else at most the
 /// connection is closed.
 void Replica::contradicted(NodeId by, const std::string& how) {
   const std::string what = "node " + to_string(by) + " " + how;
-  if (!core_.knows(by) || !context_.ports.transport.is_proven(by))
-    return context_.ports.transport.disconnect(by, what);
+  if (!context_.ports.transport.is_proven(by)) return context_.ports.transport.disconnect(by, what);
+  if (!context_.is_proven_member(by)) return disconnect_stranger(by, what);
   fail({Errc::corrupt, what + "; " + describe(core_)});
 }
 

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Duration told_every = std::chrono::seconds(10);
 
-/// Takes the place of seeds while the node waits until a member adds it.
+/// Comes before the seeds, if any, while the node waits until a member adds it.
 const std::string waits_to_be_added = "wait";
 
 bool is_empty(const RecoveredLog& log) {
@@ -323,6 +323,8 @@ void Beginning::opened() {
     joiner_.emplace(seeds->second, self(), identity->boot,
                     timeout == Duration{0} ? never : after(ports_.driver.now(), timeout),
                     newest_version(options_));
+  } else {
+    search_.joined_through({seeds->second.begin() + 1, seeds->second.end()});
   }
   const bool asks = joiner_ || gathering_;
   tell_at_ = asks ? after(ports_.driver.now(), told_every) : ports_.driver.now();
@@ -334,6 +336,7 @@ void Beginning::tick(const core::Core* core, const Directories& connected) {
   if (core != nullptr) {
     leader_ = core->leader();
     finish_joining_if_decided(*core);
+    stop_asking_if_answered();
     if (const auto address = search_.next(*core, connected, ports_.driver.now())) {
       ask(*address, std::nullopt, [](const Result<Introduction>&) {});
     }
@@ -377,6 +380,7 @@ void Beginning::answered_joiner(const Result<Introduction>& introduction) {
   const Joiner::Outcome outcome = joiner_->answered(reply, ports_.driver.now());
   if (const auto* joined = std::get_if<Joiner::Joined>(&outcome)) {
     adopt_cluster(joined->cluster);
+    stop_asking_if_answered();
   } else if (const auto* error = std::get_if<Error>(&outcome)) {
     joiner_.reset();
     fail(*error);
@@ -422,6 +426,26 @@ void Beginning::finish_joining_if_decided(const core::Core& core) {
         is_outside_ = false;
         joiner_.reset();
         gathering_.reset();
+      });
+}
+
+/// Stores that the request to join was answered. If the node asked again after a restart, it would
+/// undo a removal that has come in between.
+void Beginning::stop_asking_if_answered() {
+  if (!is_outside_ || is_writing_ || joiner_ || failure_) return;
+  const auto identity = ports_.identity.identity();
+  const auto seeds = identity->joining.find(options_.group);
+  if (seeds == identity->joining.end() || seeds->second.front() == waits_to_be_added) return;
+  write<void>(
+      [this] {
+        return ports_.identity.change_identity([this](storage::Identity& own) {
+          std::vector<std::string>& stored = own.joining.at(options_.group);
+          stored.insert(stored.begin(), waits_to_be_added);
+        });
+      },
+      [this](const Result<void>& written) {
+        // On a full disk the next tick tries again.
+        if (!written && written.code() != Errc::storage_full) fail(written.error());
       });
 }
 
@@ -558,7 +582,8 @@ void Beginning::receive(ServiceMessage message, Replica::Reply reply, Replica* r
                    std::move(facts));
   }
   if (const auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
-    return respond(reply, message, admission->id, own, admit(message.from, replica));
+    return respond(reply, message, admission->id, own,
+                   admit(message.from, admission->asker, replica));
   }
   const auto* join = std::get_if<JoinRequest>(&message.body);
   if (join != nullptr && replica == nullptr) {
@@ -641,14 +666,19 @@ bool Beginning::awaits_first_data() const {
 }
 
 /// Whether a member may add this node to the group; the error says why not.
-Result<void> Beginning::admit(NodeId by, const Replica* replica) const {
+Result<void> Beginning::admit(NodeId by, InstanceId directory, const Replica* replica) const {
   const std::string own = "node " + to_string(self().id);
   if (const std::optional<Error> failure = replica != nullptr ? replica->failure() : failure_) {
     return Error{Errc::conflict, "the replica on " + own + " has failed: " + failure->detail};
   }
   if (replica == nullptr) return {};
   const core::Core& core = replica->core();
-  if (!core.was_named() || !core.leader() || core.knows(by)) return {};
+  if (!core.was_named() || is_member(core, by, directory)) return {};
+  // This replica may have the only copy of a group that the asker has lost and founded again.
+  if (const Member* const member = core.membership().membership->find(by)) {
+    return Error{Errc::conflict, own + " runs a group of this id in which " + id_is_taken(*member)};
+  }
+  if (!core.leader()) return {};
   return Error{Errc::conflict, own + " runs another group of this id, with the members " +
                                    to_string(*core.membership().membership) + ": erase that first"};
 }

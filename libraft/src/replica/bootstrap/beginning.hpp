@@ -108,6 +108,7 @@ class Beginning {
   void write(util::UniqueFunction<Result<T>()> job, util::UniqueFunction<void(Result<T>)> done);
   Result<void> join(std::vector<std::string> seeds);
   void finish_joining_if_decided(const core::Core& core);
+  void stop_asking_if_answered();
   void go_on_joining();
   void answered_joiner(const Result<Introduction>& introduction);
   void go_on_gathering();
@@ -122,7 +123,7 @@ class Beginning {
   Result<void> answer(const FoundingRequest& request, NodeId from, const Replica* replica);
   Result<void> answer_founder(const FoundingRequest& request, NodeId founder);
   bool awaits_first_data() const;
-  Result<void> admit(NodeId by, const Replica* replica) const;
+  Result<void> admit(NodeId by, InstanceId directory, const Replica* replica) const;
   void take_in(ServiceMessage message, Replica::Reply reply, Replica& replica);
 
   template <class Answered>
@@ -141,7 +142,7 @@ class Beginning {
   std::optional<RecoveredLog> founded_;
   bool is_outside_ = false;       ///< Neither a founder nor a member yet.
   NodeId leader_;                 ///< As of the last tick.
-  bool is_writing_ = false;       ///< A worker writes for the founding, or ends joining.
+  bool is_writing_ = false;       ///< A worker writes for the founding or the joining.
   std::optional<Error> failure_;  ///< The driver knows it.
   std::string held_by_;           ///< Why this founder waits although all members agree.
 

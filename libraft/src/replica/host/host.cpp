@@ -368,7 +368,7 @@ void Host::send_heartbeats(Instant now) {
 void Host::update_peers() {
   peers_changed_ = false;
   no_peer_update_before_ = now() + std::chrono::milliseconds(10) * (groups_.size() / 100);
-  std::map<NodeId, std::string> peers;
+  PeerAddresses peers;
   for_each_replica([&](const Replica& replica) {
     // A node that was removed from a group dials no members for it: they would refuse it.
     const auto& failure = replica.failure();
@@ -398,7 +398,7 @@ void Host::disconnect_replaced(const Replica& replica) {
 // Connections are kept to members until their removal is committed; to the leader, which may be
 // removing itself; to a former leader that owes answers; and from a leader to removed peers, which
 // it tells of their removal.
-void Host::collect_peers(const Replica& replica, std::map<NodeId, std::string>& peers) {
+void Host::collect_peers(const Replica& replica, PeerAddresses& peers) {
   const core::Core& core = replica.core();
   std::set<NodeId> wanted{core.leader()};
   for (const LoggedMembership* known :
@@ -418,7 +418,9 @@ void Host::collect_peers(const Replica& replica, std::map<NodeId, std::string>& 
   }
   wanted.erase(core.id());
   for (const NodeId peer : wanted) {
-    if (const auto known = addresses_.find(peer); known != addresses_.end()) peers.insert(*known);
+    const auto known = addresses_.find(peer);
+    const auto [first, last] = peers.equal_range(peer);
+    if (known != addresses_.end() && std::find(first, last, *known) == last) peers.insert(*known);
   }
 }
 
@@ -529,11 +531,7 @@ void Host::refused(NodeId peer, const std::string& address, const Refused& why) 
 void Host::expelled_by(const Hello& peer, const Refused& why) {
   for_each_replica([&](Replica& replica) {
     if (!concerns(why, replica.group())) return;
-    const core::Core& core = replica.core();
-    const bool is_member =
-        core.membership().membership->names(peer.node, peer.instance) ||
-        core.log().membership_at(core.commit()).membership->names(peer.node, peer.instance);
-    if (is_member) replica.refused(peer.node, why);
+    if (is_member(replica.core(), peer.node, peer.instance)) replica.refused(peer.node, why);
   });
 }
 

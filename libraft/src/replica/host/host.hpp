@@ -177,7 +177,7 @@ class Host : public TransportHandler, public Driver {
   void tell_inflows();
   void update_peers();
   void disconnect_replaced(const Replica& replica);
-  void collect_peers(const Replica& replica, std::map<NodeId, std::string>& peers);
+  void collect_peers(const Replica& replica, PeerAddresses& peers);
 
   HostDriver& driver_;
   IdentityKeeper& identity_;

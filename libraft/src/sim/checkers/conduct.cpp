@@ -228,7 +228,7 @@ void Conduct::greets(const Hello& hello) {
           "sends a hello that is not true");
 }
 
-void Conduct::sets_peers(const std::map<NodeId, std::string>& peers) {
+void Conduct::sets_peers(const PeerAddresses& peers) {
   peers_.clear();
   leaders_.clear();
   for (const auto& [id, address] : peers) peers_.insert(id);

@@ -36,7 +36,7 @@ class Conduct {
 
   /// A12: hellos, the set of peers and the news of leaders are true.
   void greets(const Hello& hello);
-  void sets_peers(const std::map<NodeId, std::string>& peers);
+  void sets_peers(const PeerAddresses& peers);
   void names_leader(GroupId group, NodeId leader) { groups_[group].leader = leader; }
   /// Also V31: only an idle group falls asleep.
   void turn_ended();

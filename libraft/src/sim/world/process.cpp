@@ -154,7 +154,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
                                   [&] { return why; });
     SimulatedTransport::disconnect(peer, why);
   }
-  void set_peers(const std::map<NodeId, std::string>& peers) override {
+  void set_peers(const PeerAddresses& peers) override {
     process_.conduct_.sets_peers(peers);
     SimulatedTransport::set_peers(peers);
   }

@@ -22,29 +22,39 @@ std::string who(NodeId id, bool is_named) {
 ControlLinks::Peer::Peer(const LinkRules& rules)
     : backoff({rules.redial_first, rules.redial_max}) {}
 
+bool ControlLinks::Peer::is_named_at(const std::string& address) const {
+  return std::ranges::find(addresses, address) != addresses.end();
+}
+
+std::string ControlLinks::Peer::named_address(const std::string& wanted) const {
+  if (!is_named()) return {};
+  return is_named_at(wanted) ? wanted : addresses.front();
+}
+
 // --- The peers ---
 
-void ControlLinks::set_peers(const std::map<NodeId, std::string>& addresses) {
+void ControlLinks::set_peers(const PeerAddresses& addresses) {
   for (auto& [id, peer] : peers_) {
-    if (peer.is_named && !addresses.contains(id)) remove_peer(id, peer);
+    if (peer.is_named() && !addresses.contains(id)) remove_peer(id, peer);
   }
   std::erase_if(peers_,
-                [](const auto& item) { return !item.second.is_named && !item.second.link; });
+                [](const auto& item) { return !item.second.is_named() && !item.second.link; });
 
   // Peers that connected before this node knew its membership: the others may look for them.
   PlacesKnown moves;
-  for (const auto& [id, address] : addresses) {
+  std::map<NodeId, std::vector<std::string>> by_id;
+  for (const auto& [id, address] : addresses) by_id[id].push_back(address);
+  for (auto& [id, named] : by_id) {
     if (id == environment_.own()) continue;
     Peer& peer = peers_.try_emplace(id, environment_.rules()).first->second;
-    if (peer.is_named && peer.address == address) continue;
-    peer.is_named = true;
-    peer.address = address;
+    if (peer.addresses == named) continue;
+    peer.addresses = std::move(named);
     peer.backoff.reset();
     // An existing link stays when the address changes: it belongs to the node, not to the address.
     stop_dialling(peer);
     if (!peer.link) {
       dial(id, peer, Duration{0});
-    } else if (peer.link->side() == Side::dialler && peer.dialled == address) {
+    } else if (peer.link->side() == Side::dialler && peer.is_named_at(peer.dialled)) {
       proven(*peer.link);  // It was dialled there before the membership had that address.
     }
     if (peer.has_moved()) moves.places.push_back(peer.heard);
@@ -53,8 +63,7 @@ void ControlLinks::set_peers(const std::map<NodeId, std::string>& addresses) {
 }
 
 void ControlLinks::remove_peer(NodeId id, Peer& peer) {
-  peer.is_named = false;
-  peer.address.clear();
+  peer.addresses.clear();
   peer.heard = {};
   stop_dialling(peer);
   if (!peer.link) return;
@@ -75,7 +84,7 @@ void ControlLinks::disconnect(NodeId id, const std::string& why) {
   peer.last_error = why;
   log_failure(id, peer, "closed the connection with", peer.link->remote_host());
   lose(id, peer);
-  if (!peer.is_named) {
+  if (!peer.is_named()) {
     peers_.erase(found);
   } else if (!peer.handshake && !peer.dial) {
     dial(id, peer, peer.backoff.next(environment_.random()));
@@ -156,11 +165,13 @@ void ControlLinks::received(Connection& connection, GroupId group, ServiceMessag
 
 // --- Dialling ---
 
-// The address in the membership may be out of date, and the one from a hello false: so both are
-// dialled in turn.
+// An address in a membership may be out of date, and the one from a hello false: so all are dialled
+// in turn.
 void ControlLinks::dial(NodeId id, Peer& peer, Duration pause) {
-  const bool is_elsewhere = !peer.heard.address.empty() && peer.dialled != peer.heard.address;
-  peer.dialled = is_elsewhere ? peer.heard.address : peer.address;
+  std::vector<std::string> turns = peer.addresses;
+  if (peer.has_moved()) turns.insert(turns.begin(), peer.heard.address);
+  const auto last = std::ranges::find(turns, peer.dialled);
+  peer.dialled = last == turns.end() || last + 1 == turns.end() ? turns.front() : last[1];
   peer.dial = environment_.dial(
       peer.dialled, pause, [this, id](Result<Opened> opened) { dialled(id, std::move(opened)); });
 }
@@ -173,7 +184,7 @@ void ControlLinks::dialled(NodeId id, Result<Opened> opened) {
     own.dial = peer.dial_number = environment_.random();
     peer.handshake = (*opened)(own, *this);
     // An address from a hello proves nothing: the sender of a false hello may answer there.
-    if (peer.dialled == peer.address) peer.handshake->prove();
+    if (peer.is_named_at(peer.dialled)) peer.handshake->prove();
     return;
   }
   peer.last_error = opened.error().detail;
@@ -246,7 +257,7 @@ bool ControlLinks::is_wanted(const Connection& connection) const {
 
 bool ControlLinks::has_room_for(NodeId node) const {
   const auto strangers = std::count_if(peers_.begin(), peers_.end(),
-                                       [](const auto& item) { return !item.second.is_named; });
+                                       [](const auto& item) { return !item.second.is_named(); });
   return peers_.contains(node) ||
          static_cast<std::size_t>(strangers) < environment_.rules().strangers_max;
 }
@@ -288,8 +299,9 @@ void ControlLinks::closed(Connection& connection, const Ending& ending) {
   const std::string kind = ending.kind() + connection.remote_host();
   // Of two connections that crossed, one serves.
   if (!peer.link) log_failure(id, peer, was_linked ? "lost" : "no connection with", kind);
-  const std::string address = peer.is_named ? peer.address : connection.peer()->address;
-  if (!peer.is_named) {
+  const std::string& reached = was_linked ? connection.peer()->address : peer.dialled;
+  const std::string address = peer.is_named() ? peer.named_address(reached) : reached;
+  if (!peer.is_named()) {
     peers_.erase(found);
   } else if (!peer.link && !peer.handshake && !peer.dial) {
     dial(id, peer, pause_after(peer, ending, was_linked));
@@ -384,7 +396,7 @@ bool ControlLinks::is_proven(NodeId node) const {
 std::vector<std::shared_ptr<Connection>> ControlLinks::unproven() const {
   std::vector<std::shared_ptr<Connection>> links;
   for (const auto& [id, peer] : peers_) {
-    const bool may_be_asked = peer.is_named && peer.link && peer.link->side() == Side::listener;
+    const bool may_be_asked = peer.is_named() && peer.link && peer.link->side() == Side::listener;
     if (may_be_asked && !peer.link->is_proven()) links.push_back(peer.link);
   }
   return links;
@@ -408,17 +420,17 @@ std::string ControlLinks::address_of(NodeId node) const {
   if (found == peers_.end()) return {};
   const Peer& peer = found->second;
   const std::string& heard = peer.link ? peer.link->peer()->address : peer.heard.address;
-  return heard.empty() ? peer.address : heard;
+  return heard.empty() ? peer.named_address(peer.dialled) : heard;
 }
 
-std::string ControlLinks::named_address_of(NodeId node) const {
-  const auto found = peers_.find(node);
-  return found == peers_.end() ? std::string() : found->second.address;
+std::string ControlLinks::named_address_of(const Hello& hello) const {
+  const auto found = peers_.find(hello.node);
+  return found == peers_.end() ? std::string() : found->second.named_address(hello.address);
 }
 
 bool ControlLinks::is_named(NodeId node) const {
   const auto found = peers_.find(node);
-  return found != peers_.end() && found->second.is_named;
+  return found != peers_.end() && found->second.is_named();
 }
 
 std::vector<PeerLink> ControlLinks::status() const {
@@ -439,16 +451,16 @@ void ControlLinks::log_connected(NodeId id, Peer& peer) {
   const std::string text = "connected with node " + to_string(id) + " at " + address_of(id);
   // The last line about a peer that serves must not be the warning.
   if (was_told) return environment_.log().write(level, text);
-  const std::string kind = who(id, peer.is_named) + peer.link->remote_host();
+  const std::string kind = who(id, peer.is_named()) + peer.link->remote_host();
   const auto line = connected_throttle_.pass(kind, text, environment_.now());
   if (line) environment_.log().write(level, *line);
 }
 
 void ControlLinks::log_failure(NodeId id, Peer& peer, const char* what, const std::string& kind) {
   if (!environment_.log().is_on(LogLevel::warning)) return;
-  const std::string place = peer.address.empty() ? "" : " at " + peer.address;
+  const std::string place = peer.is_named() ? " at " + peer.named_address(peer.dialled) : "";
   const auto line = failures_throttle_.pass(
-      what + who(id, peer.is_named) + kind,
+      what + who(id, peer.is_named()) + kind,
       std::string(what) + " node " + to_string(id) + place + ": " + peer.last_error,
       environment_.now());
   if (!line) return;

@@ -32,7 +32,7 @@ class ControlLinks final : public Connection::Owner {
  public:
   explicit ControlLinks(LinkEnvironment& environment) : environment_(environment) {}
 
-  void set_peers(const std::map<NodeId, std::string>& addresses);
+  void set_peers(const PeerAddresses& addresses);
   template <class AnyMessage>
   void send(GroupId group, const AnyMessage& message);
   void flush();
@@ -59,8 +59,9 @@ class ControlLinks final : public Connection::Owner {
   bool is_heard(NodeId node) const;
   /// Whether this node dialled the connection with this number; see Hello::dial.
   bool has_dialled(NodeId node, std::uint64_t number) const;
-  /// The address from set_peers(), not from a hello, which may be false; empty: no peer.
-  std::string named_address_of(NodeId node) const;
+  /// The address of the hello's sender from set_peers(), since the one in the hello may be false.
+  /// Of several, it is the one that the hello names. Empty: the sender is no peer.
+  std::string named_address_of(const Hello& hello) const;
   /// The address where the node was reached or is being dialled; empty: not known.
   std::string address_of(NodeId node) const;
   bool is_named(NodeId node) const;
@@ -73,13 +74,17 @@ class ControlLinks final : public Connection::Owner {
  private:
   struct Peer {
     explicit Peer(const LinkRules& rules);
-    /// Its address differs from that in the membership.
+    bool is_named() const { return !addresses.empty(); }
+    bool is_named_at(const std::string& address) const;
+    /// Returns `wanted` if set_peers() has named it, and else the first address that it has named.
+    std::string named_address(const std::string& wanted) const;
+    /// Its address differs from those in the memberships.
     bool has_moved() const {
-      return is_named && !heard.address.empty() && heard.address != address;
+      return is_named() && !heard.address.empty() && !is_named_at(heard.address);
     }
 
-    bool is_named = false;  ///< In set_peers(). Other nodes are here only while they have a link.
-    std::string address;    ///< From set_peers(); empty for other nodes.
+    /// From set_peers(). Other nodes have none, and are here only while they have a link.
+    std::vector<std::string> addresses;
     Place heard{};          ///< From its newest hello; no address: none has come.
     std::string dialled{};  ///< The address dialled last.
 

@@ -16,7 +16,7 @@ void Links::close() {
   control_.close();
 }
 
-void Links::set_peers(const std::map<NodeId, std::string>& addresses) {
+void Links::set_peers(const PeerAddresses& addresses) {
   if (is_closed_) return;
   control_.set_peers(addresses);
   reception_.prove_peers();

@@ -31,7 +31,7 @@ class Links : public Transport {
   /// function given to introduce(). Later calls do nothing.
   void close();
 
-  void set_peers(const std::map<NodeId, std::string>& addresses) override;
+  void set_peers(const PeerAddresses& addresses) override;
   void send(GroupId group, const Message& message) override;
   void send(GroupId group, const ServiceMessage& message) override;
   void send_bulk(GroupId group, const ServiceMessage& message) override;

@@ -43,7 +43,7 @@ void Reception::hello_received(Connection& connection, const Hello& hello) {
 void Reception::ask_at_its_address(const std::shared_ptr<Connection>& connection,
                                    util::UniqueFunction<void(Connection&, Proof)> then) {
   introductions_.prove(
-      control_.named_address_of(connection->node()), *connection->peer(),
+      control_.named_address_of(*connection->peer()), *connection->peer(),
       [weak = std::weak_ptr(connection), then = std::move(then)](Proof proof) mutable {
         const auto alive = weak.lock();
         if (!alive) return;
@@ -88,7 +88,7 @@ void Reception::answered(Connection& connection, Proof proof) {
               {},
               {},
               "node " + to_string(hello.node) + " is connected, or says at " +
-                  control_.named_address_of(hello.node) + " that this connection is not its own"}));
+                  control_.named_address_of(hello) + " that this connection is not its own"}));
 }
 
 void Reception::judge(Connection& connection) {
@@ -129,6 +129,9 @@ void Reception::received(Connection& connection, GroupId group, ServiceMessage&&
     return;
   }
   newcomer->has_asked = true;
+  if (auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
+    admission->asker = connection.peer()->instance;
+  }
   environment_.handler().received(group, std::move(message), connection.make_reply());
 }
 

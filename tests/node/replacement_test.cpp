@@ -1,0 +1,98 @@
+// Nodes of several groups whose disks are replaced.
+#include <catch2/catch.hpp>
+#include <chrono>
+#include <filesystem>
+
+#include "node/group_nodes.hpp"
+
+namespace test::replacement_cases {
+
+using Catch::Contains;
+using Nodes = std::set<std::uint64_t>;
+
+void found(GroupNodes& nodes, std::uint64_t group, const Nodes& ids) {
+  for (const std::uint64_t id : ids) nodes.start(id, group, nodes.list(ids));
+  nodes.propose(*ids.begin(), group, "first");
+  for (const std::uint64_t id : ids) REQUIRE(nodes.read(id, group) == 1);
+}
+
+void found_two_groups(GroupNodes& nodes) {
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes.open(id);
+  for (std::uint64_t group = 1; group <= 2; ++group) found(nodes, group, {1, 2, 3});
+}
+
+void replace_disk(GroupNodes& nodes, std::uint64_t id) {
+  nodes.stop(id);
+  std::filesystem::rename(nodes.directory(id), nodes.directory(id) + "-old");
+  nodes.open(id);
+}
+
+void rejoin(GroupNodes& nodes, std::uint64_t id, std::uint64_t group, const Nodes& voters) {
+  nodes.remove(1, group, id);
+  nodes.start(id, group, join(nodes.address(1)));
+  nodes.run_until_voters(id, group, voters);
+}
+
+/// Lets time pass in which something wrong would happen.
+void watch(GroupNodes& nodes) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(1500);
+  nodes.run_until([&] { return std::chrono::steady_clock::now() > end; });
+}
+
+TEST_CASE("a replacement at a new address joins its groups in any order", "[node][replacement]") {
+  const std::uint64_t first = GENERATE(1u, 2u);
+  GroupNodes nodes;
+  found_two_groups(nodes);
+  nodes.move(3);
+  replace_disk(nodes, 3);
+  for (const std::uint64_t group : {first, 3 - first}) {
+    rejoin(nodes, 3, group, {1, 2, 3});
+    CHECK(nodes.read(3, group) == 1);
+  }
+}
+
+TEST_CASE("a replaced node that founds a lost group again cannot add its members",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  found_two_groups(nodes);
+  replace_disk(nodes, 3);
+  rejoin(nodes, 3, 1, {1, 2, 3});
+  nodes.start(3, 2, bootstrap());
+  nodes.propose(3, 2, "another history");
+  const std::string refusal = "node 3 is a member with another data directory";
+  CHECK_THAT(nodes.add(3, 2, 2), Contains(refusal));
+  CHECK(nodes.read(2, 2) == 1);
+  // The last replica has no leader.
+  nodes.stop_group(2, 2);
+  nodes.run_until([&] { return !nodes.group(1, 2).status().leader; });
+  CHECK_THAT(nodes.add(3, 2, 1), Contains(refusal));
+  CHECK(nodes.failures(1).empty());
+}
+
+TEST_CASE("a replaced disk that returns does not stop a group whose id was used before",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
+  found(nodes, 1, {1, 2, 3, 4});
+  found(nodes, 2, {1, 2, 3});
+  found(nodes, 7, {1, 2, 3, 4});
+  nodes.remove(1, 7, 4);
+  nodes.run_until_voters(3, 7, {1, 2, 3});
+  for (const char* word : {"so that", "the commit", "is on disk"}) nodes.propose(3, 7, word);
+  replace_disk(nodes, 3);
+  for (const std::uint64_t id : {1u, 2u, 4u}) nodes.erase(id, 7);
+  rejoin(nodes, 3, 2, {1, 2, 3});
+  found(nodes, 7, {2, 3, 4});
+
+  nodes.stop(3);
+  std::filesystem::remove_all(nodes.directory(3));
+  std::filesystem::rename(nodes.directory(3) + "-old", nodes.directory(3));
+  nodes.open(3);
+  for (const std::uint64_t group : {7u, 1u}) nodes.start(3, group);
+  nodes.run_until([&] { return nodes.group(4, 1).status().voters_reached == 4; });
+  watch(nodes);
+  REQUIRE(nodes.failures(4).empty());
+  nodes.propose(4, 7, "second");
+}
+
+}  // namespace test::replacement_cases
