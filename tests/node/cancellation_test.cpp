@@ -28,7 +28,7 @@ struct Operation {
 
 std::vector<Operation> operations(const raft::Member& mute) {
   raft::MembershipChange change;
-  change.remove = {{3}};
+  change.update.push_back({{3}, std::nullopt, "other attributes"});
   return {
       {"propose",
        [](raft::Group& group, cancellation_slot slot, Tell tell) {
