@@ -52,18 +52,9 @@ History history_of(const Operations& operations) {
     const Operation& told = operations[event.operation];
     History::Number& number = numbers[event.operation];
     if (!event.is_return) {
-      switch (told.kind) {
-        case OperationKind::read:
-          number = history.call_read(told.client, told.key);
-          break;
-        case OperationKind::write:
-          number = history.call_write(told.client, told.key, told.written);
-          break;
-        case OperationKind::update:
-          number = history.call_update(told.client, told.key, told.seen, told.written);
-          break;
-      }
-      if (told.outcome == Outcome::unknown) history.located(number, told.index);
+      number = told.kind == OperationKind::read
+                   ? history.call_read(told.client, told.key)
+                   : history.call_write(told.client, told.key, told.written);
     } else if (told.outcome == Outcome::failed) {
       history.failed(number);
     } else if (told.kind == OperationKind::read) {
@@ -127,9 +118,8 @@ class TrueRegisters {
     operation.key = "k" + std::to_string(random_.between(0, keys));
     operation.called = now_;
     operation.outcome = Outcome::ok;
-    const std::uint64_t kind = random_.between(0, 10);
-    if (kind >= 5) {
-      operation.kind = kind >= 8 ? OperationKind::update : OperationKind::write;
+    if (random_.between(0, 10) >= 5) {
+      operation.kind = OperationKind::write;
       operation.written = "v" + std::to_string(operations_.size());
       if (random_.between(0, 12) == 0) operation.written.reset();
     }
@@ -146,11 +136,9 @@ class TrueRegisters {
     } else if (fate < 3) {
       operation.outcome = Outcome::unknown;
       operation.returned = Operation::never;
-      if (operation.kind == OperationKind::update) operation.seen = registers_[operation.key];
       adrift_.push_back(*client.operation);
       client = {};
     } else {
-      if (operation.kind == OperationKind::update) operation.seen = registers_[operation.key];
       take_effect(operation);
     }
   }
@@ -162,11 +150,9 @@ class TrueRegisters {
       operation.index = log_;
       return;
     }
-    if (operation.kind == OperationKind::update && operation.seen != value) return;
     value = operation.written;
     log_ = log_.next();
-    // Whether or not anybody knows where an unanswered one is, its effect can be explained.
-    if (operation.outcome == Outcome::ok || operation.client % 2 == 0) operation.index = log_;
+    operation.index = log_;
   }
 
   Random random_;
@@ -305,15 +291,6 @@ bool failure_that_is_seen(Operations& all) {
   });
 }
 
-bool update_that_wins_twice(Operations& all) {
-  for (const Operation& update : all) {
-    if (!is(update, OperationKind::update) || !update.seen || !update.written) continue;
-    add(all, update, end_of(all)).written = "second";
-    return true;
-  }
-  return false;
-}
-
 struct Lie {
   const char* name;
   bool (*plant)(Operations&);
@@ -328,7 +305,6 @@ const std::vector<Lie>& lies() {
       {"value seen twice", value_seen_twice, 5},
       {"read that goes back", read_that_goes_back, 4},
       {"failure that is seen", failure_that_is_seen, 3},
-      {"update that wins twice", update_that_wins_twice, 4},
   };
   return all;
 }
@@ -430,33 +406,6 @@ TEST_CASE("wrong indexes are found by the witness and ignored by the search", "[
   check(missing, HistoryVerdict::unknown);
 }
 
-// Would catch: a request that was told to be certainly not applied and is in the log (D7).
-TEST_CASE("a failure with a place in the log is found by the witness", "[sim][history]") {
-  History history;
-  const History::Number write = history.call_write(1, "k", "v");
-  history.failed(write);
-  CHECK(check_by_witness(history).kind == HistoryVerdict::linearizable);
-  history.located(write, {7});
-  const HistoryVerdict verdict = check_by_witness(history);
-  CHECK(verdict.kind == HistoryVerdict::violated);
-  CHECK(verdict.why ==
-        "took effect: client 1 write k = \"v\", told to have failed, index 7, from 0 to 1");
-}
-
-// Would catch: a compare-and-set that was refused although it should have won.
-TEST_CASE("an update that is refused has read", "[sim][history]") {
-  const auto refused_with = [](const Value& seen) {
-    History history;
-    history.write_returned(history.call_write(1, "k", "a"), {1});
-    history.update_refused(history.call_update(2, "k", "b", "c"), seen, {1});
-    CHECK(check_by_witness(history).kind == check_by_search(history, steps_max).kind);
-    return check_by_search(history, steps_max).kind;
-  };
-  CHECK(refused_with("a") == HistoryVerdict::linearizable);
-  CHECK(refused_with(std::nullopt) == HistoryVerdict::violated);
-  CHECK(refused_with("b") == HistoryVerdict::violated);
-}
-
 // Would catch: a search that gives up and calls it a success, or lets one key that is too hard hide
 // the violation of another.
 TEST_CASE("a search that gives up says so", "[sim][history]") {
@@ -554,7 +503,7 @@ Operations any_history(Random& random, std::size_t count) {
     Operation& operation = operations[i];
     operation.client = i;
     operation.key = "k";
-    operation.kind = static_cast<OperationKind>(random.between(0, 3));
+    operation.kind = static_cast<OperationKind>(random.between(0, 2));
     if (sees(operation)) operation.seen = value();
     if (operation.kind != OperationKind::read) operation.written = value();
     const std::uint64_t outcome = random.between(0, 6);

@@ -182,8 +182,7 @@ struct Chunk {
   bool operator==(const Chunk&) const = default;
 };
 
-/// The leader tells the receiver to write a snapshot now if one is due soon. All logs reach their
-/// limit at the same time, so the leader lets the nodes write one after the other.
+/// Only leaders of earlier releases send this, and the receiver ignores it.
 struct SnapshotTurn {
   bool operator==(const SnapshotTurn&) const = default;
 };

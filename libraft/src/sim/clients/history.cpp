@@ -22,16 +22,6 @@ History::Number History::call_write(std::uint64_t client, Bytes key, Value writt
   return call(std::move(operation));
 }
 
-History::Number History::call_update(std::uint64_t client, Bytes key, Value seen, Value written) {
-  Operation operation;
-  operation.client = client;
-  operation.kind = OperationKind::update;
-  operation.key = std::move(key);
-  operation.seen = std::move(seen);
-  operation.written = std::move(written);
-  return call(std::move(operation));
-}
-
 History::Number History::call(Operation operation) {
   operation.called = events_++;
   operations_.push_back(std::move(operation));
@@ -51,21 +41,7 @@ void History::write_returned(Number number, Index index) {
   operation.index = index;
 }
 
-void History::update_refused(Number number, Value seen, Index index) {
-  Operation& operation = returned(number, Outcome::ok);
-  RAFT_ASSERT(operation.kind == OperationKind::update, describe(operation));
-  operation.kind = OperationKind::read;
-  operation.seen = std::move(seen);
-  operation.written.reset();
-  operation.index = index;
-}
-
 void History::failed(Number number) { returned(number, Outcome::failed); }
-
-void History::located(Number number, Index index) {
-  RAFT_ASSERT(number < operations_.size());
-  operations_[number].index = index;
-}
 
 Operation& History::returned(Number number, Outcome outcome) {
   RAFT_ASSERT(number < operations_.size());
@@ -80,18 +56,11 @@ std::string describe(const Value& value) { return value ? "\"" + *value + "\"" :
 
 std::string describe(const Operation& operation) {
   std::string line = "client " + std::to_string(operation.client);
-  const std::string to = operation.key + " = " + describe(operation.written);
-  switch (operation.kind) {
-    case OperationKind::read:
-      line += " read " + operation.key;
-      if (operation.outcome == Outcome::ok) line += " as " + describe(operation.seen);
-      break;
-    case OperationKind::write:
-      line += " write " + to;
-      break;
-    case OperationKind::update:
-      line += " update " + to + " over " + describe(operation.seen);
-      break;
+  if (operation.kind == OperationKind::write) {
+    line += " write " + operation.key + " = " + describe(operation.written);
+  } else {
+    line += " read " + operation.key;
+    if (operation.outcome == Outcome::ok) line += " as " + describe(operation.seen);
   }
   switch (operation.outcome) {
     case Outcome::unknown:

@@ -13,8 +13,7 @@ namespace raft::sim {
 
 enum class OperationKind : std::uint8_t {
   read,
-  write,   ///< Sets or erases the value, whatever was there.
-  update,  ///< Compare-and-set: takes effect on the value `seen` only.
+  write,  ///< Sets or erases the value, whatever was there.
 };
 
 enum class Outcome : std::uint8_t {
@@ -33,8 +32,8 @@ struct Operation {
   std::uint64_t client = 0;
   OperationKind kind = OperationKind::read;
   Bytes key;
-  Value seen;     ///< By a read or an update.
-  Value written;  ///< By a write or an update.
+  Value seen;     ///< By a read.
+  Value written;  ///< By a write.
   Outcome outcome = Outcome::unknown;
 
   // Places in the one order of all calls and returns.
@@ -55,18 +54,11 @@ class History {
 
   Number call_read(std::uint64_t client, Bytes key);
   Number call_write(std::uint64_t client, Bytes key, Value written);
-  Number call_update(std::uint64_t client, Bytes key, Value seen, Value written);
 
   /// The answers. An operation gets at most one; one that gets none has an unknown outcome.
   void read_returned(Number number, Value seen, Index index);
-  /// Of a write, or of an update that took effect.
   void write_returned(Number number, Index index);
-  /// The update did not match and counts as a read of `seen`.
-  void update_refused(Number number, Value seen, Index index);
   void failed(Number number);
-
-  /// Sets the index of an operation without an answer, for callers that know the log.
-  void located(Number number, Index index);
 
   /// In the order of their calls.
   const std::vector<Operation>& operations() const { return operations_; }

@@ -25,8 +25,7 @@ struct HistoryVerdict {
 /// length. A result `linearizable` is certain; a violation may also be a wrong index. Unknown: an
 /// answer came without an index.
 ///
-/// An operation of unknown outcome takes effect where it was located; if it was not, then just
-/// before its value is first seen, if ever.
+/// An operation of unknown outcome takes effect just before its value is first seen, if ever.
 HistoryVerdict check_by_witness(const History& history);
 
 /// Searches for any order, key by key and without the indexes, so that no wrong index can hide a

@@ -10,13 +10,8 @@
 namespace raft::sim {
 namespace {
 
-/// One operation that the order has to explain.
-struct Claim {
-  const Operation* operation;
-  bool looks;  ///< Must find the value that it saw.
-};
-/// Of one key, in the order of their calls.
-using Claims = std::vector<Claim>;
+/// The operations that the order of one key has to explain, in the order of their calls.
+using Claims = std::vector<const Operation*>;
 
 bool writes(const Operation& operation) { return operation.kind != OperationKind::read; }
 
@@ -46,15 +41,15 @@ class Numbers {
 
 OrderFound find_order(const Claims& claims, std::size_t steps_max) {
   std::set<Value> seen;
-  for (const Claim& claim : claims) {
-    if (claim.looks) seen.insert(claim.operation->seen);
+  for (const Operation* operation : claims) {
+    if (!writes(*operation)) seen.insert(operation->seen);
   }
   Numbers numbers;
   std::vector<RegisterOperation> searched;
-  for (const auto& [operation, looks] : claims) {
+  for (const Operation* operation : claims) {
     if (!matters(*operation, seen)) continue;
     RegisterOperation& next = searched.emplace_back();
-    if (looks) next.sees = numbers.of(operation->seen);
+    if (!writes(*operation)) next.sees = numbers.of(operation->seen);
     if (writes(*operation)) next.writes = numbers.of(operation->written);
     next.is_required = operation->outcome == Outcome::ok;
     next.called = operation->called;
@@ -67,31 +62,16 @@ OrderFound find_order(const Claims& claims, std::size_t steps_max) {
 // then neither has the whole.
 Claims without(const Claims& claims, std::size_t first, std::size_t last) {
   std::set<Value> gone;
-  std::vector<bool> keeps(claims.size(), true);
-  for (bool again = true; again;) {
-    again = false;
-    for (std::size_t i = 0; i < claims.size(); ++i) {
-      const auto& [operation, looks] = claims[i];
-      const bool is_chosen = first <= i && i < last;
-      const bool sees_gone = looks && gone.count(operation->seen) > 0;
-      if (!keeps[i] || (!is_chosen && !sees_gone)) continue;
-      keeps[i] = false;
-      if (writes(*operation)) again = gone.insert(operation->written).second || again;
-    }
+  for (std::size_t i = first; i < last; ++i) {
+    if (writes(*claims[i])) gone.insert(claims[i]->written);
   }
   Claims rest;
   for (std::size_t i = 0; i < claims.size(); ++i) {
-    if (keeps[i]) rest.push_back(claims[i]);
+    const bool is_chosen = first <= i && i < last;
+    const bool sees_gone = !writes(*claims[i]) && gone.count(claims[i]->seen) > 0;
+    if (!is_chosen && !sees_gone) rest.push_back(claims[i]);
   }
   return rest;
-}
-
-// The same, but what the updates among [first, last) saw does not count.
-Claims with_blind(Claims claims, std::size_t first, std::size_t last) {
-  for (std::size_t i = first; i < last; ++i) {
-    if (writes(*claims[i].operation)) claims[i].looks = false;
-  }
-  return claims;
 }
 
 // Removes claims that the violation does not need: large parts first, single claims last.
@@ -104,12 +84,9 @@ Claims smallest_violation(Claims claims, std::size_t steps_max) {
       const std::size_t last = std::min(first + part, claims.size());
       if (Claims rest = without(claims, first, last); is_violation(rest)) {
         claims = std::move(rest);
-        continue;
+      } else {
+        first = last;
       }
-      if (Claims blind = with_blind(claims, first, last); is_violation(blind)) {
-        claims = std::move(blind);
-      }
-      first = last;
     }
   }
   return claims;
@@ -118,21 +95,17 @@ Claims smallest_violation(Claims claims, std::size_t steps_max) {
 // A value may come from an operation that was said to have failed.
 bool is_seen_failure(const Operation& operation, const Claims& violation) {
   return operation.outcome == Outcome::failed && writes(operation) &&
-         std::any_of(violation.begin(), violation.end(), [&](const Claim& claim) {
-           return claim.looks && claim.operation->seen == operation.written;
+         std::any_of(violation.begin(), violation.end(), [&](const Operation* claim) {
+           return !writes(*claim) && claim->seen == operation.written;
          });
 }
 
 std::string explain(const Bytes& key, const Claims& claims, std::size_t steps_max) {
   std::string why = "no order of these operations on " + key + " explains what they saw:";
   const Claims violation = smallest_violation(claims, steps_max);
-  for (const Claim& claim : claims) {
-    const bool is_part = std::any_of(violation.begin(), violation.end(), [&](const Claim& part) {
-      return part.operation == claim.operation;
-    });
-    if (is_part || is_seen_failure(*claim.operation, violation)) {
-      why += "\n  " + describe(*claim.operation);
-    }
+  for (const Operation* claim : claims) {
+    const bool is_part = std::ranges::count(violation, claim) > 0;
+    if (is_part || is_seen_failure(*claim, violation)) why += "\n  " + describe(*claim);
   }
   return why;
 }
@@ -142,7 +115,7 @@ std::string explain(const Bytes& key, const Claims& claims, std::size_t steps_ma
 HistoryVerdict check_by_search(const History& history, std::size_t steps_max) {
   std::map<Bytes, Claims> keys;
   for (const Operation& operation : history.operations()) {
-    keys[operation.key].push_back({&operation, operation.kind != OperationKind::write});
+    keys[operation.key].push_back(&operation);
   }
   HistoryVerdict verdict;
   for (const auto& [key, claims] : keys) {

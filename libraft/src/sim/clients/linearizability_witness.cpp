@@ -29,25 +29,13 @@ class Witness {
  private:
   HistoryVerdict sort(const History& history) {
     for (const Operation& operation : history.operations()) {
-      const bool is_located = operation.index != Index{};
-      switch (operation.outcome) {
-        case Outcome::failed:
-          if (is_located) {
-            return {HistoryVerdict::violated, "took effect: " + describe(operation)};
-          }
-          break;
-        case Outcome::ok:
-          if (!is_located) return {HistoryVerdict::unknown, "no index: " + describe(operation)};
-          by_index_.push_back(&operation);
-          break;
-        case Outcome::unknown:
-          if (operation.kind == OperationKind::read) break;
-          if (is_located) {
-            by_index_.push_back(&operation);
-          } else {
-            lost_[{operation.key, operation.written}].push_back(&operation);
-          }
-          break;
+      if (operation.outcome == Outcome::ok) {
+        if (operation.index == Index{}) {
+          return {HistoryVerdict::unknown, "no index: " + describe(operation)};
+        }
+        by_index_.push_back(&operation);
+      } else if (operation.outcome == Outcome::unknown && operation.kind == OperationKind::write) {
+        lost_[{operation.key, operation.written}].push_back(&operation);
       }
     }
     std::sort(by_index_.begin(), by_index_.end(),
@@ -61,9 +49,7 @@ class Witness {
         return {HistoryVerdict::violated, "the index of another write: " + describe(operation)};
       }
       last_write_ = operation.index;
-    }
-    const bool looks = operation.kind != OperationKind::write;
-    if (looks && !reach(operation.key, operation.seen)) {
+    } else if (!reach(operation.key, operation.seen)) {
       return {HistoryVerdict::violated, "in the order of the indexes, " + operation.key + " is " +
                                             describe(registers_[operation.key]) + " at " +
                                             describe(operation)};
@@ -79,16 +65,8 @@ class Witness {
     const auto found = lost_.find({key, value});
     if (found == lost_.end() || found->second.empty()) return false;
     // Of several that fit, the first called may stand first.
-    const auto fits = [&](const Operation* operation) {
-      return operation->kind == OperationKind::write || operation->seen == registers_[key];
-    };
-    std::vector<const Operation*>& candidates = found->second;
-    auto chosen = std::find_if(candidates.begin(), candidates.end(), fits);
-    if (chosen == candidates.end()) chosen = candidates.begin();
-    const Operation& lost = **chosen;
-    candidates.erase(chosen);
-    if (lost.kind == OperationKind::update && !reach(key, lost.seen)) return false;
-    enter(lost);
+    enter(*found->second.front());
+    found->second.erase(found->second.begin());
     return true;
   }
 

@@ -103,12 +103,8 @@ class Search {
 
   bool may_write(const RegisterOperation& operation) {
     if (operation.writes == RegisterOperation::none) return false;
-    const bool sees = operation.sees == value_;
-    if (operation.sees != RegisterOperation::none && !sees) return false;
     const Demand& demand = demand_for(value_);
-    const std::size_t others = demand.waiting - (sees && operation.is_required ? 1 : 0);
-    const std::size_t makers = demand.makers - (operation.writes == value_ ? 1 : 0);
-    return others == 0 || makers > 0 || operation.writes == value_;
+    return demand.waiting == 0 || demand.makers > 0;
   }
 
   void take(Number i, bool is_forced) {

@@ -11,8 +11,8 @@ namespace raft::sim {
 struct RegisterOperation {
   static constexpr std::uint32_t none = ~std::uint32_t{0};
 
-  std::uint32_t sees = none;    ///< Takes effect on this value only.
-  std::uint32_t writes = none;  ///< Leaves this value.
+  std::uint32_t sees = none;    ///< What a read sees.
+  std::uint32_t writes = none;  ///< What a write leaves.
   /// Must be in the order. Otherwise it may be left out, and must write.
   bool is_required = true;
   std::uint64_t called = 0;
