@@ -83,12 +83,25 @@ raft_sim::Plan plan_from(const options::variables_map& given) {
   return plan;
 }
 
-std::string text_of(const std::string& path) {
+std::string script_in(const std::string& path) {
+  constexpr std::size_t mebibytes_max = 16;
+  std::string text((mebibytes_max << 20) + 1, '\0');
   std::ifstream file(path);
-  if (!file) throw std::runtime_error("cannot read " + path);
-  std::stringstream text;
-  text << file.rdbuf();
-  return text.str();
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  if (!file.is_open() || file.bad()) throw std::runtime_error("cannot read " + path);
+  if (!file.eof()) {
+    throw std::runtime_error(path + " is no script: it is larger than " +
+                             std::to_string(mebibytes_max) + " MiB");
+  }
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  // A script without a statement would run the default seed, and pass.
+  constexpr const char* blanks = " \t\r\n";
+  std::size_t at = text.find_first_not_of(blanks);
+  while (at != text.npos && text[at] == '#') {
+    at = text.find_first_not_of(blanks, text.find_first_of("\r\n", at));
+  }
+  if (at != text.npos) return text;
+  throw std::runtime_error(path + " is no script: it is empty, or has only comments");
 }
 
 /// One run: a script from a file, or a seed.
@@ -96,7 +109,7 @@ raft_sim::OneRun run_from(const options::variables_map& given, const raft_sim::P
   raft_sim::OneRun run;
   if (given.contains("replay")) {
     run.name = given["replay"].as<std::string>();
-    run.script = text_of(run.name);
+    run.script = script_in(run.name);
     run.command = "raft-sim --replay " + run.name + " --trace";
   } else {
     run.name = "seed " + std::to_string(plan.first) + ", " + raft_sim::describe(plan);

@@ -15,3 +15,24 @@ expect_failure("raft-sim --seed 7 --nodes 0 --steps 30 --trace" --seed 7 --nodes
 expect_failure("raft-sim --seed 7 --nodes 0 --steps 30 --only drop,crash --trace"
                --seed 7 --nodes 0 --steps 30 --only crash,drop)
 expect_failure("raft-sim --replay ${script} --trace" --replay ${script})
+
+# A file that is no script must not pass for the default seed.
+function(expect_refusal reason file)
+  execute_process(COMMAND ${BINARY} --replay ${file} ERROR_VARIABLE said RESULT_VARIABLE code)
+  if(NOT code EQUAL 64 OR NOT said MATCHES "${reason}")
+    message(FATAL_ERROR "ends with ${code}, and does not say '${reason}':\n${said}")
+  endif()
+endfunction()
+
+foreach(text "" " \n\n" "# seed 7\r\n")
+  file(WRITE ${script} "${text}")
+  expect_refusal("it is empty" ${script})
+endforeach()
+foreach(text "seed 7\rnodes 0\r" "# a comment\rseed 7\rnodes 0\r")
+  file(WRITE ${script} "${text}")
+  expect_refusal("CR alone" ${script})
+endforeach()
+expect_refusal("cannot read" ${CMAKE_CURRENT_BINARY_DIR})
+expect_refusal("larger than 16 MiB" /dev/zero)
+file(WRITE ${script} "seed 7\r\nnodes 0\r\noperations 30\r\n")
+expect_failure("raft-sim --replay ${script} --trace" --replay ${script})

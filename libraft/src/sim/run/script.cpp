@@ -33,6 +33,10 @@ Result<std::set<Fault>> faults_from(std::istringstream& words) {
 }
 
 Result<void> read_line(const std::string& line, Script& script) {
+  // Such a file is one long line, and all but its first statement would be ignored.
+  if (const std::size_t at = line.find('\r'); at != line.npos && at + 1 < line.size()) {
+    return Error{Errc::invalid_argument, "a line ends in CR alone; end the lines with LF"};
+  }
   std::istringstream words(line);
   std::string first;
   words >> first;
