@@ -53,6 +53,7 @@ inline constexpr std::size_t calls_max = 64;
 inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
 // For so long after a slow attempt, no attempt is short.
 inline constexpr std::chrono::minutes slow_for{1};
+inline constexpr const char* not_a_url = " is not a URL such as https://host:6001";  // For kvctl.
 
 inline std::string to_base64(const std::string& bytes) {
   std::string text(base64::encoded_size(bytes.size()), '\0');
@@ -1261,7 +1262,7 @@ class Cache {
     if (colon == begin || bracket > end || url.find_first_of("?#") != url.npos || port.empty() ||
         port.size() > 5 || port.find_first_not_of("0123456789") != url.npos ||
         std::stoi(port) == 0 || std::stoi(port) > 65535) {
-      throw std::invalid_argument("\"" + given + "\" is not a URL such as https://host:6001");
+      throw std::invalid_argument("\"" + given + "\"" + cache_detail::not_a_url);
     }
     return {url.substr(0, colon), port + url.substr(end)};
   }
@@ -1285,12 +1286,11 @@ class Cache {
     const std::string file = text.empty() ? or_variable(given.token_file, "KV_TOKEN_FILE") : "";
     if (text.empty() && file.empty()) return "";
     if (!file.empty()) {
-      std::ostringstream content;
-      content << std::ifstream(file).rdbuf();
-      text = content.str();
+      text.resize(1 << 20);
+      text.resize(static_cast<std::size_t>(std::ifstream(file).read(&text[0], 1 << 20).gcount()));
+      if (text.size() == 1 << 20) throw std::invalid_argument(file + " is too large for a token");
     }
-    const std::string byte_order_mark = "\xef\xbb\xbf";
-    if (has_prefix(text, byte_order_mark.c_str())) text.erase(0, byte_order_mark.size());
+    if (has_prefix(text, "\xef\xbb\xbf")) text.erase(0, 3);  // The byte order mark.
     std::string token = cache_detail::trimmed(text);
     if (token.empty() && !file.empty()) {
       throw std::invalid_argument("the token file " + file + " is empty or cannot be read");

@@ -49,7 +49,7 @@ void reject_without_quoting(const Arguments& arguments, const std::string& messa
     throw Failure(Exit::usage,
                   std::string("--") + option + " or " + name + " names no file that can be read");
   }
-  if (const std::size_t at = message.rfind(" is not a URL"); at != std::string::npos) {
+  if (const std::size_t at = message.rfind(cache_detail::not_a_url); at != std::string::npos) {
     throw Failure(Exit::usage, "a word of --urls or KV_URLS" + message.substr(at));
   }
 }

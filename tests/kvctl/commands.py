@@ -63,6 +63,11 @@ def mistakes_are_refused_before_any_request(kvctl: Kvctl, cluster: Cluster) -> N
             ("absent.pem", "get a --ca=absent.pem"), ("token alone", "get a --token-file=node.pem"),
             ("either VALUE or --from", "put a b --from=-"), ("no value", "get a --json=1")]:
         kvctl.fails(2, words, f"{line} --urls={HOST}:1 --patience=0")
+    with (kvctl.folder / "huge").open("wb") as sparse:
+        sparse.truncate(8 << 30)
+    for file in ("huge", "/dev/zero"):
+        kvctl.fails(2, "is too large for a token", f"get a --token-file={file}")
+    (kvctl.folder / "huge").unlink()
     kvctl.fails(2, "is not a URL", "get a --urls=ftp://host")
     kvctl.fails(2, "the key is empty", "delete --prefix", "")
     same(kvctl.run("")[0], 2)
