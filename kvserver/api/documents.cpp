@@ -8,6 +8,7 @@
 #include <chrono>
 #include <vector>
 
+#include <libraft/detail/phrases.hpp>
 #include "kvserver/api/help.hpp"
 #include "kvserver/kv/command.hpp"
 
@@ -174,7 +175,9 @@ std::string_view storage_state(const raft::Status& status) {
 // do the names of files.
 std::string healing_step(const raft::Error& damage) {
   const std::string& detail = damage.detail;
-  const std::size_t begin = std::min(detail.find("; waiting for "), detail.find("; restoring "));
+  const auto find = [&](const char* step) { return detail.find(std::string("; ") + step); };
+  const std::size_t begin =
+      std::min(find(raft::detail::phrase::waiting_for), find(raft::detail::phrase::restoring));
   if (begin == detail.npos) return "see its log";
   std::string step = detail.substr(begin + 2);
   for (std::size_t slash = step.find('/'); slash != step.npos; slash = step.find('/')) {

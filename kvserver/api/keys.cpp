@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "kvserver/api/handlers.hpp"
+#include "kvserver/input/not_found.hpp"
 #include "kvserver/input/values.hpp"
 
 namespace kv {
@@ -23,7 +24,7 @@ Response value_response(Style style, Bytes value, Index change_index, raft::Dura
   return response;
 }
 
-Problem no_such_key() { return {ProblemCode::not_found, "no such key"}; }
+Problem no_such_key() { return {ProblemCode::not_found, input::no_such_key}; }
 
 // A cache is asked for absent keys all the time, and the answer never changes.
 const Response& absent_response(Style style) {

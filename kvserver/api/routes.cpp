@@ -4,6 +4,7 @@
 
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
+#include "kvserver/input/not_found.hpp"
 
 namespace kv {
 namespace {
@@ -208,7 +209,7 @@ const Route& find_route(Method method, std::string_view path) {
   static constexpr Route options{"OPTIONS", "*", RouteClass::other,    Right::none,
                                  "",        "",  Bounded{show_methods}};
   if (const Route* const route = match_route(method, path)) return *route;
-  Problem problem{ProblemCode::not_found, "no such route; GET / lists them"};
+  Problem problem{ProblemCode::not_found, std::string(input::no_such_route) + "; GET / lists them"};
   problem.allow = allowed_methods(path);
   if (problem.allow.empty()) throw problem;
   if (method == Method::options) return options;

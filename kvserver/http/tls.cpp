@@ -190,7 +190,7 @@ CertificateExpiry first_expiry(const HttpTls& tls) {
   for (int i = 1; i < sk_X509_num(chain); ++i) {
     const X509* const issuer = sk_X509_value(chain, i);
     if (expiry_of(issuer) < first.time) {
-      first = {expiry_of(issuer), "the CA certificate '" + subject_of(issuer) + "'"};
+      first = {expiry_of(issuer), "the CA certificate '" + subject_of(issuer) + "'", true};
     }
   }
   return first;

@@ -29,6 +29,7 @@ bool has_indented_pem(const std::string& file);
 struct CertificateExpiry {
   std::uint64_t time = 0;  ///< In seconds since 1970. 0: there is no certificate.
   std::string name{};      ///< "this node's certificate" or "the CA certificate 'CN=ca'".
+  bool is_of_authority = false;
 };
 
 /// The certificate that expires first in the chain from this node's own to its root.

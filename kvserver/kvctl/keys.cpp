@@ -5,6 +5,7 @@
 #include <cstring>
 #include <memory>
 
+#include "kvserver/input/not_found.hpp"
 #include "kvserver/kvctl/commands.hpp"
 
 namespace kvctl {
@@ -42,7 +43,7 @@ bool delete_key(Cache& cache, const Arguments& arguments) try {
   cache.request({Cache::Verb::delete_, path_in(arguments), "strict=true&" + query_of(arguments)});
   return true;
 } catch (const Cache::Error& error) {
-  if (error.detail != "no such key") throw;
+  if (error.detail != kv::input::no_such_key) throw;
   return false;
 }
 

@@ -1,6 +1,8 @@
 // kvctl: the table of commands, their help, and the exit code for each error.
 #include "kvserver/kvctl/commands.hpp"
 
+#include "kvserver/input/not_found.hpp"
+
 namespace kvctl {
 namespace {
 
@@ -167,7 +169,7 @@ Exit exit_for(const Cache::Error& error) {
     case 403:
       return Exit::denied;
     case 404:
-      return error.detail.starts_with("no such route") ? Exit::refused : Exit::absent;
+      return error.detail.starts_with(kv::input::no_such_route) ? Exit::refused : Exit::absent;
     case 412:
       return Exit::condition_failed;
     default:

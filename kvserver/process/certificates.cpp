@@ -236,7 +236,7 @@ std::string purpose_of(const NodeOrder& node, const std::string& certificate) {
 void warn_of_earlier_end(const raft::TlsFiles& files) {
   const auto tls = read_server_tls(files.certificate, files.key, files.authority);
   const CertificateExpiry first = first_expiry(tls ? *tls : nullptr);
-  if (!first.name.starts_with("the CA")) return;
+  if (!first.is_of_authority) return;
   const auto days = (static_cast<std::time_t>(first.time) - std::time(nullptr)) / 86400;
   std::cerr << "warning: " << files.certificate << " is usable for only " << days << " days, until "
             << printable(first.name) << " expires\n";

@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include <libraft/offline.hpp>
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/replacing.hpp"
@@ -140,12 +141,12 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// Only the error's text distinguishes this conflict from differing lists of members. That text is
-// the same in all releases of libraft.
+// Only the error's text distinguishes this conflict from differing lists of members.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
-  const bool is_met = error.code == raft::Errc::conflict &&
-                      error.detail.find("already belongs to cluster") != std::string::npos;
+  const bool is_met =
+      error.code == raft::Errc::conflict &&
+      error.detail.find(raft::detail::phrase::belongs_to_cluster) != std::string::npos;
   has_met_cluster_ = has_met_cluster_ || is_met;
   return is_met;
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <libraft/bytes.hpp>
+#include <libraft/detail/phrases.hpp>
 #include "legacy/folder_switch.hpp"
 #include "legacy/old_log.hpp"
 #include "storage/boot_mark.hpp"
@@ -285,9 +286,9 @@ Result<void> read_database(
     const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
   // The engine's errors speak of a log.
   const auto of_store = [](Error error) {
-    constexpr std::string_view log = "log ";
-    const std::size_t at = error.detail.find("log database ");
-    if (at != std::string::npos) error.detail.erase(at, log.size());
+    constexpr std::string_view log = detail::phrase::log_database;
+    const std::size_t at = error.detail.find(log);
+    if (at != std::string::npos) error.detail.replace(at, log.size(), "database ");
     return error;
   };
   storage::RocksOptions options;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "node/node_impl.hpp"
 
 namespace raft {
@@ -57,7 +58,9 @@ void Group::Impl::opened() {
 void Group::Impl::tick(Instant now) {
   if (!early_.empty()) {
     const std::string missing = hosted().status().waiting_for;
-    end_early({Errc::no_leader, "waiting for " + (missing.empty() ? "other nodes" : missing)}, now);
+    end_early({Errc::no_leader,
+               detail::phrase::waiting_for + (missing.empty() ? "other nodes" : missing)},
+              now);
   }
   if (now < publish_again_) return;
   const bool is_asleep = replica() != nullptr && replica()->is_asleep();

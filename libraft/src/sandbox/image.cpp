@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
+
 namespace raft::sandbox {
 namespace {
 
@@ -25,7 +27,7 @@ std::string loss_of_content(const Bytes& before, const Bytes& after) {
     return "has only " + std::to_string(same) + " of its " + std::to_string(before.size()) +
            " bytes";
   }
-  return "has zeros or older bytes, first at offset " + std::to_string(same);
+  return detail::phrase::has_zeros + (" or older bytes, first at offset " + std::to_string(same));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include <libraft/session_pool.hpp>
 #include "server/port.hpp"
 #include "util/mutex.hpp"
@@ -21,7 +22,9 @@ Failure invalid(const std::string& why) { return Failure({Errc::invalid_argument
 
 /// The caller has cancelled nothing: the port has, at the deadline.
 Error without_cancellation(const Error& error) {
-  return error.detail == "cancelled" ? Error{error.code, "no answer within the deadline"} : error;
+  return error.detail == detail::phrase::cancelled
+             ? Error{error.code, "no answer within the deadline"}
+             : error;
 }
 
 }  // namespace
@@ -172,7 +175,8 @@ Failure Server::Impl::explained(const Error& error) {
     text += "; the cluster has version " + to_string(now.version);
     if (!now.version_waits_for.empty()) text += ", and " + now.version_waits_for;
   } else if (!now.waiting_for.empty()) {
-    if (!error.detail.starts_with("waiting for ")) text += "; waiting for " + now.waiting_for;
+    if (!error.detail.starts_with(detail::phrase::waiting_for))
+      text += "; waiting for " + now.waiting_for;
   } else if (now.voters_reached < now.voters_needed) {
     for (const TransportStatus::Peer& peer : port_->peers()) {
       if (peer.connected) continue;

@@ -15,6 +15,7 @@
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
+#include <libraft/detail/phrases.hpp>
 #include "storage/file_system.hpp"
 #include "storage/keys.hpp"
 #include "storage/posix.hpp"
@@ -416,9 +417,10 @@ class RocksEngine::Impl {
 
   Error open_error(const rocksdb::Status& status) const {
     if (is_lock_error(status, folder_)) {
-      return {Errc::busy, "log database " + folder_ + " is in use by another process"};
+      return {Errc::busy, detail::phrase::log_database + folder_ + " is in use by another process"};
     }
-    return with_missing_file(error_of(status, "cannot open log database " + folder_));
+    return with_missing_file(
+        error_of(status, "cannot open " + (detail::phrase::log_database + folder_)));
   }
 
   // RocksDB reports a missing table as a corruption, and misses a blob file only when it is read.
@@ -434,7 +436,7 @@ class RocksEngine::Impl {
 
   Result<void> written(const rocksdb::Status& status) {
     if (status.ok()) return {};
-    Error error = error_of(status, "log database " + folder_);
+    Error error = error_of(status, detail::phrase::log_database + folder_);
     if (error.code == Errc::storage_full) {
       shortage_ = error.detail;
     } else {
@@ -461,13 +463,13 @@ class RocksEngine::Impl {
 
   Error read_error(const rocksdb::Status& status, BytesView first, BytesView last) const {
     Error error = with_missing_file(
-        error_of(status, "log database " + folder_ + ", at " + describe_key(first)));
+        error_of(status, detail::phrase::log_database + folder_ + ", at " + describe_key(first)));
     if (error.code == Errc::corrupt || error.code == Errc::data_missing) damaged_.add(first, last);
     return error;
   }
 
   Error refusal() const {
-    return {Errc::storage_failed, "log database " + folder_ + " failed before"};
+    return {Errc::storage_failed, detail::phrase::log_database + folder_ + " failed before"};
   }
 
   Error not_resumed() const { return {Errc::storage_full, "waiting to go on after: " + shortage_}; }

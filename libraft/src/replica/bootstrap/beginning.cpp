@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "replica/requests/callers.hpp"
 #include "storage/boot_mark.hpp"
 
@@ -561,7 +562,7 @@ void Beginning::answered_claim(const Introduction& introduction) {
   if (!gathering_->is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) adopt_cluster(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
-    fail({Errc::conflict, "node " + to_string(self().id) + " already belongs to cluster " +
+    fail({Errc::conflict, "node " + to_string(self().id) + detail::phrase::belongs_to_cluster +
                               to_string(theirs) +
                               ", whose data it lacks: it may join that, but found no other one"});
   }
@@ -610,7 +611,7 @@ Result<void> Beginning::answer(const FoundingRequest& request, NodeId from,
                               ? committed.find(from)
                               : core.membership().membership->find(from);
     if (named == nullptr) {
-      return Error{Errc::conflict, own + " already belongs to cluster " +
+      return Error{Errc::conflict, own + detail::phrase::belongs_to_cluster +
                                        to_string(identity->cluster) + ", of which " + other +
                                        " is no member: it may join that, but found no other one"};
     }

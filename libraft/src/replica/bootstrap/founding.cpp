@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 #include "replica/members/versions.hpp"
 #include "util/assert.hpp"
@@ -182,8 +183,9 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
   if (!is_founder()) return {};
   const ClusterId ours = own ? own : cluster_;
   if (const ClusterId theirs = cluster_in(introduction); ours && theirs && theirs != ours) {
-    return Error{Errc::conflict, "node " + to_string(asked.id) + " already belongs to cluster " +
-                                     to_string(theirs) + ", not to " + to_string(ours)};
+    return Error{Errc::conflict, "node " + to_string(asked.id) +
+                                     detail::phrase::belongs_to_cluster + to_string(theirs) +
+                                     ", not to " + to_string(ours)};
   }
   // Version 1 agrees even while it runs the group that this node has erased.
   if (was_erased_ && !has(peer.version_max, Feature::erasure)) {

@@ -1,5 +1,6 @@
 #include "replica/bootstrap/prior_state.hpp"
 
+#include <libraft/detail/phrases.hpp>
 #include "replica/bootstrap/founding.hpp"
 #include "replica/machine/guarded.hpp"
 #include "replica/machine/machine.hpp"
@@ -43,7 +44,7 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
     return Error{Errc::invalid_argument, "founding.from_store needs a DurableStateMachine"};
   }
   if (durable == nullptr || (founds && founding.from_store)) return {};
-  return guarded(Errc::machine_failed, "the state machine",
+  return guarded(Errc::machine_failed, detail::phrase::state_machine,
                  [&] { return check_durable(*durable, log, founding, founds); });
 }
 

@@ -4,6 +4,7 @@
 #include <exception>
 #include <string>
 
+#include <libraft/detail/phrases.hpp>
 #include <libraft/error.hpp>
 
 namespace raft::replica {
@@ -14,9 +15,9 @@ auto guarded(Errc code, const char* who, Call call) -> decltype(call()) {
   try {
     return call();
   } catch (const std::exception& error) {
-    return Error{code, std::string(who) + " threw: " + error.what()};
+    return Error{code, std::string(who) + detail::phrase::threw + ": " + error.what()};
   } catch (...) {
-    return Error{code, std::string(who) + " threw"};
+    return Error{code, std::string(who) + detail::phrase::threw};
   }
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
+#include <libraft/detail/phrases.hpp>
 #include "protocol/encoding.hpp"
 #include "protocol/features.hpp"
 #include "replica/machine/guarded.hpp"
@@ -47,7 +48,7 @@ Error newer_than_machine(const NewerFormat& what) {
 
 template <class Call>
 auto guarded_machine(Call call) -> decltype(call()) {
-  return guarded(Errc::machine_failed, "the state machine", [&]() -> decltype(call()) {
+  return guarded(Errc::machine_failed, detail::phrase::state_machine, [&]() -> decltype(call()) {
     try {
       return call();
     } catch (const NewerFormat& what) {

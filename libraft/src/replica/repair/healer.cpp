@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 
 namespace raft::replica {
@@ -76,7 +77,7 @@ void Healer::pass_over(const std::string& why, Instant now) {
 }
 
 std::string Healer::waiting_reason() const {
-  std::string text = "waiting for the snapshot of a sound member";
+  std::string text = std::string(detail::phrase::waiting_for) + "the snapshot of a sound member";
   for (const Member& member : core_.membership().membership->members) {
     const auto refusal = search_.refusals.find(member.id);
     if (refusal == search_.refusals.end()) continue;

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "core/membership_change.hpp"
 
 namespace raft::replica {
@@ -430,7 +431,8 @@ void Requests::state_lost() {
 // --- completion ---
 
 void Requests::cancel(Ticket ticket) {
-  if (callers_.find(ticket) != nullptr) give_up(ticket, {Errc::timed_out, "cancelled"});
+  if (callers_.find(ticket) != nullptr)
+    give_up(ticket, {Errc::timed_out, detail::phrase::cancelled});
 }
 
 void Requests::expire() {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "core/random.hpp"
 
 namespace raft::replica {
@@ -254,7 +255,7 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
 void Snapshots::send(const core::SnapshotSend& request) {
   if (is_outdated_for(request) && may_refresh()) {
     RAFT_LOG(context_.ports.log, info,
-             "node " + to_string(request.to) + " waits for a fresh snapshot: " +
+             "node " + to_string(request.to) + detail::phrase::waits_for_fresh_snapshot + ": " +
                  std::to_string(compaction_.bytes_since(newest_->meta.last.index)) +
                  " bytes of log follow the newest one");
     sender_.send_next(request);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "sim/checkers/checks.hpp"
 #include "sim/world/digest.hpp"
 #include "util/assert.hpp"
@@ -198,8 +199,8 @@ void Checkers::snapshot_file(NodeId node, const std::optional<SnapshotInfo>& fou
 void Checkers::received(NodeId node, const SnapshotInfo& announced, std::uint64_t bytes,
                         std::uint32_t crc) {
   if (bytes != announced.bytes || crc != announced.crc) {
-    violated("P6", node_name(node) + " has another snapshot than was offered up to " +
-                       to_string(announced.meta.last));
+    violated("P6", node_name(node) + detail::phrase::has_another_snapshot +
+                       " than was offered up to " + to_string(announced.meta.last));
   }
 }
 

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include <libraft/detail/phrases.hpp>
 #include "sim/checkers/checks.hpp"
 
 namespace raft::sim {
@@ -78,7 +79,7 @@ void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot) {
   const std::pair contents(snapshot.bytes, snapshot.crc);
   const auto [known, is_new] = ghost.snapshots.emplace(snapshot.meta.last, contents);
   if (known->second != contents) {
-    ghost.report.violated("D8", node_name(node) + " has another snapshot up to " +
+    ghost.report.violated("D8", node_name(node) + detail::phrase::has_another_snapshot + " up to " +
                                     to_string(snapshot.meta.last) + " than some other node");
   }
 }

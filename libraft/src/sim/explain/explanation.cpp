@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include <libraft/detail/phrases.hpp>
 #include "sim/explain/example_text.hpp"
 #include "sim/explain/reducer.hpp"
 #include "util/printable.hpp"
@@ -48,7 +49,8 @@ constexpr std::array<Rule, 10> rules = {{
 Rule rule_of(const Summary::Violation& violation) {
   const auto* const found = std::ranges::find(rules, violation.invariant, &Rule::invariant);
   if (found != rules.end()) return *found;
-  if (violation.what.find("the state machine threw") != std::string::npos) {
+  if (violation.what.find(std::string(detail::phrase::state_machine) + detail::phrase::threw) !=
+      std::string::npos) {
     return {{}, "your machine must not throw", Symptom::exception};
   }
   return {{}, "a rule of libraft itself, which docs/internals/invariants.md states", {}};
@@ -100,13 +102,13 @@ std::string releases_in_cluster(const Transcript& transcript, const Subject& sub
 
 /// What the cluster has shown about a violation that has no example.
 std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
-  if (violation.what.find("has another snapshot") != std::string::npos) {
+  if (violation.what.find(detail::phrase::has_another_snapshot) != std::string::npos) {
     return "  so capture() is not a frozen view of the state, or gives other bytes for equal "
            "states,\n"
            "  or the states differ\n";
   }
   for (const auto& [text, call] : transcript.throwing_calls) {
-    if (violation.what.ends_with("threw: " + text)) {
+    if (violation.what.ends_with(detail::phrase::threw + (": " + text))) {
       return "  the exception was thrown while libraft called " + call + '\n';
     }
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <libraft/bytes.hpp>
+#include <libraft/detail/phrases.hpp>
 #include "replica/machine/guarded.hpp"
 #include "sandbox/folder.hpp"
 #include "sim/machine/stored_machine.hpp"
@@ -37,7 +38,7 @@ std::string lines_of_losses(const std::vector<std::string>& losses) {
 /// For a store that has read something wrong.
 std::string lines_of_damage(const std::vector<std::string>& losses) {
   std::string lines = lines_of_losses(losses);
-  if (lines.find("has zeros") == std::string::npos) return lines;
+  if (lines.find(detail::phrase::has_zeros) == std::string::npos) return lines;
   return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/snapshots/snapshots.hpp"
@@ -149,7 +150,8 @@ Result<std::unique_ptr<StateMachine>> GroupLife::make_machine(const std::string&
   } catch (const NewerFormat& error) {
     return Error{Errc::newer_format, error.what()};
   } catch (const std::exception& error) {
-    return Error{Errc::machine_failed, std::string("the state machine threw: ") + error.what()};
+    return Error{Errc::machine_failed, std::string(detail::phrase::state_machine) +
+                                           detail::phrase::threw + ": " + error.what()};
   }
 }
 
