@@ -22,7 +22,7 @@ enum class ReadLevel : std::uint8_t {
 /// The result of a proposal.
 struct Applied {
   Bytes reply{};  ///< From StateMachine::apply.
-  EntryId id{};   ///< Where in the log.
+  EntryId id{};   ///< Its entry, or a later copy if it was sent again. So it is no fencing token.
 };
 
 /// A command that was applied, as the log has it.

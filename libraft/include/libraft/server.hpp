@@ -124,7 +124,7 @@ class Server {
   /// Group::async_add_member().
   void add_member(std::uint64_t id, const std::string& address, Duration deadline = {});
   /// The same for a member that gets all commands and serves requests, but does not vote. Does not
-  /// wait for it to catch up.
+  /// wait for it to catch up. A voter stays a voter: change_membership() demotes it.
   void add_learner(std::uint64_t id, const std::string& address, Duration deadline = {});
   /// Removes a member, whether it runs or not; also the leader, or this node. All calls of a
   /// removed node fail with `removed`. An id that is no member is no error. If the leader hangs or

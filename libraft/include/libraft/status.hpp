@@ -127,7 +127,7 @@ struct Status {
   /// it knows of no former one.
   Duration elected_in{0};
   /// Voters connected with this node, itself included. In a joint membership: of the half in which
-  /// most are missing.
+  /// most are missing. A connected node counts even if it does not run this group.
   std::size_t voters_reached = 0;
   std::size_t voters_needed = 0;  ///< With fewer no leader can be elected.
   Index commit{};
