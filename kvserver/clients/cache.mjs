@@ -45,6 +45,11 @@ function problemIn(text) {
   }
 }
 
+function unsent(node, outage) {
+  const cause = new Error(`not sent, since earlier calls have failed: ${outage.error.detail}`);
+  return new CacheError({ node, status: 0, cause }, "no");
+}
+
 // Like the errors of Node's own functions, it has the signal's reason as its cause.
 function aborted(node, signal, applied) {
   const error = new CacheError({ node, status: 0, cause: new Error("aborted") }, applied);
@@ -214,6 +219,13 @@ class Admission {
   #first = null;
   #last = null;
 
+  // Takes the places if that needs no wait.
+  tryEnter(places) {
+    if (this.#first || places > this.#free) return false;
+    this.#free -= places;
+    return true;
+  }
+
   // Resolves to true when the caller has the places, or to false when the signal aborts.
   enter(places, signal) {
     if (signal?.aborted) return false;
@@ -237,6 +249,43 @@ class Admission {
       this.#first.forget();
       this.#first.resolve(true);
     }
+  }
+}
+
+// One call's attempt on each node during an outage. cache.py has the same class.
+class Probe {
+  constructor(outage, nodes, now) {
+    Object.assign(this, { outage, untried: [...nodes], begun: now, isShort: now < outage.fullAt });
+    // Short attempts never succeed on a slow cluster.
+    if (!this.isShort) outage.fullAt = now + SLOW_FOR;
+    outage.probeAt = Infinity;
+  }
+
+  end(now, patience) {
+    this.outage.probeAt = now + Math.min(5 * (now - this.begun), patience / 2);
+  }
+}
+
+// The circuit breaker, as in cache.py. An outage has the `error` of the call that opened it. Calls
+// fail at once until its `probeAt`, and the first probe after its `fullAt` has no short attempts.
+class Breaker {
+  outage = null;
+  answers = 0;
+
+  // An outage is forgotten when no call has probed for `patience`.
+  outageAt(moment, patience) {
+    return this.outage && moment <= this.outage.probeAt + patience ? this.outage : null;
+  }
+
+  close() {
+    this.outage = null;
+    this.answers += 1;
+  }
+
+  // One slow call among answered ones is no outage.
+  open(error, answersBefore, now, patience) {
+    if (this.answers !== answersBefore || this.outageAt(now, patience)) return;
+    this.outage = { error, probeAt: now, fullAt: now + SLOW_FOR };
   }
 }
 
@@ -337,13 +386,11 @@ export class Cache {
 
   #admission = new Admission();
   #agents;
-  #failedAt = -Infinity;  // When the last finished call gave up, if it ran out of patience.
-  #failsFast;  // Whether calls are quick during an outage: they try each node only once.
+  #breaker = new Breaker();
+  #failsFast;  // Whether calls obey the circuit breaker, as those of an adapter do.
   #fileToken;  // What the token file held when it was last read.
-  #fullTryAt = -Infinity;  // The first quick call after this time has no short attempts.
   #largeBytes = 0;  // Large values add their size, and each read that is not shared uses some up.
   #locking = new Map();  // For each key of `fill_once`, the running attempt to take its lock.
-  #outage = null;  // The error of the last finished call, if it found no serving node.
   #patience;  // It is undefined until the caller sets it.
   #reads = [];  // The reads of this turn of the event loop.
   #scheme;
@@ -681,7 +728,9 @@ export class Cache {
     let after;
     do {
       const target = await targetOf("kv", { prefix, after, keys });
-      const page = JSON.parse(succeeded(await this.#request("GET", target, { signal })).value);
+      // An adapter's `clear` begins with a listing, and must work as soon as the cluster is back.
+      const response = await this.#request("GET", target, { signal, skipsPause: true });
+      const page = JSON.parse(succeeded(response).value);
       yield page;
       after = page.next;
     } while (after);
@@ -762,26 +811,27 @@ export class Cache {
   }
 
   // Waits for admission, and resolves to a success, 404, 410 or 412. The options are `body`,
-  // `signal`, `places`, `isWatch`, `isEndless`, and in milliseconds the `timeout` that the target
-  // has already and the `wait` of a long poll.
+  // `signal`, `places`, `isWatch`, `isEndless`, `skipsPause`, and in milliseconds the `timeout`
+  // that the target has already and the `wait` of a long poll.
   async #request(method, target, options) {
     if (!this.nodes.length) throw new TypeError("no node is known: pass URLs, or set KV_URLS");
     const { signal, places = 1, wait, isWatch, isEndless } = options;
     const call = { ...options, method, target, isWrite: method !== "GET" && method !== "HEAD" };
     const patience = isEndless ? Infinity : 1000 * this.patience;
     if (isWatch || wait !== undefined) return this.#retry(call, patience);
-    const [made, outageBefore] = [performance.now(), this.#outage];
-    if (!await this.#admission.enter(places, signal)) throw aborted(this.nodes[0], signal, "no");
+    call.failsFast = this.#failsFast;
+    const [made, mustWait] = [performance.now(), !this.#admission.tryEnter(places)];
+    if (mustWait && !await this.#admission.enter(places, signal)) {
+      throw aborted(this.nodes[0], signal, "no");
+    }
     try {
-      // The wait for admission counts against the patience only if the calls ahead have failed.
-      const outage = this.#outage !== outageBefore && this.#outage;
+      // The wait for admission counts against the patience only during an outage.
+      const outage = mustWait && this.#breaker.outageAt(made, patience);
       const waited = outage ? performance.now() - made : 0;
-      if (waited > patience) {
-        const cause = new Error(`not sent, since earlier calls have failed: ${outage.detail}`);
-        throw new CacheError({ node: this.nodes[0], status: 0, cause }, "no");
-      }
+      if (waited > patience) throw unsent(this.nodes[0], outage);
       return await this.#retry(call, patience - waited);
     } finally {
+      call.probe?.end(performance.now(), patience);
       this.#admission.release(places);
     }
   }
@@ -789,28 +839,28 @@ export class Cache {
   // Tries the nodes in turn. The README's retry rules describe this function and the next.
   async #retry(call, patience) {
     const { signal, isWrite, wait = 0 } = call;
-    const begun = performance.now();
-    const deadline = begun + patience + wait;
+    const [begun, breaker] = [performance.now(), this.#breaker];
+    const [deadline, answersBefore] = [begun + patience + wait, breaker.answers];
     const untrusted = new Set();
     let headers = this.#headers();
     let name = isWrite ? this.#nextName(this.takeName()) : null;
     let [applied, reported] = ["no", null];
     let [isFirst, mayReconnect] = [true, true];
-    const isQuick = this.#failsFast && !call.isWatch &&
-                    begun < this.#failedAt + 1000 * this.patience;
-    const untried = isQuick ? [...this.nodes] : [];
-    // One call a minute is exempt, since short attempts never succeed on a slow cluster.
-    if (isQuick && begun < this.#fullTryAt) call.allAreShort = true;
-    else if (isQuick) this.#fullTryAt = begun + SLOW_FOR;
     while (!signal?.aborted) {
+      const now = performance.now();
+      const outage = call.failsFast && !call.probe && breaker.outageAt(now, 1000 * this.patience);
+      if (outage && now < outage.probeAt && !call.skipsPause) {
+        throw reported ? new CacheError(reported, applied) : unsent(this.nodes[0], outage);
+      }
+      if (outage) call.probe = new Probe(outage, this.nodes, now);
       if (name) headers["Idempotency-Key"] = `${name.id}:${name.sequence}`;
-      const node = untried[0] ?? this.nodes[0];
-      const limits = this.#limits(call, isFirst && !isQuick ? patience : 0, deadline);
+      const node = call.probe?.untried[0] ?? this.nodes[0];
+      const limits = this.#limits(call, isFirst ? patience : 0, deadline);
       const response = await this.#attempt(node, call, headers, limits);
       const { status } = response;
+      const isRetryable = RETRYABLE.includes(status);
+      if (!isRetryable) breaker.close();
       if (isResult(status) && !isWrongPath(response)) {
-        this.#outage = null;
-        this.#failedAt = -Infinity;
         if (name) this.#keepName(name, response);
         return response;
       }
@@ -822,29 +872,27 @@ export class Cache {
       const outcome = isWrite && (status || response.isSent) ? error.applied : "no";
       if (outcome !== "no" && applied !== "yes") applied = outcome;
       if (signal?.aborted) break;
+      if (status || !reported?.status) reported = response;  // It says more than a network error.
       if (response.wasClosed && mayReconnect) {
         mayReconnect = false;
         this.#closeIdle();  // The other idle connections are older still.
         continue;
       }
       isFirst = false;
-      if (status || !reported?.status) reported = response;  // It says more than a network error.
       if (response.isUntrusted) untrusted.add(node);
       if (!isRefusal(error)) this.#leave(node);
+      call.probe?.untried.shift();
       const pause = call.isWatch && performance.now() - begun > 10_000 ? 500 : 50;
-      untried.shift();
-      const isOver = isQuick ? !untried.length || performance.now() > deadline
-                             : !limits.isShort && performance.now() + pause > deadline;
-      const isRetryable = RETRYABLE.includes(status);
-      if (!isRetryable || isOver || this.nodes.every((each) => untrusted.has(each))) {
+      const isOver = call.probe ? !call.probe.untried.length || performance.now() > deadline
+                                : !limits.isShort && performance.now() + pause > deadline;
+      if (isOver || !isRetryable || this.nodes.every((each) => untrusted.has(each))) {
         const failure = new CacheError(reported, applied);
-        this.#outage = isRetryable ? failure : null;
-        this.#failedAt = isRetryable && isOver ? performance.now() : -Infinity;
-        if (!isQuick) this.#fullTryAt = this.#failedAt + SLOW_FOR;
+        // An answer that is not retried has closed the breaker, which then stays closed.
+        breaker.open(failure, answersBefore, performance.now(), 1000 * this.patience);
         if (name && applied === "no") this.#keepName(name, response);
         throw failure;
       }
-      if (!isQuick) await untilAborted(signal, sleep(pause));
+      if (!call.probe) await untilAborted(signal, sleep(pause));
       if (call.isWatch) headers = this.#headers();  // The token may change during a long outage.
     }
     throw aborted(this.nodes[0], signal, applied);
@@ -852,12 +900,12 @@ export class Cache {
 
   // Returns the server's deadline, and how long the node may be silent while the client connects
   // and while it waits. An attempt is short only if `patience` leaves room for another one.
-  #limits({ timeout: given, wait, body, allAreShort }, patience, deadline) {
+  #limits({ timeout: given, wait, body, probe }, patience, deadline) {
     const timeout = given ?? this.#timeout;
     const short = Math.min(1000, 1.5 * this.#timeout);
     const now = performance.now();
     const margin = Math.min(1000, Math.max(timeout / 2, deadline - now));
-    const isShort = allAreShort ||
+    const isShort = probe?.isShort ??
                     (this.nodes.length > 1 && patience > short && now > this.#slowUntil);
     const connecting = isShort ? short / 2 : Math.min(timeout, this.#timeout) + margin;
     const limits = { isShort, connecting, slow: short / 2 };

@@ -334,7 +334,8 @@ class _Call:
     is_write: bool = False
     may_repeat: bool = True
     may_shorten: bool = True
-    is_quick: bool = False  # The call tries each node only once.
+    fails_fast: bool = False  # The circuit breaker may end the call, or make it the probe.
+    skips_pause: bool = False  # The call probes even if no probe is due.
     wait: float | None = None  # Of a long poll.
     applied: str = "no"
     reported: tuple[str, Response | Exception] | None = None
@@ -356,6 +357,48 @@ class _Call:
     def failure(self) -> CacheError:
         assert self.reported
         return _failure(*self.reported, self.applied)
+
+
+@dataclass
+class _Outage:
+    error: CacheError  # Of the call that opened the breaker.
+    probe_at: float  # Calls fail at once until then. It is infinite while a probe runs.
+    full_at: float  # The first probe after this time has no short attempts.
+
+
+class _Probe:
+    """One call's attempt on each node during an outage. cache.mjs has the same class."""
+
+    def __init__(self, outage: _Outage, nodes: Sequence[str], now: float) -> None:
+        self.outage, self.untried, self.begun = outage, list(nodes), now
+        self.is_short = now < outage.full_at
+        if not self.is_short:  # Short attempts never succeed on a slow cluster.
+            outage.full_at = now + _SLOW_SECONDS
+        outage.probe_at = math.inf
+
+    def end(self, now: float, patience: float) -> None:
+        self.outage.probe_at = now + min(5 * (now - self.begun), patience / 2)
+
+
+class _Breaker:
+    """The circuit breaker, as in cache.mjs. Threads need no lock: a race adds only a probe."""
+
+    def __init__(self) -> None:
+        self.outage: _Outage | None = None
+        self.answers = 0
+
+    def outage_at(self, moment: float, patience: float) -> _Outage | None:
+        """An outage is forgotten when no call has probed for `patience`."""
+        outage = self.outage
+        return outage if outage and moment <= outage.probe_at + patience else None
+
+    def close(self) -> None:
+        self.outage, self.answers = None, self.answers + 1
+
+    def open(self, error: CacheError, answers_before: int, now: float, patience: float) -> None:
+        """One slow call among answered ones is no outage."""
+        if self.answers == answers_before and not self.outage_at(now, patience):
+            self.outage = _Outage(error, now, now + _SLOW_SECONDS)
 
 
 class _Session:
@@ -407,9 +450,7 @@ class _Pool:
         self.turns: list[_Turn] = []  # The first _CALLS_MAX are in flight.
         self.turns_lock = threading.RLock()  # A signal handler may call during a call.
         self.slow_until = -math.inf  # Until then, no attempt is short.
-        self.is_failing = False  # The last call ran out of patience.
-        self.failed_at = -math.inf
-        self.full_try_at = -math.inf  # The first quick call after this time has no short attempts.
+        self.breaker = _Breaker()
 
     def in_use(self) -> _Session | None:
         session = _session_in_use.get()
@@ -492,7 +533,7 @@ class Cache:
     name: _OfSession[str] = _OfSession()
     _attempt_timeout: float = 2  # For a Cache that an earlier release has pickled.
     _file_token = ""  # What the token file held when it was last read.
-    _fails_fast = False  # Whether calls are quick during an outage, as those of an adapter are.
+    _fails_fast = False  # Whether calls obey the circuit breaker, as those of an adapter do.
 
     def __init__(self, *nodes: str | Sequence[str], patience: Seconds = _Default(10),
                  ca: Path | None = None, cert: Path | None = None, key: Path | None = None,
@@ -686,8 +727,6 @@ class Cache:
 
         with self._pool().take(is_bounded=call.wait is None) as (session, waited):
             call.patience = self._patience_after(waited)
-            if self._fails_fast and session.pool.is_failing:
-                call.is_quick = time.monotonic() < session.pool.failed_at + self.patience
             if is_named:
                 headers["Idempotency-Key"] = self.next_idempotency_key()
             try:
@@ -698,7 +737,7 @@ class Cache:
             except CacheError as error:
                 if is_named and (error.status, error.applied) == (403, "no"):
                     session.sequence -= 1  # The cluster has not seen this number.
-                elif is_named and 400 <= error.status < 500 and session.sequence == 1:
+                elif is_named and error.status < 500 and session.sequence == 1:
                     session.name_expires = 0  # The cluster would refuse number 2 of this name.
                 raise
             except BaseException:
@@ -822,64 +861,75 @@ class Cache:
             call.wait, call.may_shorten = _seconds(query.get("wait", 30)), False
         if "timeout" in query:
             call.timeout, call.may_shorten = _seconds(query["timeout"]) or call.timeout, False
+        # An adapter's `clear` begins with a listing, and must work as soon as the cluster is back.
+        call.skips_pause = "prefix" in query
+        call.fails_fast = self._fails_fast and call.wait is None
         return call
 
     def _patience_after(self, waited: float) -> float:
-        """Waiting for other calls uses up a call's patience only while the cluster is failing."""
-        if not waited or not self._pool().is_failing:
-            return self.patience
-        if waited >= self.patience:
-            cause = TimeoutError("the call was not sent, because the calls before it have failed")
-            raise _failure(self.nodes[0], cause, "no")
-        return self.patience - waited
+        """Waiting for other calls uses up a call's patience only during an outage."""
+        outage = waited and self._pool().breaker.outage_at(time.monotonic() - waited, self.patience)
+        if outage and waited >= self.patience:
+            raise self._unsent(outage)
+        return self.patience - waited if outage else self.patience
+
+    def _unsent(self, outage: _Outage) -> CacheError:
+        cause = TimeoutError(f"not sent, since earlier calls have failed: {outage.error.detail}")
+        return _failure(self.nodes[0], cause, "no")
 
     def _retry(self, session: _Session, call: _Call, attempt: Callable[[], Response]) -> Response:
         """Follows the README's retry rules. Returns a success or one of the ANSWERS."""
         if not self.nodes:
             raise ValueError("no node is known: pass their URLs, or set KV_URLS")
-        pool, first_begun = session.pool, time.monotonic()
-        deadline = first_begun + call.patience + (call.wait or 0)
+        pool, breaker, begun = session.pool, session.pool.breaker, time.monotonic()
+        first_begun, deadline = begun, begun + call.patience + (call.wait or 0)
         short = min(1, 1.5 * self._attempt_timeout)
-        is_short = (len(self.nodes) > 1 and call.patience > short and first_begun > pool.slow_until
-                    and not call.is_quick)
-        untrusted = set()
-        untried = list(self.nodes) if call.is_quick else []
-        all_are_short = call.is_quick and first_begun < pool.full_try_at
-        if call.is_quick and not all_are_short:  # Short attempts never succeed on a slow cluster.
-            pool.full_try_at = first_begun + _SLOW_SECONDS
-        while True:
-            node, begun = untried.pop(0) if untried else self.nodes[0], time.monotonic()
-            if session.node not in ("", node):
-                session.disconnect()
-            session.node, session.is_connecting, session.may_be_stale = node, False, False
-            session.limits = call.limits(deadline - begun,
-                                         short if is_short or all_are_short else None)
-            outcome = self._outcome_of(attempt, session, call)
-            now = time.monotonic()
-            if call.wait is None and now - begun > short / 2:
-                pool.slow_until = now + _SLOW_SECONDS
-            if isinstance(outcome, Response) and (outcome.status < 300
-                                                  or outcome.status in ANSWERS):
-                pool.is_failing = False
-                return outcome
-            failure = call.record(node, outcome, is_sent=not session.is_connecting)
-            if 400 <= failure.status < 500 or failure.code == "memory_full":
-                pool.is_failing = False
-                raise call.failure()  # Any other node would answer the same.
-            self.use_next_node()
-            if isinstance(outcome, ssl.SSLCertVerificationError):
-                untrusted.add(node)
-            if (failure.status not in (0, 502, *RETRYABLE) or untrusted.issuperset(self.nodes)
-                    or not (call.may_repeat or call.applied == "no")):
-                raise call.failure()
-            if (now > deadline and not is_short) or (call.is_quick and not untried):
-                pool.is_failing, pool.failed_at = True, now
-                if not call.is_quick:
-                    pool.full_try_at = now + _SLOW_SECONDS
-                raise call.failure()
-            is_short = False
-            if not call.is_quick:
-                time.sleep(0.05 if now < first_begun + 10 else 0.5)
+        is_short = len(self.nodes) > 1 and call.patience > short and begun > pool.slow_until
+        answers_before, untrusted, probe = breaker.answers, set(), None
+        try:
+            while True:
+                outage = call.fails_fast and not probe and breaker.outage_at(begun, self.patience)
+                if outage:
+                    if begun < outage.probe_at and not call.skips_pause:
+                        raise call.failure() if call.reported else self._unsent(outage)
+                    probe = _Probe(outage, self.nodes, begun)
+                    is_short = probe.is_short
+                node = probe.untried.pop(0) if probe else self.nodes[0]
+                if session.node not in ("", node):
+                    session.disconnect()
+                session.node, session.is_connecting, session.may_be_stale = node, False, False
+                session.limits = call.limits(deadline - begun, short if is_short else None)
+                outcome = self._outcome_of(attempt, session, call)
+                now = time.monotonic()
+                if call.wait is None and now - begun > short / 2:
+                    pool.slow_until = now + _SLOW_SECONDS
+                if isinstance(outcome, Response) and (outcome.status < 300
+                                                      or outcome.status in ANSWERS):
+                    breaker.close()
+                    return outcome
+                failure = call.record(node, outcome, is_sent=not session.is_connecting)
+                if not 400 <= failure.status < 500 and failure.code != "memory_full":
+                    self.use_next_node()  # Any other node would repeat a refusal.
+                if failure.status not in (0, 502, *RETRYABLE):
+                    breaker.close()
+                    raise call.failure()
+                if isinstance(outcome, ssl.SSLCertVerificationError):
+                    untrusted.add(node)
+                is_over = now > deadline and not is_short
+                if probe:
+                    is_over = now > deadline or not probe.untried
+                if is_over or untrusted.issuperset(self.nodes):
+                    breaker.open(call.failure(), answers_before, now, self.patience)
+                    raise call.failure()
+                if not (call.may_repeat or call.applied == "no"):
+                    raise call.failure()
+                if not probe:
+                    is_short = False
+                    time.sleep(0.05 if now < first_begun + 10 else 0.5)
+                begun = time.monotonic()
+        finally:
+            if probe:
+                probe.end(time.monotonic(), self.patience)
 
     @staticmethod
     def _outcome_of(attempt: Callable[[], Response], session: _Session,

@@ -17,6 +17,8 @@ raft_register(clients.frameworks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/frameworks.py $<TARGET_FILE:kvserver>)
 raft_register(clients.django_site
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/django_site.py $<TARGET_FILE:kvserver>)
+raft_register(clients.outages
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/outages.py $<TARGET_FILE:kvserver>)
 raft_register(clients.burst
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/burst.py $<TARGET_FILE:kvserver>)
 raft_register(clients.npm

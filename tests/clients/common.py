@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import pathlib
+import shutil
 import subprocess
 
 from rig.checks import PATIENCE, expect
@@ -10,6 +11,12 @@ from rig.checks import PATIENCE, expect
 
 def same(actual: object, expected: object) -> None:
     expect(actual == expected, f"{actual!r:.600} instead of {expected!r:.600}")
+
+
+def copy_package(clients: pathlib.Path, folder: pathlib.Path) -> None:
+    """Lays the clients out in `folder`/kvserver_client as pip installs them."""
+    package = shutil.copytree(clients, folder / "kvserver_client")
+    (package / "django_backend").rename(package / "django")
 
 
 def plain_environment(home: pathlib.Path, **variables: str) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """What Django's documentation promises of a cache. frameworks.py runs this with DjangoCache."""
 import asyncio
+import contextvars
 import decimal
 import itertools
 import math
@@ -259,6 +260,7 @@ class Outage(unittest.TestCase):
 
     def setUp(self):
         self.now, self.attempts, self.answering = 0, [], set()
+        self.during_attempt = lambda: None
         self.nodes = [f"{self._testMethodName}:{port}" for port in (1, 2, 3)]
         for patch in (mock.patch("kvserver_client.cache.time", monotonic=lambda: self.now,
                                  sleep=self.sleep),
@@ -272,9 +274,29 @@ class Outage(unittest.TestCase):
     def attempt(self, client, method, target, body, headers):
         node = client._pool().current().node
         self.attempts.append((node, target.rpartition("timeout=")[2]))
+        self.during_attempt()
         if node not in self.answering:
             raise ConnectionRefusedError()
+        if "prefix=" in target:
+            return Response(200, {}, b'{"items":[],"index":1}')
         return Response(404, {}, b"")
+
+    def during_next_attempt(self, call):
+        """Makes the call as another thread would."""
+        def once():
+            self.during_attempt = lambda: None
+            contextvars.Context().run(call)
+
+        self.during_attempt = once
+
+    def paused(self, seconds_per_attempt, **options):
+        """Returns a backend whose probe has just failed."""
+        own = DjangoCache(self.nodes, {"OPTIONS": options})
+        self.failure_of(own)
+        self.during_attempt = lambda: self.sleep(seconds_per_attempt)
+        self.assertEqual(len(self.failure_of(own)[1]), 3)
+        self.attempts = []
+        return own
 
     def failure_of(self, client):
         """Returns the seconds and the attempts that a failing read takes."""
@@ -301,6 +323,62 @@ class Outage(unittest.TestCase):
         self.assertEqual(self.failure_of(own)[0], 10)
         self.sleep(10.1)
         self.assertEqual(self.failure_of(own)[0], 10)
+
+    def test_the_pause_is_five_probes_long_and_at_most_half_the_patience(self):
+        for seconds, pause, patience in [(0.1, 1.5, 10), (1, 10, 20)]:
+            own = self.paused(seconds, patience=patience)
+            self.sleep(pause - 0.01)
+            with self.assertRaisesRegex(RequestFailed, "not sent.*ConnectionRefused") as failure:
+                own.set("a", 1)
+            self.assertEqual((failure.exception.status, failure.exception.applied, self.attempts),
+                             (0, "no", []))
+            self.sleep(0.02)
+            self.assertEqual(len(self.failure_of(own)[1]), 3)
+
+    def test_only_one_call_probes_and_an_interrupted_probe_ends(self):
+        def interrupt():
+            self.assertEqual(self.failure_of(own), (0, []))
+            raise KeyboardInterrupt
+
+        own = DjangoCache(self.nodes, {})
+        self.failure_of(own)
+        self.during_next_attempt(interrupt)
+        self.assertRaises(KeyboardInterrupt, own.get, "a")
+        self.assertEqual(len(self.failure_of(own)[1]), 3)
+
+    def test_a_write_that_the_breaker_ends_may_have_been_applied(self):
+        own = DjangoCache(self.nodes, {})
+        self.during_next_attempt(lambda: self.paused(1))
+        with self.assertRaises(RequestFailed) as failure:
+            own.set("a", 1)
+        self.assertEqual((failure.exception.applied, self.attempts), ("unknown", []))
+
+    def test_clear_and_long_polls_are_sent_during_the_pause(self):
+        for patience, call in [(10, DjangoCache.clear),
+                               (11, lambda own: own.client.send("GET", "kv/a", index=1))]:
+            self.answering = set()
+            own = self.paused(1, patience=patience)
+            self.answering = set(self.nodes)
+            call(own)
+            self.assertEqual([own.get("a"), len(self.attempts)], [None, 2])
+
+    def test_a_failure_among_answered_calls_is_no_outage(self):
+        def succeed():
+            self.answering = set(self.nodes)
+            own.get("b")
+            self.answering = set()
+
+        own = DjangoCache(self.nodes, {})
+        self.during_next_attempt(succeed)
+        self.assertEqual([self.failure_of(own)[0] for _ in range(3)], [10, 10, 0])
+
+    def test_an_asynchronous_call_without_patience_is_sent_after_a_failure(self):
+        own = DjangoCache(self.nodes, {"OPTIONS": {"patience": 0}})
+        self.during_attempt = lambda: self.sleep(0.001)
+        self.failure_of(own)
+        self.answering = set(self.nodes)
+        self.sleep(300)
+        self.assertIsNone(asyncio.run(own.aget("a")))
 
     def test_asynchronous_calls_do_not_queue_beyond_their_patience(self):
         own = DjangoCache(self.nodes, {"OPTIONS": {"IGNORE_EXCEPTIONS": True}})

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import sys
 
-from common import plain_environment, same
+from common import copy_package, plain_environment, same
 from rig.checks import PATIENCE, expect, run_cases, skip, wait_for
 from rig.cluster import Cluster
 from rig.ports import HOST, take_ports
@@ -97,8 +97,9 @@ def pages_are_served_without_the_cluster(site):
     same(site.visit("news"), "news")
     expect(int(site.visit("attempts")) > 9, "the first call is not retried")
     for user in site.cookies:
-        # The session and the greeting are each read and written, and each call tries three nodes.
-        same([site.visit("home", user), site.visit("attempts")], [f"hello {user}", "12"])
+        # The session and the greeting are each read and written, and each probe tries three nodes.
+        same(site.visit("home", user), f"hello {user}")
+        expect(site.visit("attempts") in ("0", "3", "6", "9", "12"), "a call does more than probe")
     site.log_in("emil")
     for node in site.cluster.nodes:
         node.start()
@@ -114,8 +115,7 @@ def main(kvserver, python="/usr/bin/python3"):
     if subprocess.run([python, "-c", "import django, gunicorn"]).returncode:
         return skip("Django or gunicorn is missing; tests/run --long installs them")
     with scratch() as folder:
-        package = shutil.copytree(ROOT / "kvserver/clients", folder / "kvserver_client")
-        (package / "django_backend").rename(package / "django")  # As pip installs it.
+        copy_package(ROOT / "kvserver/clients", folder)
         (folder / "tokens").touch(0o600)
         (folder / "tokens").write_text(f"admin {ADMIN}\nwrite {DJANGO} prefix=django/\n")
         (folder / "django.token").write_text(DJANGO)

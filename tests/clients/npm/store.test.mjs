@@ -27,6 +27,7 @@ async function madeUpNodes() {
     const server = createServer(({ url }, response) => {
       nodes.requests.push(`${number} ${url.split("timeout=")[1]}`);
       nodes.now += nodes.step;
+      nodes.onRequest?.(url);
       response.writeHead(nodes.status, { Connection: "close" }).end(nodes.body);
     });
     await once(server.listen(0, "127.0.0.1").unref(), "listening");
@@ -172,6 +173,67 @@ test("after a call has used up its patience, further calls try each node once", 
   nodes.status = 503;
   nodes.requests.length = 0;
   expect(await isPatient(store)).toBe(true);
+});
+
+// Returns a store whose probe has just failed, after `step` milliseconds for each node.
+async function pausedStore(nodes, step) {
+  const store = new Store(nodes.urls).on("error", () => {});
+  nodes.step = 2000;
+  await nodes.requestsOf(store.get("a"));
+  nodes.step = step;
+  expect(await nodes.requestsOf(store.get("a"))).toHaveLength(3);
+  return store;
+}
+
+test("the pause is five probes long, and at most half the patience", async () => {
+  const nodes = await madeUpNodes();
+  for (const [step, pause] of [[100, 1500], [1000, 5000]]) {
+    const store = await pausedStore(nodes, step);
+    nodes.now += pause - 1;
+    await expect(store.set("a", "1")).rejects.toMatchObject({ status: 0, applied: "no" });
+    expect(nodes.requests).toEqual([]);
+    nodes.now += 1;
+    const calls = await Promise.allSettled([..."abc"].map((key) => store.set(key, "1")));
+    expect(calls.map(({ reason }) => reason.applied)).toEqual(["unknown", "no", "no"]);
+    expect(nodes.requests.splice(0)).toHaveLength(3);
+  }
+});
+
+test("an aborted probe ends", async () => {
+  const nodes = await madeUpNodes();
+  const store = await pausedStore(nodes, 0);
+  const controller = new AbortController();
+  nodes.onRequest = () => controller.abort();
+  await expect(store.cache.get("a", { signal: controller.signal })).rejects.toThrow("aborted");
+  nodes.status = 404;
+  expect(await store.get("a")).toBe(undefined);
+});
+
+test("a write that the breaker ends may have been applied", async () => {
+  const nodes = await madeUpNodes();
+  const store = new Store(nodes.urls);
+  nodes.step = 400;
+  const calls = await Promise.allSettled([..."abcdefgh"].map((key) => store.set(key, "1")));
+  expect(new Set(calls.map(({ reason }) => reason.applied))).toEqual(new Set(["unknown"]));
+});
+
+test("clear is sent during the pause, and ends the outage", async () => {
+  const nodes = await madeUpNodes();
+  const store = await pausedStore(nodes, 1000);
+  [nodes.status, nodes.body] = [200, '{"items":[]}'];
+  await store.clear();
+  expect([await store.get("a"), nodes.requests.length]).toEqual([nodes.body, 2]);
+});
+
+test("a failure among answered calls is no outage", async () => {
+  const nodes = await madeUpNodes();
+  const store = new Store(nodes.urls).on("error", () => {});
+  nodes.onRequest = (url) => { nodes.status = url.includes("answered") ? 404 : 503; };
+  const failing = store.set("a", "1");
+  await store.get("answered");
+  nodes.step = 2000;
+  await nodes.requestsOf(failing);
+  expect((await nodes.requestsOf(store.get("a"))).length).toBeGreaterThan(3);
 });
 
 test("in an outage, the writes of one key do not wait for each other without end", async () => {
