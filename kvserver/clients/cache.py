@@ -9,6 +9,7 @@ import contextvars
 import functools
 import http.client
 import inspect
+import io
 import json
 import math
 import os
@@ -38,6 +39,9 @@ _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attemp
 _SLOW_SECONDS = 60  # For so long after a slow attempt, no attempt is short.
 _CONNECT_TIMEOUT = 3  # The default of Cache.connect.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
+_PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
+_USUAL_REPLY = re.compile(rb"HTTP/1\.1 (20[014]|404|412) .*\n(?=Server: kvserver\r\n"
+                          rb"(?:(?:\w.*\n)*?Content-Length: (\d+)\r\n)?)")
 
 Key = Union[str, bytes]
 Value = Union[str, bytes, bytearray, memoryview, IO[str], IO[bytes], Iterator[bytes], List[bytes]]
@@ -130,6 +134,8 @@ def _key_bytes(key: Key) -> bytes:
 
 
 def _key_text(key: Key) -> str:
+    if type(key) is str and key.isascii():
+        return key
     return _key_bytes(key).decode(errors="surrogateescape")
 
 
@@ -154,6 +160,7 @@ def _seconds(duration: object) -> float:
     return sum(float(number) * units.get(unit, 1) for number, unit in parts)
 
 
+@functools.lru_cache(maxsize=256)
 def _duration_text(seconds: float) -> str:
     """Rounds up, since a time to live of 0 means for ever."""
     milliseconds = math.ceil(round(seconds * 1000, 6)) or int(seconds > 0)
@@ -254,30 +261,36 @@ class _LazyHeaders(http.client.HTTPMessage):
         return self._headers
 
 
-class _QuickResponse(http.client.HTTPResponse):
-    """Reads the head of kvserver's usual reply itself, and leaves any other reply to http.client.
+class _Replay(io.RawIOBase):
+    """Stands in for a socket, and first returns the bytes that were already received from it."""
 
-    http.client's parser for headers takes as long as all the rest of a call.
-    """
+    def __init__(self, received: bytes, sock: socket.socket) -> None:
+        self.received, self.sock = io.BytesIO(received), sock
 
-    START = re.compile(rb"HTTP/1\.1 (200|201|404|412) ([\w ]*)\r\n(?=Server: kvserver\r\n)")
-    FRAMING = re.compile(r"\n(content-length|transfer-encoding|connection): (.*)\r")
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
 
-    def begin(self) -> None:
-        received = self.fp.peek()
-        start, end = self.START.match(received), received.find(b"\r\n\r\n")
-        if not start or end < 0:
-            return super().begin()
-        lines = received[start.end():end].decode("latin-1")
-        framing = self.FRAMING.findall(lines.lower() + "\r")
-        if len(framing) != 1 or not framing[0][1].isdecimal():
-            return super().begin()
-        self.fp.read(end + 4)
-        self.headers = self.msg = _LazyHeaders(lines)
-        self.status = self.code = int(start[1])
-        self.reason, self.version = start[2].decode(), 11
-        self.chunked = self.will_close = False
-        self.length = int(framing[0][1])  # For HEAD, `read` ignores it.
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self.received.readinto(buffer) or self.sock.recv_into(buffer)
+
+
+def _usual_reply(received: bytes, sock: socket.socket, method: str) -> Response | None:
+    """Reads kvserver's usual reply, since http.client takes as long as all the rest of a call."""
+    start, end = _USUAL_REPLY.match(received), received.find(b"\r\n\r\n")
+    if not start or end < 0 or not (start[2] or start[1] == b"204"):
+        return None
+    lines, value = received[start.end():end].decode("latin-1"), received[end + 4:]
+    length, names = 0 if method == "HEAD" else int(start[2] or 0), lines.lower()
+    if len(value) > length or "\nconnection:" in names or "\ntransfer-encoding:" in names:
+        return None
+    if len(value) < length:
+        value = _Replay(value, sock).makefile("rb").read(length)
+    if len(value) < length:
+        raise http.client.IncompleteRead(value, length - len(value))
+    return Response(int(start[1]), _LazyHeaders(lines), value)
 
 
 def _skip_interim(response: http.client.HTTPResponse) -> None:
@@ -290,18 +303,16 @@ def _skip_interim(response: http.client.HTTPResponse) -> None:
 def _usual_head(method: str, url: SplitResult, target: str, length: int,
                 headers: Mapping[str, str]) -> bytes | None:
     """Returns None for a request that needs http.client's checks and conversions."""
-    if not headers.keys() <= {"Authorization", "Idempotency-Key"} or " " in method + target:
-        return None
-    lines = [f"{method} {url.path}{target} HTTP/1.1", "Host: " + url.netloc,
-             "Accept-Encoding: identity"]
-    if length or method != "GET":
-        lines.append(f"Content-Length: {length}")
+    lines = f"Content-Length: {length}\r\n" if length or method != "GET" else ""
     for name, value in headers.items():
-        if type(value) is not str:
+        if (name not in ("Authorization", "Idempotency-Key") or type(value) is not str
+                or not value.isprintable()):
             return None
-        lines.append(f"{name}: {value}")
-    text = "".join(lines)
-    return "\r\n".join([*lines, "\r\n"]).encode() if text.isascii() and text.isprintable() else None
+        lines += f"{name}: {value}\r\n"
+    head = (f"{method} {url.path}{target} HTTP/1.1\r\nHost: {url.netloc}\r\n"
+            f"Accept-Encoding: identity\r\n{lines}\r\n")
+    words = method + url.path + target + url.netloc
+    return head.encode() if head.isascii() and words.isprintable() and " " not in words else None
 
 
 class _Limits(NamedTuple):
@@ -435,11 +446,57 @@ _session_in_use = contextvars.ContextVar("session_in_use", default=None)
 
 
 class _Turn:
-    """The place of a call in the queue of a pool."""
+    """Its `with` block holds a session, and for a bounded call also a place in the pool's queue."""
 
-    def __init__(self) -> None:
-        self.thread, self.is_pending = threading.get_ident(), threading.Lock()
-        self.is_pending.acquire()
+    def __init__(self, pool: _Pool, is_bounded: bool) -> None:
+        self.pool, self.is_queued = pool, is_bounded and not pool.in_use()
+        self.thread = threading.get_ident()
+
+    def __enter__(self) -> tuple[_Session, float]:
+        try:
+            waited = self._await() if self.is_queued else 0
+        except BaseException:
+            self._leave_queue()
+            raise
+        try:
+            self.session = self.pool.idle.pop()
+        except IndexError:
+            self.session = _Session(self.pool)
+        self.outer = _session_in_use.set(self.session)
+        return self.session, waited
+
+    def __exit__(self, *error: object) -> None:
+        try:
+            _session_in_use.reset(self.outer)
+            self.session.limits = _USUAL_LIMITS
+            self.pool.idle.append(self.session)
+        finally:
+            if self.is_queued:
+                self._leave_queue()
+
+    def _await(self) -> float:
+        """Returns the seconds that the caller has waited."""
+        turns = self.pool.turns
+        with self.pool.turns_lock:
+            turns.append(self)
+            if len(turns) <= _CALLS_MAX:
+                return 0
+            self.is_pending = threading.Lock()
+            self.is_pending.acquire()
+            shares_thread = any(other.thread == self.thread for other in turns[:_CALLS_MAX])
+        begun = time.monotonic()
+        # A greenlet that blocked its thread would stop the calls that it waits for.
+        while not self.is_pending.acquire(blocking=not shares_thread):
+            time.sleep(0.001 * len(turns) / _CALLS_MAX)
+        return time.monotonic() - begun
+
+    def _leave_queue(self) -> None:
+        turns = self.pool.turns
+        with self.pool.turns_lock:
+            position = turns.index(self)
+            del turns[position]
+            if position < _CALLS_MAX <= len(turns):
+                turns[_CALLS_MAX - 1].is_pending.release()
 
 
 class _Pool:
@@ -463,46 +520,6 @@ class _Pool:
         while not (last := self.idle[-1:]):
             self.idle.append(_Session(self))
         return last[0]
-
-    @contextlib.contextmanager
-    def take(self, is_bounded: bool) -> Iterator[tuple[_Session, float]]:
-        """Yields a session, and the seconds that the caller has waited for its turn."""
-        turn = _Turn() if is_bounded and not self.in_use() else None
-        try:
-            waited = self._await(turn) if turn else 0
-            try:
-                session = self.idle.pop()
-            except IndexError:
-                session = _Session(self)
-            outer = _session_in_use.set(session)
-            try:
-                yield session, waited
-            finally:
-                _session_in_use.reset(outer)
-                session.limits = _USUAL_LIMITS
-                self.idle.append(session)
-        finally:
-            if turn:
-                self._end(turn)
-
-    def _await(self, turn: _Turn) -> float:
-        with self.turns_lock:
-            self.turns.append(turn)
-            if len(self.turns) <= _CALLS_MAX:
-                return 0
-            shares_thread = any(other.thread == turn.thread for other in self.turns[:_CALLS_MAX])
-        begun = time.monotonic()
-        # A greenlet that blocked its thread would stop the calls that it waits for.
-        while not turn.is_pending.acquire(blocking=not shares_thread):
-            time.sleep(0.001 * len(self.turns) / _CALLS_MAX)
-        return time.monotonic() - begun
-
-    def _end(self, turn: _Turn) -> None:
-        with self.turns_lock:
-            position = self.turns.index(turn)
-            del self.turns[position]
-            if position < _CALLS_MAX <= len(self.turns):
-                self.turns[_CALLS_MAX - 1].is_pending.release()
 
     def close(self) -> None:
         with contextlib.suppress(IndexError):
@@ -702,7 +719,8 @@ class Cache:
     def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
         """Returns the response, with its body in `value`, or raises RequestFailed."""
         content, headers = as_bytes(body), self._request_headers()
-        query = {name: _for_server(each) for name, each in parameters.items() if each is not None}
+        query = parameters and {name: _for_server(each) for name, each in parameters.items()
+                                if each is not None}
         if query.get("cas") == "*":  # Only the header can demand that the key exists.
             headers["If-Match"] = str(query.pop("cas"))
         is_data = path.startswith("kv/") or path in ("kv", "batch")
@@ -710,7 +728,8 @@ class Cache:
         if needs_timeout:
             query.pop("timeout", None)
         call = self._plan(method, path, query, headers, len(content))
-        target = f"/v1/{quote(_key_bytes(path))}?{urlencode(query, doseq=True) if query else ''}"
+        path = path.replace(":", "%3A") if _PLAIN_PATH.fullmatch(path) else quote(_key_bytes(path))
+        target = f"/v1/{path}?{urlencode(query, doseq=True) if query else ''}"
         if needs_timeout:
             target += "&timeout=" if query else "timeout="
         is_named = call.is_write and call.may_repeat
@@ -725,7 +744,7 @@ class Cache:
                 return self.attempt(method, target + timeout, content, headers)
             return response
 
-        with self._pool().take(is_bounded=call.wait is None) as (session, waited):
+        with _Turn(self._pool(), is_bounded=call.wait is None) as (session, waited):
             call.patience = self._patience_after(waited)
             if is_named:
                 headers["Idempotency-Key"] = self.next_idempotency_key()
@@ -760,22 +779,29 @@ class Cache:
         url, head = self._url(node), None
         if connection is session.own_connection and type(body) is bytes:
             head = _usual_head(method, url, target, len(body), headers)
-        if head:
-            connection.sock.sendall(head + body)
-            response: http.client.HTTPResponse = _QuickResponse(connection.sock, method=method)
-        else:
-            connection.request(method, url.path + target, body or None, headers)
-            response = connection.getresponse()
         try:
             if head:
+                connection.sock.sendall(head + body)
+                received = connection.sock.recv(io.DEFAULT_BUFFER_SIZE)
+                session.may_be_stale &= not received
+                if usual := _usual_reply(received, connection.sock, method):
+                    return usual
+                replay = cast(socket.socket, _Replay(received, connection.sock))
+                response = http.client.HTTPResponse(replay, method=method)
                 response.begin()
+            else:
+                connection.request(method, url.path + target, body or None, headers)
+                response = connection.getresponse()
             session.may_be_stale = False
-            _skip_interim(response)
-            return Response(response.status, response.headers, response.read())
-        finally:
-            response.close()
-            if response.will_close:  # It is also true if the head has not arrived.
-                connection.close()
+            with contextlib.closing(response):
+                _skip_interim(response)
+                value = response.read()
+        except BaseException:
+            connection.close()  # The next request must not get the rest of this reply.
+            raise
+        if response.will_close:
+            connection.close()
+        return Response(response.status, response.headers, value)
 
     def connect(self, node: str, timeout: float = _CONNECT_TIMEOUT) -> http.client.HTTPConnection:
         url = self._url(node)
@@ -1110,7 +1136,7 @@ class Watch:
             return stream.response
 
         cache = self._cache
-        with cache._pool().take(is_bounded=False) as (session, _):
+        with _Turn(cache._pool(), is_bounded=False) as (session, _):
             response = cache._retry(session, _Call(cache._attempt_timeout, patience), attempt)
         if response.status == 410 and self._start is not None:
             self._start, self._has_gap = None, True
