@@ -12,10 +12,11 @@ import time
 import unittest
 import warnings
 from concurrent.futures import ThreadPoolExecutor
+from fractions import Fraction
 from unittest import mock
 
 import django
-from asgiref.sync import ThreadSensitiveContext, async_to_sync
+from asgiref.sync import ThreadSensitiveContext, async_to_sync, sync_to_async
 from django.conf import settings
 from django.core.cache import CacheKeyWarning, cache, caches
 from django.core.exceptions import ImproperlyConfigured
@@ -408,7 +409,74 @@ class Outage(unittest.TestCase):
             self.assertRaises(RequestFailed, call, "a", 1)
 
 
+async def behind_a_synchronous_middleware(view):
+    return await sync_to_async(async_to_sync(view))()
+
+
 class Asynchronous(Case):
+    """A Fraction stands for an object that may run the site's code when it is pickled."""
+
+    def test_a_task_stores_an_object_after_the_response(self):
+        async def request():
+            async def store():
+                await has_responded.wait()
+                await cache.aset("a", Fraction(1, 2))
+
+            async def view():
+                return asyncio.create_task(store())
+
+            has_responded = asyncio.Event()
+            task = await behind_a_synchronous_middleware(view)
+            has_responded.set()
+            await task
+
+        asyncio.run(request())
+        self.assertEqual(cache.get("a"), 0.5)
+
+    def test_tasks_store_objects_while_the_thread_of_their_request_waits_for_them(self):
+        async def store(key):
+            await cache.aset(key, Fraction(1, 4))
+            await cache.aset(key, await cache.aget(key) * 2)
+
+        async def view():
+            await asyncio.gather(store("a"), asyncio.wait_for(store("b"), 60))
+
+        async def request():
+            async with ThreadSensitiveContext():  # Django has it from 4.0 on.
+                await behind_a_synchronous_middleware(view)
+                await sync_to_async(asyncio.run)(asyncio.wait_for(store("c"), 60))
+
+        # A server that loads the site outside its event loop gives the view a loop of its own.
+        for serve, keys in [(lambda: behind_a_synchronous_middleware(view), "ab"),
+                            (sync_to_async(async_to_sync(view)), "ab"), (request, "abc")]:
+            cache.clear()
+            with self.subTest(serve), mock.patch("django.db.connections.close_all") as close_all:
+                asyncio.run(serve())
+                self.assertEqual(cache.get_many(keys), dict.fromkeys(keys, 0.5))
+        self.assertTrue(close_all.called)  # No version of asgiref gives "c" the request's thread.
+
+    def test_a_call_on_the_thread_of_its_request_runs_once_and_can_be_cancelled(self):
+        class Failing:
+            def __reduce__(self):
+                calls.append(time.sleep(1.2))  # Only a call that has not begun moves to the pool.
+                raise RuntimeError("of the site")
+
+        async def view():
+            with self.assertRaisesRegex(RuntimeError, "of the site"):
+                await cache.aset("a", Failing())
+            may_end = threading.Event()
+            busy = asyncio.create_task(sync_to_async(may_end.wait)(60))
+            waiting = asyncio.create_task(cache.aset("a", Fraction(1, 2)))
+            await asyncio.sleep(0)
+            waiting.cancel()
+            await asyncio.wait([waiting])
+            may_end.set()
+            self.assertEqual([await busy, waiting.cancelled()], [True, True])
+
+        calls = []
+        asyncio.run(view())
+        self.assertEqual([len(calls), cache.get("a")], [1, None])
+
     def test_a_value_is_pickled_on_the_thread_of_its_request(self):
         class Lazy:  # Like a QuerySet, which runs its query when it is pickled.
             def __reduce__(self):

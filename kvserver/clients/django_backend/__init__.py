@@ -4,22 +4,29 @@ Its folder has another name, since it would hide Django while the clients' folde
 """
 from __future__ import annotations
 
+import asyncio
 import contextlib
+import datetime
+import decimal
 import functools
 import hashlib
 import json
 import logging
+import math
 import os
 import pickle
 import re
 import threading
 import time
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, TypeVar
 
-from asgiref.sync import sync_to_async
+from asgiref.sync import AsyncToSync, SyncToAsync, sync_to_async
 from django.core.cache.backends import base  # type: ignore[import]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
+from django.db import connections  # type: ignore[import]
+from django.utils.safestring import SafeString  # type: ignore[import]
 
 from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Value,
                      _change_index, _duration_text)
@@ -31,6 +38,8 @@ _BATCH_BYTES_MAX = 1 << 20
 _TTL_MAX = 100 * 365 * 86400  # The server refuses more.
 _NO_ROOM = (413, 507)  # The value is too large, or the cluster is full.
 _EXPIRED = "expired"  # In place of a time to live.
+_PLAIN_TYPES = {str, bytes, int, float, bool, type(None), object, SafeString, decimal.Decimal,
+                uuid.UUID, datetime.date, datetime.datetime, datetime.timedelta}
 
 T = TypeVar("T")
 
@@ -97,23 +106,62 @@ def _is_plain(*values: object) -> bool:
     for part in parts:
         if type(part) in (list, tuple, dict) and len(parts) + len(part) < 2000:
             parts += part.items() if type(part) is dict else part
-        elif type(part) not in (str, bytes, int, float, bool, type(None), object):
+        elif type(part) not in _PLAIN_TYPES:
             return False
     return True
 
 
+async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
+    """Returns the result in a list. It is empty if the thread is gone, or does not begin in time.
+
+    That thread may be waiting for the caller. asgiref 3.6 finds it only from the caller's own task,
+    so a timer cancels that task's wait.
+    """
+    task: Any = asyncio.current_task()
+    # Before 3.8, asgiref fails the request if a further task uses a thread of `sync_to_async`.
+    executor = getattr(AsyncToSync, "loop_thread_executors", {}).get(task.get_loop())
+    if (getattr(executor, "_work_thread", None) in getattr(SyncToAsync, "launch_map", ())
+            and task not in getattr(AsyncToSync, "launch_map", ())):
+        return []
+    cancellations = getattr(task, "cancelling", int)()  # Python counts them from 3.11 on.
+    first: dict[str, str] = {}
+
+    def wins(name: str) -> bool:
+        return first.setdefault("winner", name) == name
+
+    timer = task.get_loop().call_later(seconds, lambda: wins("timer") and task.cancel())
+    try:
+        return await sync_to_async(lambda: [work()] if wins("thread") else [])()
+    except asyncio.CancelledError:
+        if first.get("winner") != "timer" or getattr(task, "uncancel", int)() > cancellations:
+            raise
+    except RuntimeError:
+        if not wins("refusal"):
+            raise
+    finally:
+        timer.cancel()
+    return []
+
+
 def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
     """Django's own versions send a request per key, and lose increments."""
+    seconds = math.inf if name == "get_or_set" else 1  # Its `default` is likely to use the ORM.
+
     async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
-        method, made = getattr(self, name), time.monotonic()
+        method, made = functools.partial(getattr(self, name), *arguments, **named), time.monotonic()
         # The site's code may use the ORM, and so needs the request's thread. Other calls avoid that
         # thread, which all callers share in Django 3.2 and outside requests.
-        if self.key_func is not base.default_key_func or not _is_plain(arguments, named):
-            return await sync_to_async(method)(*arguments, **named)
+        is_plain = self.key_func is base.default_key_func and _is_plain(arguments, named)
+        if not is_plain and (results := await _on_request_thread(method, seconds)):
+            return results[0]
 
         def run() -> Any:
             _Client._queued.seconds = time.monotonic() - made
-            return method(*arguments, **named)
+            try:
+                return method()
+            finally:
+                if not is_plain:
+                    connections.close_all()  # Django closes only those of a request's thread.
 
         return await sync_to_async(run, thread_sensitive=False, executor=_threads(os.getpid()))()
 
