@@ -450,6 +450,18 @@ def unusual_replies_are_read_rightly(node: Node) -> None:
     raised(ValueError, cache.get, "absent")
 
 
+def usual_replies_need_no_parser_and_a_late_one_is_dropped(node: Node) -> None:
+    cache, large = Cache(node.http, patience=PATIENCE, timeout=PATIENCE), os.urandom(900_000)
+    with mock.patch("http.client.HTTPResponse.begin", side_effect=Wrong("http.client parses it")):
+        for value in (b"", b"\r\n\r\nContent-Length: 1\r\n", large):
+            cache.set("usual:key", value)
+            same([cache.get("usual:key") == value, cache.ttl("usual:key")], [True, float("inf")])
+        same([cache.remove("usual:key"), cache.get("usual:key")], [True, None])
+    with mock.patch("socket.socket.recv", side_effect=TimeoutError):
+        raised(TimeoutError, cache.attempt, "GET", "/v1/status", b"", {})
+    same(cache.attempt("GET", "/v1/kv/usual:key", b"", {}).status, 404)
+
+
 def an_override_of_connect_keeps_its_effect(node: Node) -> None:
     class Patient(Cache):
         def connect(self, node, timeout=PATIENCE):
@@ -582,6 +594,7 @@ CASES = [
     a_cluster_change_is_repeated_only_if_that_is_harmless,
     a_prefix_that_is_deleted_in_part_says_so,
     unusual_replies_are_read_rightly,
+    usual_replies_need_no_parser_and_a_late_one_is_dropped,
     an_override_of_connect_keeps_its_effect,
     fill_once_stores_through_an_override_of_set,
     a_fork_may_happen_while_a_thread_reads_headers,
