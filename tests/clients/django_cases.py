@@ -455,10 +455,34 @@ class Asynchronous(Case):
                 self.assertEqual(cache.get_many(keys), dict.fromkeys(keys, 0.5))
         self.assertTrue(close_all.called)  # No version of asgiref gives "c" the request's thread.
 
+    def test_a_call_leaves_a_thread_that_stays_busy_for_longer_than_any_call(self):
+        own = backend(options={"patience": 0, "timeout": 60})
+
+        def view(loop):
+            asyncio.run_coroutine_threadsafe(own.aset("a", Fraction(1, 2)), loop).result(60)
+
+        async def request():
+            async with ThreadSensitiveContext():
+                await sync_to_async(view)(asyncio.get_running_loop())
+
+        asyncio.run(request())
+        self.assertEqual(cache.get("a"), 0.5)
+
+    def test_tasks_wait_for_the_thread_of_their_request_during_an_election(self):
+        own = backend(KEY_FUNCTION=lambda *_: threads.append(threading.get_ident()) or "key")
+        delays, threads = [0, 1.5], []
+        own.validate_key = lambda key: time.sleep(delays.pop())
+
+        async def view():
+            await asyncio.gather(own.aget("a"), own.aget("b"))
+
+        async_to_sync(view)()
+        self.assertEqual(threads, [threading.get_ident()] * 2)
+
     def test_a_call_on_the_thread_of_its_request_runs_once_and_can_be_cancelled(self):
         class Failing:
             def __reduce__(self):
-                calls.append(time.sleep(1.2))  # Only a call that has not begun moves to the pool.
+                calls.append(self)
                 raise RuntimeError("of the site")
 
         async def view():

@@ -6,19 +6,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import datetime
-import decimal
 import functools
 import hashlib
 import json
 import logging
-import math
 import os
 import pickle
 import re
 import threading
 import time
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, TypeVar
 
@@ -26,7 +22,6 @@ from asgiref.sync import AsyncToSync, SyncToAsync, sync_to_async
 from django.core.cache.backends import base  # type: ignore[import]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
-from django.utils.safestring import SafeString  # type: ignore[import]
 
 from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Value,
                      _change_index, _duration_text)
@@ -38,8 +33,6 @@ _BATCH_BYTES_MAX = 1 << 20
 _TTL_MAX = 100 * 365 * 86400  # The server refuses more.
 _NO_ROOM = (413, 507)  # The value is too large, or the cluster is full.
 _EXPIRED = "expired"  # In place of a time to live.
-_PLAIN_TYPES = {str, bytes, int, float, bool, type(None), object, SafeString, decimal.Decimal,
-                uuid.UUID, datetime.date, datetime.datetime, datetime.timedelta}
 
 T = TypeVar("T")
 
@@ -106,22 +99,33 @@ def _is_plain(*values: object) -> bool:
     for part in parts:
         if type(part) in (list, tuple, dict) and len(parts) + len(part) < 2000:
             parts += part.items() if type(part) is dict else part
-        elif type(part) not in _PLAIN_TYPES:
+        elif type(part) not in (str, bytes, int, float, bool, type(None), object):
             return False
     return True
 
 
-async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
-    """Returns the result in a list. It is empty if the thread is gone, or does not begin in time.
+def _request_thread_waits_for(task: Any) -> bool:
+    """Whether the thread that asgiref would choose is known to wait for the task's end."""
+    asgi: Any = SyncToAsync
+    if (outer := getattr(asgi.threadlocal, "main_event_loop", None)) and outer.is_running():
+        return True  # A synchronous view runs the task's event loop.
+    # Old versions lose a view's thread in further tasks, if a middleware is synchronous. Only they
+    # have a `launch_map`, so the private names below no longer change.
+    views = getattr(AsyncToSync, "launch_map", None)
+    if not views or task in views:
+        return False
+    context = asgi.thread_sensitive_context.get(None)
+    of_loop = getattr(AsyncToSync, "loop_thread_executors", {}).get(task.get_loop())
+    executor = (asgi.context_to_thread_executor.get(context) if context
+                else of_loop or asgi.single_thread_executor)
+    threads = getattr(executor, "_threads", [getattr(executor, "_work_thread", None)])
+    return any(thread in views.values() and thread in asgi.launch_map for thread in threads)
 
-    That thread may be waiting for the caller. asgiref 3.6 finds it only from the caller's own task,
-    so a timer cancels that task's wait.
-    """
+
+async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
+    """Returns [result], or [] if the thread is gone, waits, or does not begin within `seconds`."""
     task: Any = asyncio.current_task()
-    # Before 3.8, asgiref fails the request if a further task uses a thread of `sync_to_async`.
-    executor = getattr(AsyncToSync, "loop_thread_executors", {}).get(task.get_loop())
-    if (getattr(executor, "_work_thread", None) in getattr(SyncToAsync, "launch_map", ())
-            and task not in getattr(AsyncToSync, "launch_map", ())):
+    if _request_thread_waits_for(task):
         return []
     cancellations = getattr(task, "cancelling", int)()  # Python counts them from 3.11 on.
     first: dict[str, str] = {}
@@ -129,9 +133,10 @@ async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
     def wins(name: str) -> bool:
         return first.setdefault("winner", name) == name
 
+    # `wait_for` would start a further task, so a timer cancels the wait of this one.
     timer = task.get_loop().call_later(seconds, lambda: wins("timer") and task.cancel())
     try:
-        return await sync_to_async(lambda: [work()] if wins("thread") else [])()
+        return list(await sync_to_async(lambda: [work()] if wins("thread") else [])())
     except asyncio.CancelledError:
         if first.get("winner") != "timer" or getattr(task, "uncancel", int)() > cancellations:
             raise
@@ -145,14 +150,12 @@ async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
 
 def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
     """Django's own versions send a request per key, and lose increments."""
-    seconds = math.inf if name == "get_or_set" else 1  # Its `default` is likely to use the ORM.
-
     async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
         method, made = functools.partial(getattr(self, name), *arguments, **named), time.monotonic()
         # The site's code may use the ORM, and so needs the request's thread. Other calls avoid that
         # thread, which all callers share in Django 3.2 and outside requests.
         is_plain = self.key_func is base.default_key_func and _is_plain(arguments, named)
-        if not is_plain and (results := await _on_request_thread(method, seconds)):
+        if not is_plain and (results := await _on_request_thread(method, self.client.patience + 5)):
             return results[0]
 
         def run() -> Any:
