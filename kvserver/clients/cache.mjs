@@ -20,7 +20,9 @@ const BODY_PART = 64 * 1024;  // A larger body may need longer than a short atte
 const SHARED_VALUE_MAX = 16 * 1024;  // A larger value costs more in JSON than its own request does.
 const SLOW_FOR = 60_000;  // For so many milliseconds after a slow attempt, no attempt is short.
 const LARGE_BYTES_MAX = 1024 * SHARED_VALUE_MAX;
-const FAILS_FAST = Symbol.for("kvserver-client.failsFast");  // An option for keyv.mjs alone.
+// These options are for keyv.mjs alone.
+const FAILS_FAST = Symbol.for("kvserver-client.failsFast");
+const AROUND_BATCH = Symbol.for("kvserver-client.aroundBatch");
 
 // The message is the server's error document, or else names the node and the cause.
 export class CacheError extends Error {
@@ -370,11 +372,11 @@ function exchange(request, isTls, { body, signal, isWatch }, limits) {
       });
       stream.on("end", () => {
         silence.end();
-        resolve({ ...response, value: Buffer.concat(chunks) });
+        resolve(Object.assign(response, { value: Buffer.concat(chunks) }));
         if (!request.writableEnded) request.destroy();  // The node has refused the body.
       });
     });
-    silence.allow(limits.connecting);
+    if (!request.reusedSocket) silence.allow(limits.connecting);
     sendBody(request, body, silence);
   });
 }
@@ -398,6 +400,7 @@ export class Cache {
   #timeout;  // In milliseconds.
   #token;
   #tokenFile;
+  #urls = new Map();  // The parts of each node's URL, since parsing it for each call is slow.
 
   // Takes URLs or HOST:PORT, and then options. What is not given is read from the KV_ variables.
   constructor(...nodes) {
@@ -516,14 +519,15 @@ export class Cache {
   async deletePrefix(prefix, options = {}) {
     const { signal } = checked(options, "signal");
     if (!(await toBytes(prefix)).length) throw new TypeError("an empty prefix matches every key");
+    const around = options[AROUND_BATCH] ?? ((keys, deleteAll) => deleteAll(keys));
     let count = 0;
+    const deleteAll = async (keys) => {
+      const results = await this.#batch(keys.map((key) => ({ op: "delete", key })), signal);
+      count += results.filter(({ outcome }) => outcome === "deleted").length;
+    };
     try {
       for await (const { items } of this.#pages(prefix, true, signal)) {
-        const operations = items.map((item) => ({ op: "delete", key: keyOf(item) }));
-        while (operations.length) {
-          const results = await this.#batch(operations.splice(0, BATCH_MAX), signal);
-          count += results.filter(({ outcome }) => outcome === "deleted").length;
-        }
+        while (items.length) await around(items.splice(0, BATCH_MAX).map(keyOf), deleteAll);
       }
     } catch (error) {
       if (!count || error.applied !== "no") throw error;
@@ -634,9 +638,10 @@ export class Cache {
   // Resolves to { status, value, index, headers }, or throws.
   async send(method, key, parameters = {}, body = undefined, { signal } = {}) {
     const timeout = parameters.timeout ?? undefined;
-    const target = await targetOf(`kv/${await percentEncode(key)}`, { ...parameters, timeout });
+    const path = `kv/${isAscii(key) ? escaped(key) : await percentEncode(key)}`;
+    const target = await targetOf(path, { ...parameters, timeout });
     body = body === undefined || body === null ? undefined : await toBytes(body);
-    const options = { ...checked({ signal }, "signal"), body };
+    const options = checked({ signal, body }, "signal", "body");
     if (timeout !== undefined) options.timeout = millisecondsOf(timeout);
     if (parameters.index !== undefined) options.wait = millisecondsOf(parameters.wait ?? 30);
     const response = await this.#request(method, target, options);
@@ -815,11 +820,12 @@ export class Cache {
   // that the target has already and the `wait` of a long poll.
   async #request(method, target, options) {
     if (!this.nodes.length) throw new TypeError("no node is known: pass URLs, or set KV_URLS");
-    const { signal, places = 1, wait, isWatch, isEndless } = options;
-    const call = { ...options, method, target, isWrite: method !== "GET" && method !== "HEAD" };
+    const { body, signal, places = 1, timeout, wait, isWatch, isEndless, skipsPause } = options;
     const patience = isEndless ? Infinity : 1000 * this.patience;
-    if (isWatch || wait !== undefined) return this.#retry(call, patience);
-    call.failsFast = this.#failsFast;
+    const isBounded = !isWatch && wait === undefined;
+    const call = { method, target, body, signal, timeout, wait, isWatch, skipsPause, probe: null,
+                   failsFast: this.#failsFast && isBounded };
+    if (!isBounded) return this.#retry(call, patience);
     const [made, mustWait] = [performance.now(), !this.#admission.tryEnter(places)];
     if (mustWait && !await this.#admission.enter(places, signal)) {
       throw aborted(this.nodes[0], signal, "no");
@@ -838,7 +844,8 @@ export class Cache {
 
   // Tries the nodes in turn. The README's retry rules describe this function and the next.
   async #retry(call, patience) {
-    const { signal, isWrite, wait = 0 } = call;
+    const { signal, method, wait = 0 } = call;
+    const isWrite = method !== "GET" && method !== "HEAD";
     const [begun, breaker] = [performance.now(), this.#breaker];
     const [deadline, answersBefore] = [begun + patience + wait, breaker.answers];
     const untrusted = new Set();
@@ -908,34 +915,31 @@ export class Cache {
     const isShort = probe?.isShort ??
                     (this.nodes.length > 1 && patience > short && now > this.#slowUntil);
     const connecting = isShort ? short / 2 : Math.min(timeout, this.#timeout) + margin;
-    const limits = { isShort, connecting, slow: short / 2 };
+    const slow = short / 2;
     if (isShort && given === undefined && wait === undefined && !(body?.length > BODY_PART)) {
-      return { ...limits, timeout: Math.min(800, timeout), answering: short };
+      return { isShort, connecting, slow, timeout: Math.min(800, timeout), answering: short };
     }
-    return { ...limits, timeout, answering: timeout + margin + (wait ?? 0) };
+    return { isShort, connecting, slow, timeout, answering: timeout + margin + (wait ?? 0) };
   }
 
   // Reports a network error as status 0. A watch that has begun is returned as `stream`.
   async #attempt(node, call, headers, limits) {
     const { method, target, body } = call;
-    const url = this.#url(node);
-    let path = url.pathname.replace(/\/+$/, "") + target;
+    const { hostname, port, protocol, base } = this.#url(node);
+    let path = base + target;
     // The server must give up before the client does, or its reason never arrives.
     if (call.timeout === undefined) {
       path += `${target.endsWith("?") ? "" : "&"}timeout=${durationOf(limits.timeout)}`;
     }
-    if (body) headers = { ...headers, "Content-Length": body.length };
+    if (body) headers["Content-Length"] = body.length;
+    const [transport, agent] = [protocol === "https:" ? https : http, this.#agents[protocol]];
     // Given the URL itself, the https of Node.js 18 ignores `path`.
-    const { hostname, port } = urlToHttpOptions(url);
-    const isTls = url.protocol === "https:";
-    const agent = this.#agents[url.protocol];
-    const transport = isTls ? https : http;
     const request = transport.request({ hostname, port, method, path, headers, agent });
     const begun = performance.now();
-    const response = await exchange(request, isTls, call, limits);
+    const response = await exchange(request, transport === https, call, limits);
     const now = performance.now();
     if (call.wait === undefined && now - begun > limits.slow) this.#slowUntil = now + SLOW_FOR;
-    return { node, ...response };
+    return Object.assign(response, { node });
   }
 
   #nextName(name) {
@@ -967,9 +971,12 @@ export class Cache {
 
   #url(node) {
     const text = String(node);
+    if (this.#urls.has(text)) return this.#urls.get(text);
     try {
       const url = new URL(text.includes("://") ? text : `${this.#scheme}://${text}`);
-      if (url.protocol in this.#agents && !/[@?#]/.test(text)) return url;
+      const parts = { ...urlToHttpOptions(url), base: url.pathname.replace(/\/+$/, "") };
+      const isValid = url.protocol in this.#agents && !/[@?#]/.test(text);
+      if (isValid) return this.#urls.set(text, parts).get(text);
     } catch {
       // The error below says more than "Invalid URL".
     }

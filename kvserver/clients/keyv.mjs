@@ -40,7 +40,8 @@ function isOutage(error) {
 export default class Store extends EventEmitter {
   #prefix;
   #defaultTtl;
-  #clearing;  // The turn of the last `clear`, until it ends.
+  // Each unfinished `clear` has its `prefix`, its `turn`, and the keys `written` since its call.
+  #clears = [];
   #turns = new Map();  // For each key, the turn of its last write, until that ends.
   #namespace;
   #namespaces = new Set();  // Several instances of Keyv may share a store.
@@ -105,18 +106,35 @@ export default class Store extends EventEmitter {
   async delete(key) {
     const storedKey = this.#storedKey(key);
     const [id, last] = [String(storedKey), this.#turns.get(String(storedKey))];
-    const remove = () => this.cache.remove(storedKey);
-    if (!last || last.hasBegun) return this.#inOrder([id], remove).result;
+    if (!last || last.isSealed) {
+      const clears = this.#clears;  // A key that one of them has yet to delete counts as absent.
+      return this.#inOrder([id], async () => await this.cache.remove(storedKey) &&
+        clears.every(({ prefix, written }) => !id.startsWith(prefix) || written.has(id))).result;
+    }
     const existed = last.operations?.get(id).op === "put";  // The waiting write decides that.
     const [error] = await this.#enqueue([{ op: "delete", key: storedKey }]);
     if (error) throw error;
     return existed;
   }
 
+  // Waits for the earlier writes. Each batch then takes its turn among the later ones, and spares
+  // the keys that they have written.
   async clear() {
-    const prefix = this.#prefixOf(this.namespace);
-    this.#clearing = this.#inOrder([...this.#turns.keys()], () => this.cache.deletePrefix(prefix));
-    await this.#clearing.result;
+    const clear = { prefix: this.#prefixOf(this.namespace), written: new Set() };
+    const around = (keys, deleteAll) => {
+      const turn = this.#inOrder(keys.map(String), () => {
+        const stale = keys.filter((key) => !clear.written.has(String(key)));
+        return stale.length && deleteAll(stale);
+      });
+      turn.isSealed = true;
+      return turn.result;
+    };
+    const options = { [Symbol.for("kvserver-client.aroundBatch")]: around };
+    const earlier = [...this.#turns.values(), this.#clears.at(-1)?.turn];
+    for (const turn of this.#turns.values()) turn.isSealed = true;
+    clear.turn = this.#inOrder([], () => this.cache.deletePrefix(clear.prefix, options), earlier);
+    this.#clears = [...this.#clears, clear];
+    await clear.turn.result.finally(() => { this.#clears = this.#clears.slice(1); });
   }
 
   async *iterator(namespace = this.namespace) {
@@ -160,12 +178,18 @@ export default class Store extends EventEmitter {
     for (const operation of operations) {
       const id = String(operation.key);
       const last = this.#turns.get(id);
-      const mayJoin = last?.operations && !last.hasBegun;
+      const mayJoin = last?.operations && !last.isSealed;
       (mayJoin ? last.operations : own).set(id, operation);
       if (mayJoin) results.add(last.result);
     }
     if (own.size) {
-      const turn = this.#inOrder([...own.keys()], () => this.#writeAll([...own.values()]));
+      const clears = this.#clears;
+      const turn = this.#inOrder([...own.keys()], async () => {
+        const failed = await this.#writeAll([...own.values()]);
+        for (const [id] of failed) own.delete(id);
+        for (const { written } of clears) for (const id of own.keys()) written.add(id);
+        return failed;
+      });
       turn.operations = own;
       results.add(turn.result);
     }
@@ -175,18 +199,16 @@ export default class Store extends EventEmitter {
 
   // Runs `write` after the earlier writes of these keys, since the client's calls may overtake each
   // other. As in the client's own queue, waiting counts against the patience only in an outage.
-  #inOrder(keys, write) {
-    const earlier = [this.#clearing, ...keys.map((key) => this.#turns.get(key))];
+  #inOrder(keys, write, earlier = keys.map((key) => this.#turns.get(key))) {
     const [turn, deadline] = [{}, performance.now() + 1000 * this.cache.patience];
     turn.result = Promise.all(earlier.map((each) => each?.error)).then((errors) => {
-      turn.hasBegun = true;
+      turn.isSealed = true;  // No later call may join this turn, or take its result from it.
       if (performance.now() < deadline || !errors.some(isOutage)) return write();
       const cause = new Error("not sent, since earlier writes have failed");
       throw new CacheError({ node: this.cache.nodes[0], status: 0, cause }, "no");
     });
     turn.error = turn.result.then(() => null, (error) => error).finally(() => {
       for (const key of keys) if (this.#turns.get(key) === turn) this.#turns.delete(key);
-      if (this.#clearing === turn) this.#clearing = undefined;
     });
     for (const key of keys) this.#turns.set(key, turn);
     return turn;

@@ -1,6 +1,8 @@
 // Checks what Keyv's suite leaves out. The nodes accept values of up to 64 KiB.
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
+import https from "node:https";
 import { createCache } from "cache-manager";
 import Keyv from "keyv";
 import { Cache } from "kvserver-client";
@@ -103,6 +105,68 @@ test("writes of one key take effect in the order of the calls", async () => {
   }
   await Promise.all([calls.set("1"), calls.set("2"), calls.clear(), calls.set("3")]);
   expect(await store.get("a")).toBe("3");
+});
+
+// Returns a store with 300 keys, whose clear has been stopped in its first batch, and a function
+// that lets the clear end. The store's requests pass a proxy, which refuses the key "refused".
+async function clearing() {
+  const keys = ["refused", ...Array.from({ length: 299 }, (_, at) => `${100 + at}`)];
+  await new Store({ patience: 240 }).setMany(keys.map((key) => ({ key, value: "old" })));
+  const { KV_CA: ca, KV_URLS: urls } = process.env;
+  const proxy = createServer(async (request, response) => {
+    const { method, url, headers } = request;
+    if (url.includes("refused")) return response.writeHead(403).end();
+    if (method === "POST" && proxy.emit("batch")) await once(proxy, "go on");
+    const options = { method, headers, ca: readFileSync(ca) };
+    request.pipe(https.request(`https://${urls.split(",")[0]}${url}`, options, (answer) => {
+      answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    }));
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+  const address = `http://127.0.0.1:${proxy.address().port}`;
+  const store = new Store(address, { patience: 240, timeout: 240 });
+  const cleared = store.clear();
+  await once(proxy, "batch");
+  return [store, () => proxy.emit("go on") && cleared];
+}
+
+test("a write during clear waits only for the batch with its key, and is spared", async () => {
+  const [store, finish] = await clearing();
+  const inBatch = store.set("100", "new");
+  await Promise.all([store.set("398", "new"), store.set("absent", "new")]);
+  await expect(store.set("refused", "new")).rejects.toMatchObject({ status: 403 });
+  await store.set("396", "new");
+  expect([await store.delete("396"), await store.delete("397")]).toEqual([true, false]);
+  await Promise.all([finish(), inBatch]);
+  expect((await cache.list("keyv/")).map(({ key, value }) => `${key} ${value}`))
+    .toEqual(["keyv/100 new", "keyv/398 new", "keyv/absent new"]);
+});
+
+test("random calls that are not awaited act as if they ran one after another", async () => {
+  const [store, model, results, expected] = [new Store({ patience: 240 }), new Map(), [], []];
+  let seed = 1;
+  const random = (count) => (seed = seed * 48_271 % 2_147_483_647) % count;
+  for (let step = 0; step < 600; ++step) {
+    const [key, other, value, kind] = [`${random(6)}`, `${random(6)}`, `${step}`, random(12)];
+    if (kind < 4) {
+      results.push(store.set(key, value));
+      expected.push(Boolean(model.set(key, value)));
+    } else if (kind < 6) {
+      results.push(store.setMany([{ key, value }, { key: other, value }]));
+      expected.push(model.set(key, value).set(other, value) && [true, true]);
+    } else if (kind < 9) {
+      results.push(store.delete(key));
+      expected.push(model.delete(key));
+    } else if (kind < 10) {
+      results.push(store.clear());
+      expected.push(model.clear());
+    } else {
+      await results.at(-1 - random(4));
+    }
+    if (step % 15 < 14) continue;
+    expect(await Promise.all(results.splice(0))).toEqual(expected.splice(0));
+    expect(await store.getMany([..."012345"])).toEqual([..."012345"].map((k) => model.get(k)));
+  }
 });
 
 test("cache-manager's del wins over a set that it has not awaited", async () => {
