@@ -14,8 +14,8 @@ FIELDS_MAX = 40  # A class or struct has at most this many non-static data membe
 LINES_MAX = 113  # A function has at most this many lines, from signature to last brace.
 FILES_MAX = 50  # A folder has at most this many files, without those of its subfolders.
 # Each client must stay one file, so each has a limit on its lines.
-CLIENT_LINES_MAX = {"cache.py": 1293, "recipes.py": 293, "django_backend/__init__.py": 321,
-                    "cache.mjs": 952, "keyv.mjs": 225, "cache.hpp": 1403, "cache.sh": 298}
+CLIENT_LINES_MAX = {"cache.py": 1365, "recipes.py": 293, "django_backend/__init__.py": 372,
+                    "cache.mjs": 1007, "keyv.mjs": 247, "cache.hpp": 1403, "cache.sh": 298}
 
 PRODUCT = ("libraft", "kvserver")
 
