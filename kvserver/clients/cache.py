@@ -449,8 +449,8 @@ class _Turn:
     """Its `with` block holds a session, and for a bounded call also a place in the pool's queue."""
 
     def __init__(self, pool: _Pool, is_bounded: bool) -> None:
-        self.pool, self.is_queued = pool, is_bounded and not pool.in_use()
-        self.thread = threading.get_ident()
+        self.pool, self.thread = pool, threading.get_ident()
+        self.is_queued = is_bounded and not pool.in_use()
 
     def __enter__(self) -> tuple[_Session, float]:
         try:
@@ -466,13 +466,11 @@ class _Turn:
         return self.session, waited
 
     def __exit__(self, *error: object) -> None:
-        try:
-            _session_in_use.reset(self.outer)
-            self.session.limits = _USUAL_LIMITS
-            self.pool.idle.append(self.session)
-        finally:
-            if self.is_queued:
-                self._leave_queue()
+        _session_in_use.reset(self.outer)
+        self.session.limits = _USUAL_LIMITS
+        self.pool.idle.append(self.session)
+        if self.is_queued:
+            self._leave_queue()
 
     def _await(self) -> float:
         """Returns the seconds that the caller has waited."""
@@ -935,16 +933,14 @@ class Cache:
                     return outcome
                 failure = call.record(node, outcome, is_sent=not session.is_connecting)
                 if not 400 <= failure.status < 500 and failure.code != "memory_full":
-                    self.use_next_node()  # Any other node would repeat a refusal.
+                    self.use_next_node()  # After a refusal, any other node would answer the same.
                 if failure.status not in (0, 502, *RETRYABLE):
                     breaker.close()
                     raise call.failure()
                 if isinstance(outcome, ssl.SSLCertVerificationError):
                     untrusted.add(node)
-                is_over = now > deadline and not is_short
-                if probe:
-                    is_over = now > deadline or not probe.untried
-                if is_over or untrusted.issuperset(self.nodes):
+                is_over = now > deadline and (probe or not is_short)
+                if is_over or (probe and not probe.untried) or untrusted.issuperset(self.nodes):
                     breaker.open(call.failure(), answers_before, now, self.patience)
                     raise call.failure()
                 if not (call.may_repeat or call.applied == "no"):

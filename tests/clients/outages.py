@@ -126,15 +126,15 @@ class Row:
                          "calls succeed")
 
 
-def for_each_row(kvserver, clients, run_row):
+def for_each_row(kvserver, clients, run_row, faults=FAULTS, counts=COUNTS):
     """Calls `run_row(cluster, fault, count)`. The faults run side by side, each on a cluster."""
     def run_rows(cluster, fault):
-        for count in COUNTS:
+        for count in counts:
             run_row(cluster, fault, count)
 
-    with scratch() as folder, ThreadPoolExecutor(len(FAULTS)) as pool:
+    with scratch() as folder, ThreadPoolExecutor(len(faults)) as pool:
         copy_package(clients, folder)
-        clusters = [Cluster(kvserver, folder / fault.__name__) for fault in FAULTS]
+        clusters = [Cluster(kvserver, folder / fault.__name__) for fault in faults]
         for cluster in clusters:
             cluster.folder.mkdir()
             members = ",".join(f"{node.number}={node.raft}" for node in cluster.nodes)
@@ -143,7 +143,7 @@ def for_each_row(kvserver, clients, run_row):
                 node.start()
         for cluster in clusters:
             cluster.wait_ready()
-        list(pool.map(run_rows, clusters, FAULTS))
+        list(pool.map(run_rows, clusters, faults))
 
 
 def no_call_fails(row):
