@@ -276,9 +276,17 @@ test("an aborted probe ends", async () => {
 test("a write that the breaker ends may have been applied", async () => {
   const nodes = await madeUpNodes();
   const store = new Store(nodes.urls);
-  nodes.step = 400;
-  const calls = await Promise.allSettled([..."abcdefgh"].map((key) => store.set(key, "1")));
-  expect(new Set(calls.map(({ reason }) => reason.applied))).toEqual(new Set(["unknown"]));
+  const calls = [];
+  for (const [now, key] of [[0, "a"], [9000, "b"], [9000, "c"]]) {
+    nodes.now = now;
+    calls.push(store.set(key, "1").catch(({ applied }) => applied));
+    await new Promise((resolve) => {
+      nodes.onRequest = (url) => url.includes(`${key}?`) && resolve();
+    });
+  }
+  [nodes.now, nodes.step] = [10_000, 100];  // The first call gives up, and one other call probes.
+  expect(await Promise.all(calls)).toEqual(["unknown", "unknown", "unknown"]);
+  expect(nodes.now).toBeLessThan(19_000);
 });
 
 test("clear is sent during the pause, and ends the outage", async () => {
