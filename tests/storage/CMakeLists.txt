@@ -69,6 +69,7 @@ if(NOT LIBRAFT_SANITIZE)
       disk_journal.cpp
       fault_file_system.cpp
       manifest_test.cpp
+      torn_manifest_test.cpp
       watched_env.cpp
     USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(rocksdb_versions

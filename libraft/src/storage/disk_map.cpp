@@ -75,7 +75,7 @@ class DiskView final : public OrderedMap::View {
       unverified_.pop_back();
     }
     if (is_at_end_) return false;
-    MapScan at(*database_, generation_, {{}, from_}, moment->snapshot());
+    MapScan at(*database_, generation_, {{}, from_}, (*moment)->snapshot());
     for (bool goes_on = true; goes_on; at.next()) {
       if (!at.valid()) {
         if (!at.status().ok()) return database_->error_of(at.status());
@@ -134,6 +134,7 @@ class DiskMap final : public DurableMap {
 
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override {
     if (failure_) return *failure_;
+    if (auto begun = begin_writing(); !begun) return begun;
     rocksdb::WriteBatchWithIndex& batch = staged_.batch();
     batch.SetSavePoint();
     auto written = database_->result_of(add_records(applied, meta, batch));
@@ -236,7 +237,8 @@ class DiskMap final : public DurableMap {
     explicit DiskReplacement(DiskMap& map)
         : map_(map),
           generation_(storage::generations[map.generation_ == storage::generations[0] ? 1 : 0]),
-          status_(map.database_->drop_files(generation_)) {
+          begun_(map.begin_writing()),
+          status_(begun_ ? map.database_->drop_files(generation_) : Status()) {
       // Only if need be: a file with that tombstone overlaps all new ones, which are then merged.
       const MapScan left(*map.database_, generation_, {});
       const bool is_empty = !left.valid() && left.status().ok();
@@ -263,6 +265,7 @@ class DiskMap final : public DurableMap {
 
    private:
     Result<void> write() {
+      if (!begun_) return begun_;
       if (!status_.ok()) return map_.database_->error_of(status_);
       auto written = map_.database_->write(batch_);
       batch_.Clear();
@@ -271,10 +274,19 @@ class DiskMap final : public DurableMap {
 
     DiskMap& map_;
     const BytesView generation_;
+    const Result<void> begun_;
     rocksdb::WriteBatch batch_;
     Status status_;
     Bytes key_;
   };
+
+  // A replica commits or restores only if its log continues this state or that of the snapshot.
+  Result<void> begin_writing() {
+    if (!database_->is_read_only()) return {};
+    found_.Reset();
+    const std::lock_guard lock(mutex_);
+    return database_->begin_writing();
+  }
 
   /// Under the mutex.
   Result<void> look_up_all(std::span<const Bytes> keys, rocksdb::ReadTier tier,

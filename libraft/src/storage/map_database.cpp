@@ -23,6 +23,7 @@
 #include "storage/posix.hpp"
 #include "storage/posix_files.hpp"
 #include "storage/rocks_iterator.hpp"
+#include "storage/wal_tail.hpp"
 
 namespace raft::storage {
 
@@ -277,8 +278,54 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
     const std::string& path, const DiskMapOptions& options,
     const std::shared_ptr<rocksdb::FileSystem>& files) {
   const std::shared_ptr<MapDatabase> database(new MapDatabase(absolute_path(path), options, files));
-  if (const auto done = database->open_to_write(); !done) return done.error();
+  if (const auto done = database->open_at_start(); !done) return done.error();
   return database;
+}
+
+// A synced record that has rotted may look torn, and a database that opens for writing deletes the
+// tables which that record names. So the files stay as they are until the replica has found that
+// its log continues the state without the record.
+Result<void> MapDatabase::open_at_start() {
+  const auto torn = check_manifests(path_);
+  if (!torn || !*torn || is_quarantine_unfinished(path_)) return open_to_write();
+  if (const auto locked = env_->LockFile(path_ + "/LOCK", &lock_); !locked.ok()) {
+    return open_error(locked);
+  }
+  // A killed process may have left the records before the torn one unsynced.
+  const auto files = PosixFiles::open_present(path_);
+  const auto manifest = files ? (*files)->reopen(**torn) : files.error();
+  if (auto synced = manifest ? (*manifest)->sync() : manifest.error(); !synced) return synced;
+  const util::Log log = util::Log(options_.log, LogLevel::warning).named("store");
+  RAFT_LOG(log, warning,
+           "the last record of " + path_ + "/" + **torn +
+               " is incomplete; it is dropped if the Raft log still has its entries");
+  return open_to_read();
+}
+
+Result<void> MapDatabase::open_to_read() {
+  rocksdb::Options options = make_options(options_);
+  options.env = env_.get();
+  is_read_only_ = true;
+  return open_files(options, true);
+}
+
+Result<void> MapDatabase::begin_writing() {
+  const std::unique_lock alone(gate_);
+  unlock();
+  std::unique_ptr<rocksdb::DB> read_only = std::move(db_);
+  if (auto opened = open_to_write(); !opened) {
+    db_ = std::move(read_only);
+    return opened;
+  }
+  is_read_only_ = false;
+  // Nothing has been written yet, so a new snapshot shows the same as the old one.
+  const util::MutexLock lock(mutex_);
+  for (const auto& moment : moments_) moment->emplace(db_.get());
+  return {};
+}
+
+void MapDatabase::unlock() {
+  if (lock_ != nullptr) env_->UnlockFile(std::exchange(lock_, nullptr)).PermitUncheckedError();
 }
 
 Result<void> MapDatabase::open_to_write() {
@@ -300,9 +347,7 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::stri
   if (is_new || is_quarantine_unfinished(path)) return std::shared_ptr<MapDatabase>();
   const std::shared_ptr<MapDatabase> database(
       new MapDatabase(path, {}, rocksdb::FileSystem::Default()));
-  rocksdb::Options options = make_options({});
-  options.env = database->env_.get();
-  Result<void> done = database->open_files(options, true);
+  Result<void> done = database->open_to_read();
   if (done) done = database->result_of(database->db_->VerifyChecksum());
   if (!done) return done.error();
   return database;
@@ -312,6 +357,10 @@ Result<void> MapDatabase::open_files(const rocksdb::Options& options, bool read_
   rocksdb::Status status = open_database(options, path_, read_only, db_);
   if (status.ok()) status = listener_->read(*db_);
   if (db_ && (status.ok() || status.IsNotFound())) return {};
+  return open_error(status);
+}
+
+Error MapDatabase::open_error(const rocksdb::Status& status) const {
   Error error = error_of(status);
   // There are files, but not the one that names the others.
   if (status.IsInvalidArgument() || status.IsPathNotFound()) error.code = Errc::data_missing;
@@ -337,6 +386,7 @@ MapDatabase::~MapDatabase() { close(); }
 // RocksDB 7.8 never finishes closing if it has to cancel a retry of a flush. So the retries end
 // first, which takes a second at most once background work is cancelled.
 void MapDatabase::close() {
+  unlock();
   if (!db_) return;
   if (compactor_.joinable()) {
     db_->DisableManualCompaction();
@@ -352,6 +402,7 @@ void MapDatabase::close() {
   }
   db_.reset();
   deleting_.reset();
+  is_read_only_ = false;
 }
 
 Result<void> MapDatabase::start_anew() {
@@ -371,7 +422,7 @@ Result<void> MapDatabase::start_anew() {
 
 MapDatabase::Moment MapDatabase::freeze() {
   const util::MutexLock lock(mutex_);
-  return *moments_.insert(std::make_shared<rocksdb::ManagedSnapshot>(db_.get())).first;
+  return *moments_.insert(std::make_shared<Moment::element_type>(std::in_place, db_.get())).first;
 }
 
 void MapDatabase::release(const Moment& moment) {
@@ -464,7 +515,7 @@ Result<void> MapDatabase::flush() const {
 
 void MapDatabase::request_compaction() {
   const std::shared_lock hold(gate_, std::try_to_lock);
-  if (!hold || !db_) return;
+  if (!hold || !db_ || is_read_only_) return;
   const util::MutexLock lock(mutex_);
   is_compaction_wanted_ = true;
   if (std::exchange(is_compacting_, true)) return;

@@ -39,7 +39,8 @@ class FlushListener;
 /// Used from any thread.
 class MapDatabase {
  public:
-  /// Errors as open_disk_map().
+  /// If the manifest's end looks torn, the database is read-only until begin_writing(). Errors as
+  /// open_disk_map().
   static Result<std::shared_ptr<MapDatabase>> open(
       const std::string& path, const DiskMapOptions& options,
       const std::shared_ptr<rocksdb::FileSystem>& files = rocksdb::FileSystem::Default());
@@ -48,6 +49,13 @@ class MapDatabase {
   static Result<std::shared_ptr<MapDatabase>> open_to_verify(const std::string& path);
   ~MapDatabase();
 
+  /// Drops the torn end of the manifest for good, with the tables that only it names. The caller
+  /// knows that the Raft log has their entries. Waits for all holds. After an error the database
+  /// is still read-only.
+  Result<void> begin_writing() RAFT_EXCLUDES(mutex_);
+  /// For the writer's thread, or under a hold.
+  bool is_read_only() const { return is_read_only_; }
+
   /// Closes the database, sets its files aside and opens an empty one without damage. Waits for all
   /// holds. After an error the only calls are this one and the requests below.
   Result<void> start_anew() RAFT_EXCLUDES(mutex_);
@@ -55,7 +63,7 @@ class MapDatabase {
   std::shared_lock<util::SharedMutex> hold() const { return std::shared_lock(gate_); }
 
   /// A snapshot that lasts until release() or start_anew(). Lock it only under a hold.
-  using Moment = std::weak_ptr<rocksdb::ManagedSnapshot>;
+  using Moment = std::weak_ptr<std::optional<rocksdb::ManagedSnapshot>>;
   Moment freeze() RAFT_EXCLUDES(mutex_);
   void release(const Moment& moment) RAFT_EXCLUDES(mutex_);
 
@@ -92,9 +100,13 @@ class MapDatabase {
   MapDatabase(std::string path, DiskMapOptions options,
               const std::shared_ptr<rocksdb::FileSystem>& files);
 
+  Result<void> open_at_start();
+  Result<void> open_to_read();
   Result<void> open_to_write();
+  void unlock();
   void close();
   Result<void> open_files(const rocksdb::Options& options, bool read_only);
+  Error open_error(const rocksdb::Status& status) const;
   bool take_compaction_request() RAFT_EXCLUDES(mutex_);
   void compact() RAFT_EXCLUDES(mutex_);
   Result<void> flush_beside_writer() const;
@@ -106,9 +118,11 @@ class MapDatabase {
   mutable util::SharedMutex gate_;
   std::shared_ptr<PacedDeletion> deleting_;
   std::unique_ptr<rocksdb::DB> db_;
+  bool is_read_only_ = false;
+  rocksdb::FileLock* lock_ = nullptr;  // RocksDB takes it only for a database that it may write.
   mutable util::Mutex mutex_;
   mutable std::optional<Error> damage_ RAFT_GUARDED_BY(mutex_);  // The first that was found.
-  std::set<std::shared_ptr<rocksdb::ManagedSnapshot>> moments_ RAFT_GUARDED_BY(mutex_);
+  std::set<std::shared_ptr<Moment::element_type>> moments_ RAFT_GUARDED_BY(mutex_);
   bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
   bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
   std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.

@@ -245,7 +245,7 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 
 rocksdb::Status open_database(rocksdb::Options options, const std::string& folder, bool read_only,
                               std::unique_ptr<rocksdb::DB>& db) {
-  if (const Result<void> checked = check_manifests(folder); !checked) {
+  if (const auto checked = check_manifests(folder); !checked) {
     const std::string& detail = checked.error().detail;
     return checked.code() == Errc::corrupt ? rocksdb::Status::Corruption(detail)
                                            : rocksdb::Status::IOError(detail);

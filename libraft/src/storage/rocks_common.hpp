@@ -63,8 +63,8 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings);
 rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Cache> cache);
 
 /// Reports as a corruption a block of a table or blob file that cannot be read twice in a row, and
-/// damage to a table on which RocksDB would abort. Summarizes a long manifest, and never deletes
-/// the one that CURRENT names.
+/// damage to a table on which RocksDB would abort. Summarizes a long or torn manifest, and never
+/// deletes the one that CURRENT names.
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files);
 

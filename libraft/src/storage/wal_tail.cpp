@@ -21,6 +21,8 @@
 //
 // The bytes alone cannot distinguish damage in the last record, in its length or to zeros, nor a
 // file that was cut short. These are taken for torn unless synced_ends.hpp knows of their sync.
+//
+// A manifest has the same framing and follows the same rules, but its records have no mark.
 #include "storage/wal_tail.hpp"
 
 #include <algorithm>
@@ -57,6 +59,9 @@ enum class Type : std::uint8_t { full = 1, first = 2, middle = 3, last = 4 };
 struct Fragment {
   Type type = Type::full;
   std::size_t end = 0;
+
+  bool begins_record() const { return type == Type::full || type == Type::first; }
+  bool ends_record() const { return type == Type::full || type == Type::last; }
 };
 
 std::uint32_t unmasked(std::uint32_t crc) {
@@ -108,22 +113,23 @@ std::optional<Damage> find_damage(BytesView wal) {
     const Damage here{record, offset};
     if (!fragment && !in_record && is_zero(wal.substr(offset))) return std::nullopt;
     if (!fragment) return here;
-    const bool begins = fragment->type == Type::full || fragment->type == Type::first;
-    if (begins == in_record) return here;
-    in_record = fragment->type == Type::first || fragment->type == Type::middle;
+    if (fragment->begins_record() == in_record) return here;
+    in_record = !fragment->ends_record();
     offset = fragment->end;
   }
   return std::nullopt;
 }
 
+// Where the header at an offset says that its fragment ends, or where that header would end.
+std::size_t claimed_end(BytesView wal, std::size_t offset) {
+  if (wal.size() - offset < header_bytes) return offset + header_bytes;
+  return offset + header_bytes + util::Reader(wal.substr(offset + crc_bytes, 2)).u16();
+}
+
 // Whether the fragment at an offset goes on beyond the end of the file.
 bool is_cut_short(BytesView wal, std::size_t offset) {
-  const std::size_t block_end = end_of_block(offset);
-  if (wal.size() >= block_end) return false;
-  if (wal.size() - offset < header_bytes) return true;
-  const std::size_t length = util::Reader(wal.substr(offset + crc_bytes, 2)).u16();
-  const std::size_t end = offset + header_bytes + length;
-  return end > wal.size() && end <= block_end;
+  const std::size_t end = claimed_end(wal, offset);
+  return end > wal.size() && end <= end_of_block(offset);
 }
 
 // The mark of the record at an offset. Empty: no whole and valid record begins there.
@@ -165,11 +171,8 @@ bool a_record_begins_behind(BytesView wal, std::size_t offset) {
 
 // Whether a sector did not reach the disk: its part of the fragment at `offset` is zeros.
 bool has_hole(BytesView wal, std::size_t offset) {
-  std::size_t fragment_end = std::min(end_of_block(offset), wal.size());
-  if (fragment_end - offset >= header_bytes) {
-    const std::size_t length = util::Reader(wal.substr(offset + crc_bytes, 2)).u16();
-    fragment_end = std::min(fragment_end, offset + header_bytes + length);
-  }
+  const std::size_t fragment_end =
+      std::min({end_of_block(offset), wal.size(), claimed_end(wal, offset)});
   while (offset < fragment_end) {
     const std::size_t end = std::min((offset / sector_bytes + 1) * sector_bytes, fragment_end);
     if (is_zero(wal.substr(offset, end - offset))) return true;
@@ -272,6 +275,28 @@ Result<void> check_reaches(const FileSystem& files, const std::string& name, std
                       ", but its records end at " + std::to_string(valid));
 }
 
+Error rotten_manifest(const std::string& path, std::uint64_t offset) {
+  return {Errc::corrupt, path + " has rotted at offset " + std::to_string(offset)};
+}
+
+// Checks that a power cut can have left the invalid fragment at `at` of the block at `begin`.
+Result<void> check_torn(const FileSystem& files, const std::string& name, std::uint64_t begin,
+                        std::size_t at) {
+  Result<Bytes> block = files.read(name, begin, block_bytes);
+  if (!block) return block.error();
+  const Error rot = rotten_manifest(files.path_of(name), begin + at);
+  const bool ends_early = block->size() < block_bytes && claimed_end(*block, at) > block->size();
+  if (!ends_early && !has_hole(*block, at)) return rot;
+  for (; block && !block->empty(); block = files.read(name, begin += block_bytes, block_bytes)) {
+    for (; at < block->size(); ++at) {
+      const std::optional<Fragment> fragment = fragment_at(*block, at);
+      if (fragment && fragment->begins_record()) return rot;
+    }
+    at = 0;
+  }
+  return block ? Result<void>() : block.error();
+}
+
 // Empty: there is no file CURRENT, which RocksDB reports.
 Result<std::string> current_manifest(const FileSystem& files,
                                      const std::vector<std::string>& names) {
@@ -337,7 +362,7 @@ Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
 }
 
 // Only in the last block can a length point beyond the end of the file.
-Result<void> check_manifests(const std::string& folder) {
+Result<std::optional<std::string>> check_manifests(const std::string& folder) {
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open_present(folder);
   const Result<std::vector<std::string>> names = files ? (*files)->list() : files.error();
   if (!names) return names.error();
@@ -345,10 +370,7 @@ Result<void> check_manifests(const std::string& folder) {
   if (!current) return current.error();
   for (const std::string& name : *names) {
     if (!manifest_number(name)) continue;
-    // RocksDB would report a bad block in it as a fault of the disk, not as damage.
-    const auto size = name == *current
-                          ? read_in_pieces(**files, name, Bytes().max_size(), [](auto...) {})
-                          : (*files)->size(name);
+    const Result<std::uint64_t> size = (*files)->size(name);
     if (!size) return size.error();
     const std::uint64_t begin = *size / block_bytes * block_bytes;
     const Result<Bytes> block = (*files)->read(name, begin, block_bytes);
@@ -362,28 +384,40 @@ Result<void> check_manifests(const std::string& folder) {
                                       std::to_string(begin + offset)};
     }
   }
-  return {};
+  // RocksDB reports a manifest that is missing.
+  if (std::ranges::count(*names, *current) == 0) return std::optional<std::string>();
+  const auto torn = visit_records(**files, *current, [](BytesView) {});
+  if (!torn) return torn.error();
+  return *torn ? std::optional(*current) : std::nullopt;
 }
 
-bool visit_records(const FileSystem& files, const std::string& name,
-                   const std::function<bool(BytesView record)>& visit) {
+Result<std::optional<std::uint64_t>> visit_records(
+    const FileSystem& files, const std::string& name,
+    const std::function<void(BytesView record)>& visit) {
   Bytes record;
-  bool in_record = false;
+  std::optional<std::uint64_t> unfinished;  // Where `record` begins, until it has ended.
   for (std::uint64_t begin = 0;; begin += block_bytes) {
     const Result<Bytes> block = files.read(name, begin, block_bytes);
-    if (!block) return false;
+    if (!block) return block.error();
     for (std::size_t at = 0; at < block->size() && block_bytes - at >= header_bytes;) {
       const std::optional<Fragment> fragment = fragment_at(*block, at);
-      if (!fragment) return is_cut_short(*block, at);
-      const bool begins = fragment->type == Type::full || fragment->type == Type::first;
-      if (begins == in_record) return false;
-      in_record = fragment->type == Type::first || fragment->type == Type::middle;
-      if (begins) record.clear();
+      if (!fragment) {
+        if (const auto torn = check_torn(files, name, begin, at); !torn) return torn.error();
+        return std::optional(unfinished.value_or(begin + at));
+      }
+      if (fragment->begins_record() == unfinished.has_value()) {
+        return rotten_manifest(files.path_of(name), begin + at);
+      }
+      if (!unfinished) unfinished = begin + at;
       record.append(*block, at + header_bytes, fragment->end - at - header_bytes);
-      if (!in_record && !visit(record)) return false;
+      if (fragment->ends_record()) {
+        visit(record);
+        record.clear();
+        unfinished.reset();
+      }
       at = fragment->end;
     }
-    if (block->size() < block_bytes) return true;
+    if (block->size() < block_bytes) return unfinished;
   }
 }
 
@@ -412,6 +446,11 @@ Bytes wal_mark(std::uint64_t random) {
 Result<void> mend_wal(const std::string& folder, const util::Log& log) {
   const Result<std::optional<TornBatch>> torn = find_torn_batch(folder);
   if (!torn) return torn.error();
+  if (const auto manifest = check_manifests(folder); manifest && *manifest) {
+    RAFT_LOG(log, warning,
+             "ignoring the last record of " + folder + "/" + **manifest +
+                 ", which was torn before it was synced");
+  }
   if (!*torn) return {};
   const auto& [path, begin, end] = **torn;
   RAFT_LOG(log, warning,

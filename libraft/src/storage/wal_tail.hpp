@@ -1,4 +1,4 @@
-// Repairs the end of RocksDB's write-ahead log after a power cut, and detects damaged records.
+// Tells the end of a write-ahead log or manifest that a power cut has torn from damaged records.
 #pragma once
 
 #include <cstddef>
@@ -37,13 +37,16 @@ Result<void> mend_wal(const std::string& folder, const util::Log& log);
 
 /// A database's manifest has the format of a write-ahead log. RocksDB takes a damaged length there
 /// for a torn end too, forgets the tables that later records name, and deletes them. This function
-/// reports it, as corrupt, and changes nothing.
-Result<void> check_manifests(const std::string& folder);
+/// reports it and other damage, as corrupt, and changes nothing. Returns the name of the manifest
+/// in force if its end looks torn.
+Result<std::optional<std::string>> check_manifests(const std::string& folder);
 
-/// Visits the records of a manifest or write-ahead log, except a last one that was cut short.
-/// False: the file is damaged or unreadable, or `visit` has returned false.
-bool visit_records(const FileSystem& files, const std::string& name,
-                   const std::function<bool(BytesView record)>& visit);
+/// Visits the whole records of a manifest, and returns where its torn end begins, if it has one: a
+/// record that was cut short or has a sector of zeros, and that no valid record follows. Errors:
+/// corrupt for all other damage; storage_failed.
+Result<std::optional<std::uint64_t>> visit_records(
+    const FileSystem& files, const std::string& name,
+    const std::function<void(BytesView record)>& visit);
 /// Appends a record to the content of such a file.
 void append_record(Bytes& file, BytesView record);
 

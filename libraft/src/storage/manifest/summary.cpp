@@ -190,10 +190,16 @@ std::unique_ptr<rocksdb::FSSequentialFile> summarize_manifest(const std::string&
   const auto files = PosixFiles::open_present(path.substr(0, slash));
   const Result<std::uint64_t> size = files ? (*files)->size(name) : files.error();
   LiveFields live;
-  const auto apply = [&](BytesView record) { return live.apply(record); };
-  if (!size || !visit_records(**files, name, apply)) return nullptr;
-  if (!live.drop_flushed_wals() && *size < long_manifest_bytes) return nullptr;
-  return std::make_unique<FileInMemory>(live.to_manifest());
+  bool is_known = true;
+  const auto apply = [&](BytesView record) { is_known = is_known && live.apply(record); };
+  const auto torn = size ? visit_records(**files, name, apply) : size.error();
+  if (!torn) return nullptr;
+  if (is_known && (live.drop_flushed_wals() || *size >= long_manifest_bytes)) {
+    return std::make_unique<FileInMemory>(live.to_manifest());
+  }
+  if (!*torn) return nullptr;
+  Result<Bytes> whole_records = (*files)->read(name, 0, **torn);
+  return whole_records ? std::make_unique<FileInMemory>(*std::move(whole_records)) : nullptr;
 }
 
 }  // namespace raft::storage

@@ -1,4 +1,6 @@
-// Gives RocksDB a summary of a manifest that it could not use as it is, for one of two reasons:
+// Gives RocksDB a summary of a manifest that it could not use as it is, for one of three reasons:
+//
+// A power cut has torn the manifest's last record, and RocksDB would report a corruption.
 //
 // The manifest is long. RocksDB's replay keeps every file that the manifest ever named, and needs
 // up to three times its size in memory.
@@ -15,8 +17,9 @@
 namespace raft::storage {
 
 /// Returns a manifest in memory that describes the same state as the one at `path`, without the
-/// deleted files. Changes nothing on disk. Null: the manifest needs no summary, is damaged or has
-/// an unknown field, so RocksDB must read the file itself.
+/// deleted files and without a torn end. Changes nothing on disk. Null: the manifest needs no
+/// summary, is damaged or has an unknown field, so RocksDB must read the file itself. A torn
+/// manifest with an unknown field only loses its end.
 std::unique_ptr<rocksdb::FSSequentialFile> summarize_manifest(const std::string& path);
 
 }  // namespace raft::storage
