@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
@@ -10,12 +11,14 @@
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include <libraft/node.hpp>
@@ -59,6 +62,16 @@ const std::string conflict_advice =
     "; to go on with that, start this node with --bootstrap instead of --join; to join, give it an "
     "empty directory with --data";
 
+// A thin volume or a network file system may find only at a sync that it has no space.
+const std::string failed_sync_advice =
+    "; add space, check the file system with fsck, mount it again, and start this node";
+
+bool names_lack_of_space(const std::string& text) {
+  return std::ranges::any_of(std::array{ENOSPC, EDQUOT}, [&](int error_number) {
+    return text.find(std::generic_category().message(error_number)) != std::string::npos;
+  });
+}
+
 // To read a pipe again would block the node.
 bool can_watch(const std::vector<std::string>& files) {
   return !files.empty() && std::ranges::all_of(files, [](const std::string& file) {
@@ -93,7 +106,7 @@ class App {
     watch_hangups();
     watch_secrets();
     if (Failure failure = open()) {
-      failure.text += advice(failure.exit_code);
+      failure.text += advice(failure.exit_code, failure.text);
       return end(failure);
     }
     watch_next_start(configuration);
@@ -296,7 +309,8 @@ class App {
       const raft::ClusterId target = options.founding.cluster;
       const bool joins_another = is_conflict && target && target != node_->identity().cluster;
       shutdown_.fail(code, group.error().detail +
-                               (joins_another ? conflict_advice : advice(code, is_conflict)));
+                               (joins_another ? conflict_advice
+                                              : advice(code, group.error().detail, is_conflict)));
       co_return false;
     }
     group_ = *group;
@@ -419,11 +433,12 @@ class App {
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
     const int code = joining_->exit_code_for(error.code);
     shutdown_.fail(code, why + joining_->advice(error.code) +
-                             advice(code, /*is_refused=*/error.code == raft::Errc::id_taken));
+                             advice(code, why, /*is_refused=*/error.code == raft::Errc::id_taken));
   }
 
   // For a node that ends because its files are damaged, or are not those of its member.
-  std::string advice(int code, bool is_refused = false) const {
+  std::string advice(int code, const std::string& why, bool is_refused = false) const {
+    if (code == exit_code::storage && names_lack_of_space(why)) return failed_sync_advice;
     const bool is_damaged = code == exit_code::storage || code == exit_code::data_missing;
     const bool has_files = !options_.dev && content_of(options_.data) == FolderContent::data;
     if (!has_files || !(is_damaged || is_refused)) return {};

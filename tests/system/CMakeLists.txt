@@ -112,6 +112,8 @@ if(NOT LIBRAFT_SANITIZE)
   find_program(python python3 REQUIRED)
   raft_register(system.quota COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/quota.py
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
+  raft_register(system.disk-faults COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/disk_faults.py
+    $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.replay COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay.py
     $<TARGET_FILE:kvserver>)
   raft_register(system.lagging-follower

@@ -49,6 +49,11 @@ int sync_through(const char* function, int file) {
     errno = EIO;
     return -1;
   }
+  // With `thin`, the volume below the file system has run out of space.
+  if (is_switched_on("thin")) {
+    errno = ENOSPC;
+    return -1;
+  }
   if (is_switched_on("slow")) {
     const timespec pause{0, 30'000'000};
     nanosleep(&pause, nullptr);
