@@ -71,6 +71,18 @@ TEST_CASE("an append may have holes between its first and its last sector", "[sa
   CHECK(sectors == Outcomes{"aaaa", {'a', 0, 'a', 'a'}, {'a', 'a', 0, 'a'}, {'a', 0, 0, 'a'}});
 }
 
+TEST_CASE("a torn append keeps its length, and has zeros from a sector on", "[sandbox]") {
+  const bool tears = GENERATE(false, true);
+  const Bytes synced(510, 's');
+  Folder folder({{{"f", {Kind::file, synced}}}}, true, 1, tears);
+  append(folder.path() + "/f", "abc");
+  Outcomes ends;
+  for (const std::string& outcome : outcomes_of(folder)) ends.insert(outcome.substr(512));
+  Outcomes expected{";", "a;", "ab;", "abc;"};
+  if (tears) expected.insert({Bytes("\0\0\0;", 4), Bytes("ab\0;", 4)});
+  CHECK(ends == expected);
+}
+
 TEST_CASE("a file may be synced before it has a name, and with all others", "[sandbox]") {
   Folder folder({}, true, 1);
   const int file = ::open(folder.path().c_str(), O_TMPFILE | O_WRONLY, 0600);

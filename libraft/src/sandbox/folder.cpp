@@ -131,9 +131,10 @@ class Folder::File {
   Synced synced_;
 };
 
-Folder::Folder(const Image& image, bool loses, std::uint64_t seed)
+Folder::Folder(const Image& image, bool loses, std::uint64_t seed, bool tears)
     : path_(fs::canonical(fs::temp_directory_path()) / "libraft-sim-XXXXXX"),
       loses_(loses),
+      tears_(tears),
       random_(seed) {
   link_system_calls();
   if (::mkdtemp(path_.data()) == nullptr) fail("create " + path_);
@@ -331,7 +332,7 @@ Items Folder::settled_items(const Names& names) {
     // Each file has its own draws, so that a store's own log file does not change the others.
     core::Random random(random_.next());
     Bytes& content = items[path].content;
-    if (name.file) content = settle(name.file->synced(), std::move(content), random);
+    if (name.file) content = settle(name.file->synced(), std::move(content), tears_, random);
   }
   return items;
 }

@@ -19,8 +19,8 @@ namespace raft::sandbox {
 /// change the files. Errors of the real disk are thrown.
 class Folder {
  public:
-  /// Begins with `image`. `loses`: whether power cuts take unsynced data.
-  Folder(const Image& image, bool loses, std::uint64_t seed);
+  /// Begins with `image`. `loses`: whether power cuts take unsynced data; `tears`: see settle().
+  Folder(const Image& image, bool loses, std::uint64_t seed, bool tears = false);
   /// Removes the folder.
   ~Folder();
   Folder(const Folder&) = delete;
@@ -70,6 +70,7 @@ class Folder {
   // One mutex guards the fields of all folders.
   std::string path_;
   bool loses_;
+  bool tears_;
   core::Random random_;
   /// By inode, while they have a name now or had one at the last sync, or are in `unnamed_`.
   std::map<std::uint64_t, std::weak_ptr<File>> files_;

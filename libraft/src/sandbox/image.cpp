@@ -10,15 +10,25 @@ namespace raft::sandbox {
 namespace {
 
 constexpr std::size_t settled_page_bytes = 4096;
+constexpr std::size_t sector_bytes = 512;
 
 /// Sectors are written in any order, and one that the disk lacks reads as zeros. The first sector
 /// keeps its bytes and the last one has set the size, so only those between can be holes.
 void make_holes(Bytes& file, std::size_t from, core::Random& random) {
-  constexpr std::size_t sector_bytes = 512;
   for (std::size_t at = (from / sector_bytes + 1) * sector_bytes; at + sector_bytes < file.size();
        at += sector_bytes) {
     if (random.between(0, 2) == 0) file.replace(at, sector_bytes, sector_bytes, '\0');
   }
+}
+
+/// ext4 may record a file's new size before it has written all of the data.
+Bytes torn(Bytes file, std::size_t from, core::Random& random) {
+  const std::size_t size = file.size();
+  if (from == size) return file;
+  const std::size_t sector = random.between(from / sector_bytes, (size - 1) / sector_bytes + 1);
+  file.resize(std::max(from, sector * sector_bytes));
+  file.resize(size, '\0');
+  return file;
 }
 
 std::string loss_of_content(const Bytes& before, const Bytes& after) {
@@ -34,13 +44,14 @@ std::string loss_of_content(const Bytes& before, const Bytes& after) {
 
 // An append is cut at any byte and may have holes, also one after a truncation. Of other changes
 // each page survives or vanishes on its own.
-Bytes settle(const Synced& synced, Bytes written, core::Random& random) {
+Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random) {
   if (synced.content == written) return written;
-  const std::uint64_t outcome = random.between(0, 4);
+  const std::uint64_t outcome = random.between(0, tears ? 6 : 4);
   if (outcome == 0) return written;
   if (outcome == 1) return synced.content;
   if (synced.was_emptied || written.starts_with(synced.content)) {
     const std::size_t from = synced.was_emptied ? 0 : synced.content.size();
+    if (outcome >= 4) return torn(std::move(written), from, random);
     written.resize(random.between(from, written.size() + 1));
     if (outcome == 2) make_holes(written, from, random);
     return written;

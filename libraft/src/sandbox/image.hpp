@@ -37,8 +37,9 @@ struct Image {
   std::vector<std::string> losses{};
 };
 
-/// Draws what a power cut leaves of a file whose present content is `written`.
-Bytes settle(const Synced& synced, Bytes written, core::Random& random);
+/// Draws what a power cut leaves of a file whose present content is `written`. `tears`: as
+/// Subject::tears_appends.
+Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random);
 
 /// Compares the files before and after a power cut, for Image::losses.
 std::vector<std::string> losses_between(const Items& before, const Items& after);

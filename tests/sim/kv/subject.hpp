@@ -51,6 +51,7 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
       if (!store) throw std::runtime_error(store.error().detail);
       return std::make_unique<OnDisk>(*std::move(store), tamper());
     };
+    subject.tears_appends = true;
   }
   subject.machine_version = setup.version;
   subject.version_of = version_needed_by;

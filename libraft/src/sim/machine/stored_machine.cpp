@@ -20,8 +20,8 @@ constexpr const char* restore_name = "restore()";
 
 }  // namespace
 
-Store::Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk)
-    : loses(loses_unsynced), fills(fills_disk), random(seed) {
+Store::Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk, bool tears_appends)
+    : loses(loses_unsynced), fills(fills_disk), tears(tears_appends), random(seed) {
   power_on();
 }
 
@@ -30,7 +30,7 @@ void Store::power_off() {
 }
 
 bool Store::power_on() {
-  folder = std::make_unique<sandbox::Folder>(left, loses, random.next());
+  folder = std::make_unique<sandbox::Folder>(left, loses, random.next(), tears);
   was_killed = left.with_synced_names.has_value();
   losses = std::exchange(left, {}).losses;
   return !losses.empty();
@@ -246,7 +246,7 @@ void StoredMachine::try_on_full_disk(const Trial& trial) {
 /// Without `room`, the disk has space. The store may stop, but its files must stay whole.
 std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t seed,
                                                std::optional<std::uint64_t> room) {
-  sandbox::Folder folder(trial.before, store_.loses, seed);
+  sandbox::Folder folder(trial.before, store_.loses, seed, store_.tears);
   const auto made = checks_.open(folder.path());
   if (!made) return std::nullopt;
   Second second{dynamic_cast<DurableStateMachine&>(**made), folder, {}, {}};

@@ -27,7 +27,8 @@ struct Store {
     Meta meta;
   };
 
-  Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false);
+  Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false,
+        bool tears_appends = false);
   /// Draws what survives. Comes before the machine's destructor, which may write more. Some crashes
   /// only kill the process, and leave the unsynced data for the next power cut.
   void power_off();
@@ -36,6 +37,7 @@ struct Store {
 
   const bool loses;
   const bool fills;  ///< Some calls are also tried on a full disk.
+  const bool tears;
   core::Random random;
   std::unique_ptr<sandbox::Folder> folder;
   sandbox::Image left;

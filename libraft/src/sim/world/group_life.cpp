@@ -129,7 +129,9 @@ Store* GroupLife::user_store() {
   if (!world_.subject().durable_machine) return nullptr;
   const bool loses = world_.profile().has(Fault::unsynced_loss);
   const std::uint64_t seed = world_.seed_for(node_.id, node_.lives, id_);
-  return &node_.stores.try_emplace(id_, loses, seed, world_.subject().fills_disk).first->second;
+  const Subject& subject = world_.subject();
+  return &node_.stores.try_emplace(id_, loses, seed, subject.fills_disk, subject.tears_appends)
+              .first->second;
 }
 
 /// The user's machine, in the release that the node runs.
