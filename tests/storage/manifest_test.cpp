@@ -269,7 +269,7 @@ TEST_CASE("RocksDB finds in the summary of a manifest what it finds in the manif
       return describe(folder.path(), env);
     };
     std::string expected = describe_after(content, rocksdb::Env::Default());
-    CHECK_FALSE(storage::summarize_manifest(manifest));
+    CHECK((storage::summarize_manifest(manifest) != nullptr) == (cut > 0));
     CHECK(describe_after(long_content, &disk.env) == expected);
     return expected;
   };

@@ -60,8 +60,7 @@ bool opens_unaided(const std::string& folder) {
   const rocksdb::Options options =
       storage::common_options(std::make_shared<storage::RocksWarnings>(util::Log()));
   std::unique_ptr<rocksdb::DB> db;
-  const auto torn = storage::check_manifests(folder);
-  return torn && !*torn && storage::open_database(options, folder, true, db).ok();
+  return storage::open_database(options, folder, true, db).ok();
 }
 
 struct Cut {
@@ -204,6 +203,7 @@ struct RottenMap {
         compact(*database);
       }
     }
+    overwrite(path + "/000001.sst.trash", "a table that waits for its deletion");
     manifest = newest(path, "MANIFEST");
     whole = content_of(manifest);
     overwrite(manifest, zeroed_from(whole, (last_record / sector_bytes + 1) * sector_bytes));

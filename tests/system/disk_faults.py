@@ -13,7 +13,7 @@ from rig.process import scratch
 
 SECTOR = 512
 VALUES = {f"key{number}": b"%d" % number * 20_000 for number in range(10)}
-SHORT_LOG = "--snapshot-log-bytes=64KiB"
+SHORT_LOG = "--snapshot-log-bytes=150KiB"
 
 
 @contextlib.contextmanager

@@ -154,6 +154,17 @@ class CheckedReads final : public rocksdb::FileSystemWrapper {
   }
 };
 
+// RocksDB may delete the trash of a database also when it opens it read-only.
+class Undeleting final : public rocksdb::FileSystemWrapper {
+ public:
+  using FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "Undeleting"; }
+  rocksdb::IOStatus DeleteFile(const std::string&, const rocksdb::IOOptions&,
+                               rocksdb::IODebugContext*) override {
+    return rocksdb::IOStatus::OK();
+  }
+};
+
 // A crash or a full disk can leave such a file, and RocksDB never deletes it.
 void remove_unfinished_options(rocksdb::Env& env, const std::string& folder) {
   std::vector<std::string> names;
@@ -249,6 +260,10 @@ rocksdb::Status open_database(rocksdb::Options options, const std::string& folde
     const std::string& detail = checked.error().detail;
     return checked.code() == Errc::corrupt ? rocksdb::Status::Corruption(detail)
                                            : rocksdb::Status::IOError(detail);
+  }
+  if (read_only) {
+    options.sst_file_manager.reset(rocksdb::NewSstFileManager(
+        options.env, std::make_shared<Undeleting>(options.env->GetFileSystem())));
   }
   options.max_manifest_file_size = manifest_bytes_max;
   rocksdb::Status status = open_unchecked(options, folder, read_only, db);
