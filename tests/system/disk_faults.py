@@ -17,11 +17,10 @@ SHORT_LOG = "--snapshot-log-bytes=150KiB"
 
 
 @contextlib.contextmanager
-def filled(binary: str, *flags: str, size: int = 1) -> Iterator[Cluster]:
+def founded(binary: str, *flags: str, size: int = 1) -> Iterator[Cluster]:
     flags = ("--store=rocksdb", *flags)
     with scratch() as folder, Cluster(binary, folder, flags, [sys.argv[2]], size=size) as cluster:
         cluster.found()
-        fill(cluster, cluster.nodes[0])
         yield cluster
 
 
@@ -59,16 +58,14 @@ def append_torn_record(manifest: pathlib.Path) -> None:
         file.write(struct.pack("<IHB", 1, kept + 128, 1) + b"x" * kept + bytes(128))
 
 
-def rot_last_flush(cluster: Cluster, node: Node) -> bytes:
-    """Zeroes the record of a flush whose entries have left the log. Returns the sound manifest."""
-    # A start flushes nothing, so the new manifest has only the list of tables when it is read.
-    node.stop()
-    wait_ready([node.start()], PATIENCE)
+def fill_and_rot(cluster: Cluster, node: Node) -> bytes:
+    """Zeroes the records of flushes whose entries have left the log. Returns the sound manifest."""
     manifest = manifest_of(node.data / "kv")
     listed = manifest.stat().st_size
     applied = node.status()["applied"]
-    while node.status()["first_index"] <= applied + 1:
+    for _ in range(2):
         fill(cluster, node)
+    cluster.wait(lambda: node.status()["first_index"] > applied + 1, "the log is compacted")
     node.stop()
     sound = manifest.read_bytes()
     manifest.write_bytes(sound[:listed].ljust(len(sound), b"\0"))
@@ -76,8 +73,9 @@ def rot_last_flush(cluster: Cluster, node: Node) -> bytes:
 
 
 def both_manifests_are_torn(binary: str) -> None:
-    with filled(binary) as cluster:
+    with founded(binary) as cluster:
         node = cluster.nodes[0]
+        fill(cluster, node)
         node.stop(kill=True)
         for database in ("log", "kv"):
             append_torn_record(manifest_of(node.data / database))
@@ -87,9 +85,9 @@ def both_manifests_are_torn(binary: str) -> None:
 
 
 def the_only_copy_survives_a_rotten_record(binary: str) -> None:
-    with filled(binary, SHORT_LOG) as cluster:
+    with founded(binary, SHORT_LOG) as cluster:
         node = cluster.nodes[0]
-        sound = rot_last_flush(cluster, node)
+        sound = fill_and_rot(cluster, node)
         before = files_of(node.data / "kv")
         expect_verdict(node, "but the log begins at")
         expect(node.exit_code_of_start() == 66, node.ending())
@@ -99,17 +97,22 @@ def the_only_copy_survives_a_rotten_record(binary: str) -> None:
 
 
 def a_member_heals_after_a_rotten_record(binary: str) -> None:
-    with filled(binary, SHORT_LOG, size=3) as cluster:
+    with founded(binary, SHORT_LOG, size=3) as cluster:
         node = cluster.nodes[2]
-        rot_last_flush(cluster, node)
+        fill(cluster, node)
+        expect_values(cluster, node)
+        node.stop()  # This flush stays, so there is a state to keep.
+        wait_ready([node.start()], PATIENCE)
+        fill_and_rot(cluster, node)
         before = files_of(node.data / "kv")
         expect_values(cluster, node.start())
         expect(files_of(node.data / "kv.damaged") == before, "the store was not kept as it was")
 
 
 def a_sync_finds_no_space(binary: str) -> None:
-    with filled(binary) as cluster:
+    with founded(binary) as cluster:
         node = cluster.nodes[0]
+        fill(cluster, node)
         node.must_run = False
         with node.disk("thin"):
             with contextlib.suppress(OSError):
