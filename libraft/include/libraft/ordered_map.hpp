@@ -159,6 +159,9 @@ struct DiskMapOptions {
 /// it open), storage_full, storage_failed. From the first call on RocksDB's threads that merge
 /// files have a low priority; all databases of a process share them. Destroy the map before main()
 /// returns: see Server.
+///
+/// If the last record of its manifest looks torn by a power cut, the map opens without that record.
+/// No file changes before the first commit() or replace(), which drops the record for good.
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options = {});
 
