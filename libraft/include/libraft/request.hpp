@@ -19,10 +19,11 @@ enum class ReadLevel : std::uint8_t {
   stale,         ///< The present state of this node.
 };
 
-/// The result of a proposal.
+/// The result of a proposal. If the command was sent again, also by libraft itself, `id` may name
+/// the later copy. So it is no fencing token: let apply() put `entry.index` into the reply instead.
 struct Applied {
   Bytes reply{};  ///< From StateMachine::apply.
-  EntryId id{};   ///< Its entry, or a later copy if it was sent again. So it is no fencing token.
+  EntryId id{};   ///< Where in the log.
 };
 
 /// A command that was applied, as the log has it.
