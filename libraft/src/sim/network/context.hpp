@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 
 #include <libraft/types.hpp>
 #include "core/random.hpp"
@@ -49,6 +50,8 @@ struct NetworkContext {
   Effects& effects;
   core::Random random;
   NetworkWeather weather{};
+  bool retransmits = false;      ///< As TCP does: a connection loses no frame to a block.
+  std::set<NodeId> powerless{};  ///< Their systems close no connection and refuse no dial.
 
   Duration now() const { return events.now(); }
 };

@@ -46,6 +46,11 @@ void Network::limit(NodeId from, NodeId to, std::uint64_t bytes_per_second) {
   limited.busy_until = Duration{0};
 }
 
+void Network::delay(NodeId from, NodeId to, Duration by) {
+  if (std::exchange(path(from, to).delay, by) <= by) return;
+  for_each_between(from, to, [to](Stream& stream) { stream.delay_shortened(to); });
+}
+
 void Network::heal(NodeId a, NodeId b) {
   cuts_.erase(unordered(a, b));
   for (const auto& [from, to] : {NodePair{a, b}, NodePair{b, a}}) {
@@ -123,6 +128,7 @@ void Network::knock(const std::shared_ptr<Port>& from, const std::string& addres
   }
   if (place.port) return connect(from, place.port, dial);
   // If the whole machine is down, nothing refuses the connection.
+  if (context_.powerless.contains(place.node)) return;
   if (!happens(context_.random, context_.weather.half_open)) refuse(*from, address, dial);
 }
 

@@ -57,8 +57,14 @@ class Network {
   void silence(NodeId a, NodeId b);
   /// Limits the bytes per second from one node to another, over all connections; 0: no limit.
   void limit(NodeId from, NodeId to, std::uint64_t bytes_per_second);
-  /// Each packet that is sent from now on takes so much longer, until the next call.
-  void delay(NodeId from, NodeId to, Duration by) { path(from, to).delay = by; }
+  /// Each packet takes so much longer, until the next call. A shorter delay also holds for the
+  /// packets under way.
+  void delay(NodeId from, NodeId to, Duration by);
+  /// From now on, the packets that a block holds always arrive, unless their connection breaks.
+  void retransmit() { context_.retransmits = true; }
+  /// The peers of a node without power hear nothing, not even that its process has ended.
+  void cut_power(NodeId node) { context_.powerless.insert(node); }
+  void restore_power(NodeId node) { context_.powerless.erase(node); }
   /// Ends all blocks, cuts and limits of the two, or of all nodes. The weather stays.
   void heal(NodeId a, NodeId b);
   void heal_all();

@@ -95,7 +95,10 @@ std::size_t Pipe::lose_held(Duration due) {
 
 void Pipe::hurry(Duration due) {
   const auto is_slowed = [](const Packet& packet) { return packet.marks.has(Fault::slow_link); };
-  if (std::ranges::none_of(packets_, is_slowed)) return;
+  if (std::ranges::any_of(packets_, is_slowed)) deliver_by(due);
+}
+
+void Pipe::deliver_by(Duration due) {
   for (Packet& packet : packets_) packet.due = std::min(packet.due, due);
   last_due_ = std::min(last_due_, due);
 }

@@ -32,6 +32,8 @@ class Pipe {
   /// Holds what is due and tells how many packets that were.
   std::size_t hold(Duration now);
   bool holds_any() const { return held_ > 0; }
+  /// When the first held packet should have arrived.
+  Duration held_since() const { return packets_.front().due; }
   /// Delivers the held packets at this instant.
   void release(Duration due);
   /// Drops the held packets, except for forwarded commands and the end of the connection, which a
@@ -39,6 +41,8 @@ class Pipe {
   std::size_t lose_held(Duration due);
   /// A limit on the bandwidth has ended: packets that it has delayed arrive by this instant.
   void hurry(Duration due);
+  /// All packets arrive by this instant.
+  void deliver_by(Duration due);
   void clear();
   /// Only the first bytes of the first packet arrive, and then the connection breaks.
   void break_at(std::size_t bytes);

@@ -9,6 +9,8 @@ namespace {
 /// A frame that takes longer to send arrives in pieces, about so often.
 constexpr Duration piece_interval = std::chrono::milliseconds(10);
 constexpr std::size_t piece_bytes_min = 512;
+/// Linux sends a lost packet again after this time at the earliest.
+constexpr Duration retransmission_timeout = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -33,7 +35,8 @@ void Stream::send(Side side, Bytes frames) {
   End& from = end(side);
   if (!from.is_open || frames.empty()) return;
   if (is_broken_ || !end(other(side)).is_open) {
-    if (std::exchange(from.learns_by_sending, false)) {
+    const bool is_answered = has_power(other(side)) && !(context_.retransmits && is_obstructed());
+    if (is_answered && std::exchange(from.learns_by_sending, false)) {
       tell_after(side, 2 * draw_latency(context_.random, context_.weather));
     }
     return;
@@ -224,14 +227,17 @@ void Stream::close(Side side) {
 
 void Stream::died(Side side) {
   const bool is_news = end(side).is_open && end(other(side)).is_open && !is_broken_;
-  if (!is_news || !happens(context_.random, context_.weather.half_open)) return close(side);
+  if (!is_news) return close(side);
+  if (has_power(side) && !happens(context_.random, context_.weather.half_open)) return close(side);
   // The whole machine died: the other end gets no notice, and packets already sent may still
   // arrive.
   is_broken_ = true;
   end(side).is_open = false;
   end(side).owner = nullptr;
   end(side).arriving.clear();
-  leave_untold(other(side));
+  if (has_power(side)) return leave_untold(other(side));
+  end(other(side)).learns_by_sending = true;
+  tell_after(other(side), context_.weather.silence_max);
 }
 
 void Stream::reset() {
@@ -326,7 +332,9 @@ void Stream::paths_changed() {
     if (is_blocked(side) || !pipe.holds_any()) continue;
     const bool are_lost = is_heads(context_.random);
     const Duration due = context_.now() + draw_latency(context_.random, context_.weather);
-    if (are_lost) {
+    if (context_.retransmits) {
+      pipe.release(std::max(due, pipe.held_since() + retransmission_timeout));
+    } else if (are_lost) {
       const std::size_t lost = pipe.lose_held(due);
       context_.trace.event(node(side), "lose", {node(other(side)).value, number_, lost});
     } else {
@@ -335,6 +343,13 @@ void Stream::paths_changed() {
     wake_for_next(side);
   }
   watch_silence();
+}
+
+void Stream::delay_shortened(NodeId to) {
+  const Side side = node(Side::dialler) == to ? Side::dialler : Side::listener;
+  end(side).arriving.deliver_by(context_.now() + context_.weather.latency_max +
+                                path_to(side).delay);
+  wake_for_next(side);
 }
 
 // Both systems send keep-alive probes and need the answers, so a connection that is blocked in one

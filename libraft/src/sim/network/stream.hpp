@@ -81,6 +81,8 @@ class Stream final : public std::enable_shared_from_this<Stream> {
   void fall_silent();
   /// One of its paths was blocked or unblocked.
   void paths_changed();
+  /// The delay of the path to that node has become shorter.
+  void delay_shortened(NodeId to);
 
   bool belongs_to(Side side, const Port& port) const { return end(side).port.get() == &port; }
   bool connects(NodeId a, NodeId b) const;
@@ -129,6 +131,7 @@ class Stream final : public std::enable_shared_from_this<Stream> {
 
   bool is_blocked(Side to) const { return path_to(to).is_blocked; }
   bool is_obstructed() const;
+  bool has_power(Side side) const { return !context_.powerless.contains(node(side)); }
   void watch_silence();
 
   NetworkContext& context_;

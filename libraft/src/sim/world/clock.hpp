@@ -19,10 +19,12 @@ class Clock {
   /// The true duration of an interval of this clock.
   Duration in_truth(Duration own) const { return own * 1000 / permille_; }
   /// Runs at the true rate from now on; its offset stays.
-  void run_right(Duration truth) {
+  void run_right(Duration truth) { set_rate(truth, 1000); }
+  void set_rate(Duration truth, std::int64_t permille) {
     jump(truth, Duration{0});
-    permille_ = 1000;
+    permille_ = permille;
   }
+  std::int64_t permille() const { return permille_; }
   void jump(Duration truth, Duration by) {
     reading_ = at(truth).time_since_epoch() + by;
     since_ = truth;
