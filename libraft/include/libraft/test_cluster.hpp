@@ -27,9 +27,17 @@ class TestFailure : public std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+/// A wait that did not end in time. A test that expects one catches this class, so that it does not
+/// take a violation for the timeout.
+class WaitTimeout : public TestFailure {
+ public:
+  using TestFailure::TestFailure;
+};
+
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< Their ids begin with 1.
-  /// Of all nodes. The cluster sets `group` and `founding` itself.
+  /// Of all nodes. The cluster sets `group` and `founding` itself. Unless the test changes
+  /// `retention`, a node keeps no log entries that its snapshot covers.
   GroupOptions group{};
   /// As ServerOptions::patience.
   Duration patience = ServerOptions{}.patience;
@@ -39,14 +47,17 @@ struct LIBRAFT_STD_ABI TestOptions {
   bool shows_packets = false;
   /// Receives a picture of the run as SVG, when the cluster is destroyed.
   std::ostream* timeline = nullptr;
+  /// The founders run Subject::earlier_machine, or earlier_durable_machine, until upgrade().
+  bool starts_earlier = false;
 };
 
 /// The kinds of faults that TestCluster::start_faults() draws.
 struct RandomFaults {
-  bool network = true;  ///< Partitions, one-way cuts, broken connections, late and lost packets.
+  bool network = true;  ///< Partitions, one-way cuts, broken connections, late packets.
   bool crashes = true;  ///< Kills and power cuts, each with a restart.
   bool pauses = true;
   bool slow_disks = true;
+  bool snapshots = true;  ///< As TestCluster::take_snapshot(), on top of the other faults.
 };
 
 class Task;
@@ -68,12 +79,18 @@ class TestCluster {
   /// Founds the cluster, and returns once all nodes agree. The subject needs only `machine` or
   /// `durable_machine`.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Ends the tasks, and compares the machines. Throws a violation that no other function of the
-  /// cluster has thrown, since the test may have taken it for an error of a Server's call. Also
-  /// throws if the test has spawned a task, and has not waited since.
+  /// Throws nothing after finish(). Otherwise it ends the tasks, and compares the machines. It then
+  /// throws a violation that no other function of the cluster has thrown, since the test may have
+  /// taken it for an error of a Server's call. It also throws if the test has spawned a task, and
+  /// has not waited since.
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
+
+  /// The last call of a test. Ends the tasks, compares the machines, and loads the state of a
+  /// running node into a fresh machine, which must then have the same digest. Throws any violation,
+  /// also one that the test has caught before. Afterwards the test may only look at the cluster.
+  void finish();
 
   // --- looking ---
 
@@ -97,6 +114,9 @@ class TestCluster {
   Duration elapsed() const;
   /// A number in [low, high) that the seed decides.
   std::uint64_t draw(std::uint64_t low, std::uint64_t high);
+  /// The text with which reports end, for the message of a test's own assertion: the seed, the
+  /// nodes, and the last faults, failed calls and applied commands.
+  std::string story() const;
 
   // --- the network; its faults add up until heal() ---
 
@@ -108,14 +128,16 @@ class TestCluster {
   void cut_link(NodeId from, NodeId to);
   /// Each packet in this direction takes so much longer.
   void delay_link(NodeId from, NodeId to, Duration delay);
-  /// Ends the test's partitions, cuts and delays.
+  /// Ends the test's partitions, cuts and delays, also for the packets under way.
   void heal();
+  /// The same between these two nodes only, in both directions.
+  void heal_link(NodeId one, NodeId other);
 
   // --- processes ---
 
   /// As kill -9: the node is down, and its disk keeps all that was written.
   void kill(NodeId id);
-  /// The node is down, and its disk may lose what was not synced.
+  /// The node is down, and its disk may lose what was not synced. Its peers hear nothing.
   void cut_power(NodeId id);
   /// The same for all nodes at one instant.
   void cut_power();
@@ -127,11 +149,19 @@ class TestCluster {
   /// Starts a new node, which joins the cluster and votes once it has caught up. With
   /// wait_to_be_added(), it waits for Server::add_member() instead.
   NodeId add_node(Founding founding = {});
+  /// With TestOptions::starts_earlier: restarts a founder with the new release.
+  void upgrade(NodeId id);
+  /// Waits until the node has taken a snapshot, or flushed its store, and has compacted its log.
+  /// Returns earlier if the node goes down meanwhile.
+  void take_snapshot(NodeId id);
+  /// From now on the node's clock advances by `rate` seconds in each second, rounded to 0.001. The
+  /// rate lies between 0.5 and 1.5, and with GroupOptions::lease_reads between 0.955 and 1.045.
+  void set_clock_rate(NodeId id, double rate);
 
   // --- random faults ---
 
-  /// From now on a fault begins about once a second, and lasts between 10 ms and 10 s. These faults
-  /// undo none of the test's own.
+  /// A fault begins within 64 ms, and then about once a second. Each lasts between 10 ms and 10 s.
+  /// These faults undo none of the test's own.
   void start_faults(const RandomFaults& kinds = {});
   /// Ends all random faults, and starts the nodes that they have crashed.
   void stop_faults();
@@ -145,7 +175,7 @@ class TestCluster {
   /// Runs a function on every node that is up, and anew at each start of any node.
   void spawn_at_each_start(Function function);
 
-  // --- waiting; a wait that does not end in time throws, and the test may go on ---
+  // --- waiting; a wait that does not end in time throws WaitTimeout, and the test may go on ---
 
   void run_for(Duration duration);
   /// Asks the condition after every event, so the test continues at the moment when it holds.
@@ -174,7 +204,8 @@ class TestCluster {
 /// A task whose node goes down unwinds by an exception that is no std::exception, as all tasks do
 /// at the end of the cluster. Calls from its destructors then change nothing, and commands get an
 /// empty reply. If the task was waiting within a destructor, its remaining destructors never run.
-/// Any other exception that leaves a task fails the test.
+/// Assertions such as Catch2's CHECK catch that exception, so a task makes a call first, and
+/// asserts on its result afterwards. Any other exception that leaves a task fails the test.
 class Task {
  public:
   virtual ~Task() = default;
@@ -183,7 +214,8 @@ class Task {
   virtual NodeId node() const = 0;
   /// The server of that node.
   virtual Server& server() = 0;
-  /// A monotonic clock. That of each node has an origin of its own; all clients share one.
+  /// A monotonic clock, by which sleep() goes too. That of each node has an origin and a rate of
+  /// its own; all clients share one.
   virtual std::chrono::steady_clock::time_point now() const = 0;
   virtual void sleep(Duration duration) = 0;
 };

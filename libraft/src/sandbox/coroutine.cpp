@@ -63,9 +63,14 @@ void Coroutine::resume() {
   state_->enter(State::Phase::running);
   if (is_first) {
     state_->thread = std::thread([this, state = state_] {
+      // The function's thread_local objects are destroyed before this one, and so have the baton.
+      struct Ending {
+        std::shared_ptr<State> state;
+        ~Ending() { state->enter(State::Phase::returned); }
+      };
+      thread_local const Ending ending{state};
       own = this;
-      state->function();
-      state->enter(State::Phase::returned);
+      ending.state->function();
     });
   }
   state_->wait_while(State::Phase::running);

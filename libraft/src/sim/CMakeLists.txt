@@ -27,7 +27,8 @@ raft_layer(sim TOGETHER SOURCES
   report/summary.cpp report/timeline.cpp report/trace_text.cpp
   run/liveness.cpp run/profile.cpp run/script.cpp run/shrink.cpp run/simulation.cpp
   test_cluster/controls.cpp test_cluster/fault_injector.cpp test_cluster/progress.cpp
-  test_cluster/simulated_port.cpp test_cluster/tasks.cpp test_cluster/test_cluster.cpp
+  test_cluster/simulated_port.cpp test_cluster/story.cpp test_cluster/tasks.cpp
+  test_cluster/test_cluster.cpp test_cluster/verdict.cpp
   world/events.cpp world/group_life.cpp world/process.cpp world/voice.cpp world/world.cpp
   world/world_directories.cpp world/world_excuses.cpp
   USES raft_checkers raft_sandbox raft_server raft_replica raft_wire raft_storage raft_core

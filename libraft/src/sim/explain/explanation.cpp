@@ -32,13 +32,15 @@ struct Rule {
   bool explains_itself = false;    ///< Its check says what has happened to the store.
 };
 
-constexpr std::array<Rule, 10> rules = {{
+constexpr std::array<Rule, 12> rules = {{
     {"check", "your invariant must hold after every command", Symptom::failed_check},
     {"D8", "all replicas must give the same replies and have the same state", Symptom::difference},
     {"P3", "a machine that loads a snapshot must have the state that was saved",
      Symptom::difference},
     {"fail-stop", "a replica must keep running, so its machine must not throw", Symptom::exception},
     {"recovery", "a node must be able to start again", Symptom::exception},
+    {"upgrade", "no node may get what its release cannot read, so use execute_at_version()", {}},
+    {"changed", "only apply() and a restore may change the state of a machine", {}},
     {"D6", "a request must be executed once, and its retries must get the same reply", {}},
     {"D9", "what clients read and write must be linearizable", {}},
     {"S1", "a store must open with the data and the meta records of one commit", {}, true},

@@ -78,11 +78,11 @@ class FreshMachine {
     return read_all(*machine_->capture()).value();
   }
 
-  void load(const Bytes& saved, Index last) {
+  void load(const Bytes& saved, Index last, std::span<const MetaRecord> meta = {}) {
     applied_ = last;
     begin(is_memory_machine() ? "load()" : "restore()");
     const auto snapshot = snapshot_of(saved);
-    (store_ != nullptr ? store_->restore(*snapshot, last, {}) : machine_->restore(*snapshot))
+    (store_ != nullptr ? store_->restore(*snapshot, last, meta) : machine_->restore(*snapshot))
         .value();
     begin("on_restored()");
     machine_->on_restored(last);
@@ -291,6 +291,22 @@ std::optional<std::string> check_each_command(Transcript& transcript, const Subj
   const Index at = result.steps.empty() ? Index{} : result.steps.back().command->index;
   transcript.failed_check = {NodeId{}, at};
   return result.text;
+}
+
+std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {
+  TrialResult result{.call = "capture()"};
+  try {
+    const Bytes snapshot = read_all(*saved.machine.capture()).value();
+    const Bytes state = subject.digest ? subject.digest(saved.machine)
+                                       : read_all(*saved.machine.capture_for_digest()).value();
+    FreshMachine fresh('B', saved.is_earlier, subject, result);
+    fresh.open();
+    fresh.load(snapshot, saved.last, saved.meta);
+    if (fresh.state() == state) return std::nullopt;
+    return "has another state";
+  } catch (const std::exception& error) {
+    return "fails in " + result.call + ": the state machine threw: " + error.what();
+  }
 }
 
 }  // namespace raft::sim

@@ -78,4 +78,16 @@ Example example_of_all(const Transcript& transcript);
 /// the text of the first check that fails, and notes its place in the transcript.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
+/// The state of a running machine, as a snapshot would bring it to another one.
+struct SavedState {
+  StateMachine& machine;
+  bool is_earlier = false;
+  Index last;
+  std::vector<MetaRecord> meta{};  ///< Of a durable machine.
+};
+
+/// Loads the state into a fresh machine of the same release. Returns what has gone wrong, if the
+/// load fails or the two machines then differ.
+std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject);
+
 }  // namespace raft::sim

@@ -141,6 +141,7 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
         });
     if (!restored) return restored;
     record(applied, {}, records);
+    store_.shown_max = std::max(store_.shown_max, applied);
     if (const Index durable = machine_.durable_index(); durable != applied) {
       observed_.violated("S3", "has the durable_index() " + to_string(durable) +
                                    " after restore() at " + to_string(applied));
@@ -155,6 +156,7 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
 
 /// Waits for the flush in real time: simulated time would run out long before a thread wakes up.
 void StoredMachine::request_durable(Index upto) {
+  store_.shown_max = std::max(store_.shown_max, upto);
   const Result<void> flushed = with_power_cut("request_durable()", 4, [&]() -> Result<void> {
     machine_.request_durable(upto);
     const auto is_durable = [&] { return machine_.durable_index() >= upto; };

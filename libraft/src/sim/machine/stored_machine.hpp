@@ -1,6 +1,7 @@
 // Runs a user's DurableStateMachine on real files, and checks what it keeps through power cuts.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -48,6 +49,9 @@ struct Store {
   std::map<Index, Commit> commits;
   Index inherited;  ///< What the store held when it last opened.
   Index promised;   ///< The highest durable_index() so far.
+  /// libraft learns of no higher durable_index(), and so compacts no further. Each restore() and
+  /// request_durable() raises it.
+  Index shown_max{~std::uint64_t{0}};
 };
 
 /// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
@@ -71,12 +75,14 @@ class StoredMachine final : public DurableStateMachine {
     return observed_.applies_again(entry, remembered);
   }
   void on_restored(Index last) override { machine_.on_restored(last); }
-  bool has_prior_state() const override { return machine_.has_prior_state(); }
+  bool has_prior_state() const override {
+    return store_.promised == Index{} && machine_.has_prior_state();
+  }
   bool may_block() const override { return observed_.may_block(); }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
   /// As of the last call, so that a thread of the machine does not change the run.
-  Index durable_index() const override { return store_.promised; }
+  Index durable_index() const override { return std::min(store_.promised, store_.shown_max); }
   void request_durable(Index upto) override;
   std::optional<Error> damage() const override { return machine_.damage(); }
   Result<void> restore(SnapshotReader& snapshot, Index applied,

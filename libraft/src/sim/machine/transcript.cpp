@@ -52,6 +52,7 @@ void Recorder::applies(const AppliedEntry& entry) {
   if (!transcript_.commands.contains(entry.index)) {
     transcript_.commands[entry.index] = {entry.index, entry.term, entry.time, entry.version,
                                          Bytes(entry.command)};
+    transcript_.commands[entry.index].at = world_.now();
   }
   if (!is_traced()) return;
   trace("applies " + to_string(entry.index) + ": " +

@@ -24,6 +24,7 @@ struct RecordedCommand {
   Bytes bytes;
   NodeId replier{};  ///< The first node that has replied; 0: apply() has never returned.
   Bytes reply{};     ///< Of that node.
+  Duration at{};     ///< The true time of the first apply().
 
   AppliedEntry entry() const { return {index, term, time, bytes, version}; }
 };

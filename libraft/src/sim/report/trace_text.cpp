@@ -27,9 +27,10 @@ char letter_of(RoleNow role) {
 /// Whether a line of the trace tells of the state machine, a fault, a test, or a node's start or
 /// end.
 bool is_for_author(std::string_view line) {
-  constexpr std::array beginnings = {"machine ",  "nemesis ",     "starts ",     "crashes ",
-                                     "stops ",    "cannot start", "is upgraded", "is downgraded",
-                                     "is killed", "test ",        "task ",       "call "};
+  constexpr std::array beginnings = {
+      "machine ",     "nemesis ",    "starts ",         "crashes ",  "stops ",
+      "cannot start", "is upgraded", "is downgraded",   "is killed", "test ",
+      "task ",        "call ",       "takes a snapshot"};
   if (line.starts_with("nemesis ") && line.find(" set-rate ") != std::string_view::npos)
     return false;
   return std::ranges::any_of(beginnings, [&](const char* word) { return line.starts_with(word); });

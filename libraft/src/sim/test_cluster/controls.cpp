@@ -8,6 +8,7 @@ namespace raft::sim {
 namespace {
 
 bool separates(const Controls::Cut& cut, NodeId from, NodeId to) {
+  if (cut.healed.contains({from, to})) return false;
   const auto leads_out = [&cut](NodeId inside, NodeId outside) {
     return cut.side.contains(inside) && (cut.other_side.empty() ? !cut.side.contains(outside)
                                                                 : cut.other_side.contains(outside));
@@ -31,6 +32,7 @@ std::string names_of(const std::set<NodeId>& nodes) {
 void Controls::tell(NodeId id, Cause cause, const std::string& what) {
   world_.trace().event(id, cause == by_test ? "test" : "nemesis", {cause}, [&] { return what; });
   world_.mark(id, what.c_str());
+  story_.fault(id, what + (cause == by_test ? ", by the test" : ""));
 }
 
 // --- nodes ---
@@ -56,6 +58,7 @@ void Controls::kill(NodeId id, Cause cause) {
 void Controls::cut_power(NodeId id, Cause cause) {
   tell(id, cause, "power cut");
   enter(id, State::down, cause);
+  world_.network().cut_power(id);
   world_.crash(id);
 }
 
@@ -79,8 +82,16 @@ void Controls::revive(NodeId id) {
     world_.resume(id);
   }
   if (before != State::down) return;
+  world_.network().restore_power(id);
+  if (world_.node(id).lives > 0) story_.fault(id, "start");
   world_.start(id, control.founding);
   world_.is_up(id) ? started_(id) : enter(id, State::down, by_test);
+}
+
+void Controls::take_snapshot(NodeId id, std::function<void(const Result<void>&)> done) {
+  world_.trace().event(id, "takes a snapshot");
+  world_.on_node(id, Duration{0},
+                 [this, id, done = std::move(done)] { world_.replica(id)->take_snapshot(done); });
 }
 
 // --- links ---
@@ -96,8 +107,30 @@ void Controls::heal(Cause cause) {
   for (const auto& [of, cut] : cuts_) {
     if (of == cause) tell({}, cause, "heal " + sides_of(cut));
   }
+  while (cause == by_test && !delays_.empty()) {
+    const auto [from, to] = delays_.begin()->first;
+    delay(from, to, {});
+  }
   cuts_.erase(cause);
   update_links();
+}
+
+void Controls::heal_link(NodeId one, NodeId other) {
+  tell({}, by_test, "heal the link between " + names_of({one, other}));
+  for (const Link& link : {Link{one, other}, Link{other, one}}) {
+    for (auto& [of, cut] : cuts_) {
+      if (of == by_test) cut.healed.insert(link);
+    }
+    if (delays_.contains(link)) delay(link.first, link.second, {});
+  }
+  update_links();
+}
+
+void Controls::delay(NodeId from, NodeId to, Duration by) {
+  tell(from, by_test, "delay to " + to_string(to) + " by " + seconds_of(by));
+  delays_[{from, to}] = by;
+  if (by == Duration{0}) delays_.erase({from, to});
+  world_.network().delay(from, to, by);
 }
 
 void Controls::update_links() {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/test_cluster/story.hpp"
 #include "sim/test_cluster/tasks.hpp"
 
 namespace raft::sim {
@@ -20,16 +21,18 @@ inline constexpr Cause by_test = 0;
 class Controls {
  public:
   enum class State : std::uint8_t { running, paused, down };
+  using Link = std::pair<NodeId, NodeId>;  ///< From, to.
   /// No packet passes from `side` to `other_side`.
   struct Cut {
     std::set<NodeId> side;
     std::set<NodeId> other_side{};  ///< Empty: all other nodes, also those that are added later.
     bool is_one_way = false;
+    std::set<Link> healed{};  ///< These links work again.
   };
 
   /// `started` is called after each start of a node.
-  Controls(World& world, Tasks& tasks, std::function<void(NodeId)> started)
-      : world_(world), tasks_(tasks), started_(std::move(started)) {}
+  Controls(World& world, Tasks& tasks, Story& story, std::function<void(NodeId)> started)
+      : world_(world), tasks_(tasks), story_(story), started_(std::move(started)) {}
 
   // --- nodes ---
   /// Starts a node that the world has just added. All its starts get this founding.
@@ -42,6 +45,8 @@ class Controls {
   void shut_down(NodeId id);
   /// Resumes or starts the node, unless it runs.
   void revive(NodeId id);
+  /// Asks a node whose replica works for a snapshot, after which the node compacts its log.
+  void take_snapshot(NodeId id, std::function<void(const Result<void>&)> done);
   State state(NodeId id) const { return nodes_.at(id).state; }
   /// Whether the test has put the node into this state.
   bool is_by_test(NodeId id, State state) const {
@@ -52,11 +57,15 @@ class Controls {
   // --- links ---
   void cut(Cut cut, Cause cause);
   void heal(Cause cause);
+  /// Ends the test's cuts and delays between two nodes.
+  void heal_link(NodeId one, NodeId other);
+  void delay(NodeId from, NodeId to, Duration by);
+  const std::map<Link, Duration>& delays() const { return delays_; }
   bool is_cut(NodeId from, NodeId to) const { return blocked_.contains({from, to}); }
 
   /// Ends all that a random fault has caused and the test has not taken over.
   void undo(Cause cause);
-  /// Shows an action in the trace and the timeline. Node 0: it concerns several.
+  /// Shows an action in the trace, the timeline and the story. Node 0: it concerns several.
   void tell(NodeId id, Cause cause, const std::string& what);
 
  private:
@@ -71,10 +80,12 @@ class Controls {
 
   World& world_;
   Tasks& tasks_;
+  Story& story_;
   const std::function<void(NodeId)> started_;
   std::map<NodeId, Control> nodes_;
   std::multimap<Cause, Cut> cuts_;
-  std::set<std::pair<NodeId, NodeId>> blocked_;  ///< As the network has them: from, to.
+  std::set<Link> blocked_;           ///< As the network has them.
+  std::map<Link, Duration> delays_;  ///< Only the test delays links.
 };
 
 /// "1 2 3"

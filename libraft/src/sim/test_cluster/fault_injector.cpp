@@ -16,7 +16,10 @@ void FaultInjector::start(const RandomFaults& kinds) {
   if (kinds.pauses) strikes_.insert(strikes_.end(), 2, &FaultInjector::pause);
   if (kinds.slow_disks) strikes_.push_back(&FaultInjector::slow_disk);
   world_.jobs().are_prompt = !kinds.slow_disks;
-  if (!strikes_.empty()) schedule();
+  // A test without sleeps may be over after some tens of milliseconds.
+  const Duration soon = std::chrono::milliseconds(1 << random_.between(0, 7));
+  if (!strikes_.empty()) repeat(&FaultInjector::strike, soon);
+  if (kinds.snapshots) repeat(&FaultInjector::take_snapshots, 8 * soon);
 }
 
 void FaultInjector::stop() {
@@ -26,13 +29,23 @@ void FaultInjector::stop() {
   while (!active_.empty()) end(active_.begin()->first);
 }
 
-void FaultInjector::schedule() {
-  const Duration pause = draw_between(random_, Duration{0}, std::chrono::seconds(2));
-  world_.later(pause, [this, stops = stops_] {
+void FaultInjector::repeat(void (FaultInjector::*action)(), Duration pause_max) {
+  world_.later(draw_between(random_, Duration{0}, pause_max), [this, action, stops = stops_] {
     if (stops != stops_) return;
-    strike();
-    schedule();
+    (this->*action)();
+    repeat(action, std::chrono::seconds(2));
   });
+}
+
+void FaultInjector::take_snapshots() {
+  std::set<NodeId> chosen;
+  for (const NodeId id : world_.ids()) {
+    const bool serves = controls_.state(id) == Controls::State::running && world_.works(id);
+    if (!serves || is_heads(random_)) continue;
+    chosen.insert(id);
+    controls_.take_snapshot(id, [](const Result<void>&) {});
+  }
+  if (!chosen.empty()) story_.fault({}, "snapshot and compaction on " + names_of(chosen));
 }
 
 // Each order of magnitude is equally likely: some bugs need a short fault, and others one that
@@ -82,10 +95,8 @@ FaultInjector::Ending FaultInjector::cut_links(NodeId id, Cause cause) {
 FaultInjector::Ending FaultInjector::spoil_packets(NodeId, Cause cause) {
   controls_.tell({}, cause, "bad network");
   NetworkWeather weather;
-  for (std::uint64_t* const rate :
-       {&weather.delay, &weather.drop, &weather.duplicate, &weather.reorder}) {
-    *rate = random_.between(0, 100);
-  }
+  // TCP turns lost, doubled and reordered packets into delays.
+  weather.delay = random_.between(0, 300);
   weather.reset = random_.between(0, 20);
   weather.half_open = random_.between(0, 500);
   world_.network().set_weather(weather);

@@ -14,8 +14,11 @@ namespace raft::sim {
 
 class FaultInjector {
  public:
-  FaultInjector(World& world, Controls& controls)
-      : world_(world), controls_(controls), random_(world.profile().seed * 16 + 15) {}
+  FaultInjector(World& world, Controls& controls, Story& story)
+      : world_(world),
+        controls_(controls),
+        story_(story),
+        random_(world.profile().seed * 16 + 15) {}
 
   /// Replaces the kinds of an earlier call, whose faults end.
   void start(const RandomFaults& kinds);
@@ -26,8 +29,9 @@ class FaultInjector {
   using Ending = std::function<void()>;
   using Strike = Ending (FaultInjector::*)(NodeId, Cause);
 
-  void schedule();
+  void repeat(void (FaultInjector::*action)(), Duration pause_max);
   void strike();
+  void take_snapshots();
   void end(Cause cause);
   NodeId any_node();
 
@@ -39,6 +43,7 @@ class FaultInjector {
 
   World& world_;
   Controls& controls_;
+  Story& story_;
   core::Random random_;
   std::vector<Strike> strikes_;  ///< To draw from.
   std::map<Cause, Ending> active_;

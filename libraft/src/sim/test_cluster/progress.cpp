@@ -30,6 +30,14 @@ std::string state_of_node(World& world, const Controls& controls, NodeId id) {
     if (controls.is_cut(id, other)) unreached.insert(other);
   }
   if (!unreached.empty()) text += ", is cut off from " + names_of(unreached);
+  for (const auto& [link, delay] : controls.delays()) {
+    if (link.first != id) continue;
+    text += ", reaches " + to_string(link.second) + " after " + seconds_of(delay);
+  }
+  if (const std::int64_t permille = world.node(id).clock.permille(); permille != 1000) {
+    text += ", has a clock rate of " + thousandths(permille);
+  }
+  if (world.node(id).old_since) text += ", runs the earlier release";
   if (!status.waiting_for.empty()) text += ", waits for " + status.waiting_for;
   if (status.failure) text += ", has failed: " + status.failure->detail;
   return text;

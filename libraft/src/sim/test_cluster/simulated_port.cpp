@@ -16,13 +16,15 @@ namespace {
 
 /// A loop of retries would else make thousands of calls in each second of an outage.
 constexpr Duration refusal_time = std::chrono::milliseconds(10);
+/// So close to its deadline, a Server may give a call up.
+constexpr Duration last_attempts = std::chrono::milliseconds(50);
 
 class SimulatedPort final : public detail::ServerPort {
  public:
-  SimulatedPort(World& world, Calls& calls, Tasks& tasks, NodeId id)
-      : world_(world), calls_(calls), tasks_(tasks), id_(id) {}
+  SimulatedPort(World& world, Calls& calls, Tasks& tasks, Story& story, NodeId id)
+      : world_(world), calls_(calls), tasks_(tasks), story_(story), id_(id) {}
 
-  Time now() const override { return time_on(world_, id_); }
+  Time now() const override { return Time(time_on(world_, id_)); }
   void sleep(Duration duration) override { tasks_.sleep(duration); }
   bool is_own_thread() const override { return tasks_.is_within_step(); }
   SessionPool new_sessions() override {
@@ -57,12 +59,19 @@ class SimulatedPort final : public detail::ServerPort {
   template <class Value>
   using Start = std::function<void(GroupLife&, const Answer<Value>&)>;
 
+  /// `details` continues the call's line in the trace and the story.
   template <class Value>
-  Result<Value> call(const char* what, Kind kind, Time until, const Start<Value>& start);
+  Result<Value> call(const char* what, Kind kind, Time until, const Start<Value>& start,
+                     const std::function<std::string()>& details = {});
+  template <class Value>
+  Result<Value> answer_of(const char* what, Kind kind, Time until, const Start<Value>& start);
+  /// Runs a function on the node's loop, once the node's clock shows `until`.
+  void at(Time until, GroupLife& life, std::function<void()> function);
   /// For the requests without a deadline: `start` returns the ticket, which is cancelled at
   /// `until`.
   template <class Value, class Request>
-  Result<Value> cancellable(const char* what, Kind kind, Time until, Request start);
+  Result<Value> cancellable(const char* what, Kind kind, Time until, Request start,
+                            const std::function<std::string()>& details = {});
   std::optional<Error> await_replica(Time until);
   Result<Introduction> introduce(const std::string& address, Time until);
   Error down() const { return {Errc::stopped, node_name(id_) + " is down"}; }
@@ -73,6 +82,7 @@ class SimulatedPort final : public detail::ServerPort {
   World& world_;
   Calls& calls_;
   Tasks& tasks_;
+  Story& story_;
   const NodeId id_;
   std::uint64_t last_request_ = 0;
 };
@@ -81,7 +91,8 @@ class SimulatedPort final : public detail::ServerPort {
 
 template <class Value>
 Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
-                                  const Start<Value>& start) {
+                                  const Start<Value>& start,
+                                  const std::function<std::string()>& details) {
   if (!tasks_.may_act()) {
     if constexpr (std::is_void_v<Value>) {
       return {};
@@ -89,6 +100,33 @@ Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
       return Value{};
     }
   }
+  const std::string caller = tasks_.name_of_caller();
+  const auto line = [&](const char* outcome) {
+    return what + (": " + std::string(outcome)) + ", by " + caller + (details ? details() : "");
+  };
+  const auto trace = [&](const char* outcome) {
+    world_.trace().event(id_, "call", {tasks_.caller()}, [&] { return line(outcome); });
+  };
+  try {
+    Result<Value> result = answer_of(what, kind, until, start);
+    const char* const outcome = result ? "ok" : to_string(result.code());
+    trace(outcome);
+    // The caller does not see the errors after which its Server tries again.
+    const bool is_seen =
+        !result && (!may_retry(result.code()) || result.code() == Errc::not_leader ||
+                    time_until(until) <= last_attempts);
+    if (is_seen) story_.failed_call(id_, what + std::string(outcome), line(outcome));
+    return result;
+  } catch (...) {
+    trace("its caller ends");
+    if (kind == Kind::write) story_.failed_call(id_, what, line("its caller ends"));
+    throw;
+  }
+}
+
+template <class Value>
+Result<Value> SimulatedPort::answer_of(const char* what, Kind kind, Time until,
+                                       const Start<Value>& start) {
   tasks_.sleep({});
   if (auto refusal = await_replica(until)) return *std::move(refusal);
   const auto answer = std::make_shared<std::optional<Result<Value>>>();
@@ -102,28 +140,34 @@ Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
           });
   });
   // A paused node keeps no deadline, so a caller outside it gives up by itself.
-  world_.later(time_until(until) + std::chrono::microseconds(1), [] {});
-  tasks_.wait([&] { return *answer || (world_.is_paused(id_) && now() >= until); });
+  if (!tasks_.wait_for([&] { return answer->has_value(); }, time_until(until), id_)) {
+    tasks_.wait([&] { return *answer || world_.is_paused(id_); });
+  }
   const Errc silence = kind == Kind::write ? Errc::unknown_outcome : Errc::timed_out;
-  Result<Value> result = answer->value_or(Error{silence, node_name(id_) + " is paused"});
-  world_.trace().event(
-      id_, "call", {number, result ? 0U : static_cast<unsigned>(result.code())},
-      [&] { return what + (": " + std::string(result ? "ok" : to_string(result.code()))); });
-  return result;
+  return answer->value_or(Error{silence, node_name(id_) + " is paused"});
+}
+
+void SimulatedPort::at(Time until, GroupLife& life, std::function<void()> function) {
+  life.later(in_truth(world_, id_, time_until(until)),
+             [this, until, &life, function = std::move(function)] {
+               now() < until ? at(until, life, function) : function();
+             });
 }
 
 template <class Value, class Request>
-Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until, Request start) {
-  return call<Value>(what, kind, until, [=, this](GroupLife& life, const Answer<Value>& answer) {
+Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until, Request start,
+                                         const std::function<std::string()>& details) {
+  const auto begin = [=, this](GroupLife& life, const Answer<Value>& answer) {
     const replica::Ticket ticket = start(*life.replica(), answer);
-    life.cancel_later(time_until(until), ticket);
-  });
+    at(until, life, [&life, ticket] { life.replica()->cancel(ticket); });
+  };
+  return call<Value>(what, kind, until, begin, details);
 }
 
 /// A founder has no replica until the other nodes have agreed.
 std::optional<Error> SimulatedPort::await_replica(Time until) {
   const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
-  if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until))) {
+  if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until), id_)) {
     return Error{Errc::no_leader, std::string(detail::phrase::waiting_for) + "other nodes"};
   }
   if (world_.is_up(id_)) return std::nullopt;
@@ -150,7 +194,10 @@ Result<Applied> SimulatedPort::propose(const Bytes& command, const ProposeOption
                              answer(result);
                            });
   };
-  return call<Applied>("propose", Kind::write, until, start);
+  story_.sent(options.session, id_, tasks_.name_of_caller());
+  return call<Applied>("propose", Kind::write, until, start, [&] {
+    return ", " + text_of(options.session) + ": " + one_line(described(world_.subject(), command));
+  });
 }
 
 Result<void> SimulatedPort::read(ReadLevel level, Time until,
@@ -190,7 +237,8 @@ Result<LogPage> SimulatedPort::read_log(Index from, std::size_t bytes_max, Time 
       answer(result ? Result<LogPage>(std::move(*page)) : result.error());
     });
   };
-  return cancellable<LogPage>("read_log", Kind::read, until, start);
+  return cancellable<LogPage>("read_log", Kind::read, until, start,
+                              [from] { return ", from index " + to_string(from); });
 }
 
 Result<void> SimulatedPort::await_applied(Index index, Time until) {
@@ -239,7 +287,7 @@ Result<Introduction> SimulatedPort::introduce(const std::string& address, Time u
     Process& process = *world_.node(id_).process;
     process.host().driver().transport().introduce(
         address, {}, AdmissionRequest{{process.identity()->boot, ++last_request_}}, once);
-    life.later(time_until(until), [once, address] { once(replica::no_introduction(address)); });
+    at(until, life, [once, address] { once(replica::no_introduction(address)); });
   };
   return call<Introduction>("introduce", Kind::read, until, start);
 }
@@ -261,7 +309,9 @@ Result<void> SimulatedPort::transfer_leadership(NodeId target, Time until) {
 // --- the state ---
 
 Status SimulatedPort::status(Duration) {
-  if (tasks_.caller() != 0) tasks_.sleep({});  // Else a task that polls would stop the clock.
+  // A task that polls would else stop the clock.
+  if (tasks_.caller() != 0 && tasks_.may_act()) tasks_.sleep({});
+  tasks_.count(Tasks::Cost::status);
   if (world_.is_up(id_)) return world_.node(id_).process->group({})->hosted().status();
   Status status;
   status.id = id_;
@@ -280,13 +330,8 @@ std::vector<TransportStatus::Peer> SimulatedPort::peers() {
 }  // namespace
 
 std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
-                                                   NodeId node) {
-  return std::make_unique<SimulatedPort>(world, calls, tasks, node);
-}
-
-detail::ServerPort::Time time_on(const World& world, NodeId node) {
-  const Duration now = world.now();
-  return detail::ServerPort::Time(node ? world.node(node).clock.at(now).time_since_epoch() : now);
+                                                   Story& story, NodeId node) {
+  return std::make_unique<SimulatedPort>(world, calls, tasks, story, node);
 }
 
 }  // namespace raft::sim

@@ -5,15 +5,13 @@
 
 #include "server/port.hpp"
 #include "sim/clients/calls.hpp"
+#include "sim/test_cluster/story.hpp"
 #include "sim/test_cluster/tasks.hpp"
 
 namespace raft::sim {
 
 /// The port serves all processes of the node, one after the other.
 std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
-                                                   NodeId node);
-
-/// What the node's monotonic clock shows; for node 0, the true time.
-detail::ServerPort::Time time_on(const World& world, NodeId node);
+                                                   Story& story, NodeId node);
 
 }  // namespace raft::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <iostream>
 #include <vector>
 
 #include <libraft/test_cluster.hpp>
@@ -10,29 +11,51 @@
 namespace raft::sim {
 namespace {
 
-/// Unwinds a task. It is no std::exception, so that the application's handlers let it pass.
-struct TaskEnded {};
+constexpr const char* catching_advice =
+    "TestCluster ends a task with an exception, and an assertion or a catch (...) has caught it. "
+    "In a task, make the call first, and assert on its result afterwards. Rethrow in catch (...).";
+
+/// Unwinds a task. It is no std::exception, so that the application's handlers let it pass. Catch2
+/// prints the text of a std::string that an assertion has caught.
+struct TaskEnded : std::string {
+  TaskEnded() : std::string(catching_advice) {}
+};
 
 /// A task that makes more calls while it ends is in a loop that would never end.
 constexpr std::size_t calls_while_ending_max = 100;
+/// The same holds for a test that has caught a violation so often.
+constexpr std::uint64_t violations_thrown_max = 10'000;
+constexpr std::uint64_t cost_of_an_instant_max = 20'000'000;
 
 }  // namespace
+
+Duration time_on(const World& world, NodeId node) {
+  return node ? world.node(node).clock.at(world.now()).time_since_epoch() : world.now();
+}
+
+// A node's clock advances in steps of a microsecond.
+Duration in_truth(const World& world, NodeId node, Duration own) {
+  own = std::min<Duration>(own, std::chrono::hours(24));
+  return node ? world.node(node).clock.in_truth(own) + std::chrono::microseconds(1) : own;
+}
 
 std::string Tasks::Entry::name() const {
   return "task " + std::to_string(number) + (node ? " on " + node_name(node) : " (a client)");
 }
 
-Tasks::Tasks(World& world, std::function<std::string()> report)
-    : world_(world), report_(std::move(report)), random_(world.profile().seed * 16 + 14) {}
+Tasks::Tasks(World& world, std::function<const std::string*()> verdict)
+    : world_(world), verdict_(std::move(verdict)), random_(world.profile().seed * 16 + 14) {}
 
 // --- the life of a task ---
 
 void Tasks::spawn(NodeId node, bool is_awaited, std::function<void()> function) {
   tasks_.emplace_back(++last_number_, node, is_awaited,
-                      [this, function = std::move(function)] { run(function); });
+                      [this, function = std::move(function)]() mutable { run(function); });
 }
 
-void Tasks::run(const std::function<void()>& function) {
+// The task itself destroys its function, even if it ends before it has begun, because the
+// destructors of captured objects may make calls.
+void Tasks::run(std::function<void()>& function) {
   const Entry& task = *current_;
   const auto tell = [&](const std::string& what) {
     world_.trace().event(task.node, "task", {task.number},
@@ -42,17 +65,33 @@ void Tasks::run(const std::function<void()>& function) {
     tell(what);
     world_.violated({}, task_failure, task.name() + " " + what);
   };
-  tell("begins");
   try {
-    function();
+    {
+      const std::function<void()> own = std::exchange(function, nullptr);
+      if (task.is_ending) throw TaskEnded{};
+      tell("begins");
+      own();
+    }
+    if (task.is_ending) warn_of_catching();
     tell("returns");
   } catch (const TaskEnded&) {
     tell("is ended");
+  } catch (const WaitTimeout& timeout) {
+    const std::string report = timeout.what();
+    fail("has thrown: " + report.substr(0, report.find('\n')));
   } catch (const std::exception& error) {
     fail(std::string("has thrown: ") + error.what());
   } catch (...) {
-    fail("has thrown what is no std::exception");
+    fail(task.is_ending ? std::string("could not be ended. ") + catching_advice
+                        : "has thrown what is no std::exception, as a failed REQUIRE does");
   }
+}
+
+/// GoogleTest does not print what its assertions have caught.
+void Tasks::warn_of_catching() {
+  if (std::exchange(has_warned_, true)) return;
+  std::cerr << "seed " << world_.profile().seed << ", " << current_->name() << ": "
+            << catching_advice << '\n';
 }
 
 void Tasks::end_on(NodeId node) {
@@ -70,7 +109,7 @@ void Tasks::unwind_ending() {
   tasks_.remove_if([&](Entry& task) {
     if (!task.is_ending || &task == caller) return false;
     current_ = &task;
-    if (task.coroutine.has_begun()) task.coroutine.resume_to_unwind();
+    task.coroutine.resume_to_unwind();
     current_ = caller;
     return true;
   });
@@ -98,14 +137,35 @@ bool Tasks::has_unrun() const {
 // --- waiting ---
 
 bool Tasks::may_act() {
-  if (current_ == nullptr) throw_violation();
+  if (current_ == nullptr) {
+    throw_violation();
+    if (is_closed_) throw TestFailure("after finish(), a test may only look at its cluster");
+  }
   if (current_ == nullptr || !current_->is_ending) return true;
   if (++current_->calls_while_ending > calls_while_ending_max) abandon_caller();
-  if (std::uncaught_exceptions() == 0) throw TaskEnded{};  // The task has caught the first one.
-  return false;
+  if (std::uncaught_exceptions() > 0) return false;
+  if (std::current_exception()) throw TaskEnded{};  // A handler makes a call before it rethrows.
+  // The task has caught its end. This call may be within an assertion too, which would fail again.
+  warn_of_catching();
+  abandon_caller();
+}
+
+void Tasks::count(Cost cost) {
+  if (is_within_step() || is_closed_ || (current_ != nullptr && current_->is_ending)) return;
+  if (std::exchange(counted_at_, world_.now()) != world_.now()) cost_ = 0;
+  cost_ += static_cast<std::uint64_t>(cost);
+  if (cost_ < cost_of_an_instant_max) return;
+  world_.violated({}, task_failure,
+                  name_of_caller() +
+                      " is in a loop in which no simulated time passes: let it sleep or call "
+                      "run_for(), or pass its condition to await()");
+  if (current_ == nullptr) return throw_violation();
+  current_->coroutine.yield();
+  throw TaskEnded{};
 }
 
 void Tasks::wait(const std::function<bool()>& is_over) {
+  count(Cost::wait);
   if (Entry* const task = current_) {
     task->is_over = &is_over;
     task->coroutine.yield();
@@ -120,22 +180,34 @@ void Tasks::wait(const std::function<bool()>& is_over) {
   for (throw_violation(); !is_over(); throw_violation()) step();
 }
 
-bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most) {
-  const Duration end = world_.now() + std::min(at_most, Duration::max() / 2);
-  // Conditions are asked after events, and a cluster that is down has none.
-  world_.later(end - world_.now(), [] {});
+// The clock may change its rate during the wait.
+bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock) {
+  const Duration end = time_on(world_, clock) + std::min(at_most, Duration::max() / 2);
+  const auto left = [&] { return end - time_on(world_, clock); };
   bool has_held = false;
-  wait([&] {
-    has_held = is_over();
-    return has_held || world_.now() >= end;
-  });
+  do {
+    const Duration wakes = world_.now() + in_truth(world_, clock, std::max(left(), Duration{0}));
+    // Conditions are asked after events, and a cluster that is down has none.
+    world_.later(wakes - world_.now(), [] {});
+    wait([&] {
+      has_held = is_over();
+      return has_held || world_.now() >= wakes || left() <= Duration{0};
+    });
+  } while (!has_held && left() > Duration{0});
   return has_held;
 }
 
 void Tasks::sleep(Duration duration) {
+  // No assertion contains a sleep, so a task that has caught its end can still unwind from here.
+  if (current_ != nullptr && current_->is_ending && std::uncaught_exceptions() == 0 &&
+      ++current_->calls_while_ending <= calls_while_ending_max) {
+    if (!std::current_exception()) warn_of_catching();
+    throw TaskEnded{};
+  }
   if (!may_act()) return;
   const Duration late = std::chrono::microseconds(random_.between(10, 100));
-  wait_for([] { return false; }, std::clamp(duration, Duration{0}, Duration::max() / 2) + late);
+  wait_for([] { return false; }, std::clamp(duration, Duration{0}, Duration::max() / 2) + late,
+           node_of_caller());
 }
 
 void Tasks::after_action() {
@@ -168,8 +240,13 @@ bool Tasks::is_ready(const Entry& task) const {
   return task.is_over == nullptr || (*task.is_over)();
 }
 
-void Tasks::throw_violation() const {
-  if (world_.checkers().violation()) throw TestFailure(report_());
+void Tasks::throw_violation() {
+  const std::string* const report = verdict_();
+  if (report == nullptr) return;
+  if (++violations_thrown_ != violations_thrown_max) throw TestFailure(*report);
+  // The test is in a loop that retries after each std::exception.
+  std::cerr << *report;
+  throw std::string(*report);
 }
 
 }  // namespace raft::sim

@@ -21,8 +21,11 @@ inline constexpr const char* task_failure = "task";
 /// and the test that waits runs events and tasks.
 class Tasks {
  public:
-  /// `report` describes the world's violation.
-  Tasks(World& world, std::function<std::string()> report);
+  /// Roughly what a call costs in real time, so that each kind of loop ends within a second or so.
+  enum class Cost : std::uint16_t { look = 1, status = 20, action = 200, wait = 1000 };
+
+  /// `verdict` is asked after each step. It returns the report of a violation, or null.
+  Tasks(World& world, std::function<const std::string*()> verdict);
   ~Tasks() { end_all(); }
   Tasks(const Tasks&) = delete;
   Tasks& operator=(const Tasks&) = delete;
@@ -32,6 +35,9 @@ class Tasks {
   /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
   void end_on(NodeId node);
   void end_all();
+  /// From now on, each action or wait throws.
+  void close() { is_closed_ = true; }
+  bool is_closed() const { return is_closed_; }
   /// The names of the awaited tasks other than the caller; empty: there is none.
   std::string awaited() const;
   /// Whether any of them is left. Within a condition, `caller` is the number of the waiting task.
@@ -43,11 +49,13 @@ class Tasks {
   // --- for the caller ---
   /// False if it is a destructor of a task that unwinds: its call must then do nothing.
   bool may_act();
+  /// Counts a call that takes no simulated time, and ends a caller whose loop has made too many.
+  void count(Cost cost);
   /// Blocks until the condition holds. To the test it throws the world's violation.
   void wait(const std::function<bool()>& is_over);
-  /// False: the condition has not held within that time.
-  bool wait_for(const std::function<bool()>& is_over, Duration at_most);
-  /// Sleeps a little longer than asked, as a real thread does.
+  /// False: the condition has not held within that time, by the clock of that node or the true one.
+  bool wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock = {});
+  /// Sleeps by the caller's clock, and a little longer than asked, as a real thread does.
   void sleep(Duration duration);
   /// After an action: throws its violation to the test, and halts a task that has killed or
   /// paused its own node.
@@ -56,6 +64,7 @@ class Tasks {
   [[noreturn]] void abandon_caller() { current_->coroutine.abandon(); }
   /// 0: the test.
   std::uint64_t caller() const { return current_ == nullptr ? 0 : current_->number; }
+  std::string name_of_caller() const { return current_ == nullptr ? "the test" : current_->name(); }
   NodeId node_of_caller() const { return current_ == nullptr ? NodeId{} : current_->node; }
   /// Whether the caller is an event or a condition, and so cannot wait.
   bool is_within_step() const { return current_ == nullptr && is_stepping_; }
@@ -75,20 +84,31 @@ class Tasks {
     std::string name() const;
   };
 
-  void run(const std::function<void()>& function);
+  void run(std::function<void()>& function);
+  void warn_of_catching();
   void step();
   bool is_ready(const Entry& task) const;
   void unwind_ending();
-  void throw_violation() const;
+  void throw_violation();
 
   World& world_;
-  const std::function<std::string()> report_;
+  const std::function<const std::string*()> verdict_;
   core::Random random_;
   std::list<Entry> tasks_;
   Entry* current_ = nullptr;  ///< Null: the test runs.
   bool is_stepping_ = false;
   std::uint64_t last_number_ = 0;
   std::uint64_t last_number_at_step_ = 0;
+  bool is_closed_ = false;
+  bool has_warned_ = false;
+  Duration counted_at_{0};
+  std::uint64_t cost_ = 0;  ///< Of the calls at the instant `counted_at_`.
+  std::uint64_t violations_thrown_ = 0;
 };
+
+/// What the node's monotonic clock shows; for node 0, the true time.
+Duration time_on(const World& world, NodeId node);
+/// How much true time passes until that clock has advanced by `own`; at most about a day.
+Duration in_truth(const World& world, NodeId node, Duration own);
 
 }  // namespace raft::sim

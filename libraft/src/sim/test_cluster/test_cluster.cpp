@@ -1,6 +1,7 @@
 #include <libraft/test_cluster.hpp>
 
 #include <algorithm>
+#include <cmath>
 #include <exception>
 #include <map>
 #include <optional>
@@ -9,41 +10,26 @@
 #include <utility>
 
 #include "replica/host/options_check.hpp"
-#include "sim/explain/explanation.hpp"
-#include "sim/explain/trial.hpp"
 #include "sim/report/trace_text.hpp"
 #include "sim/test_cluster/fault_injector.hpp"
 #include "sim/test_cluster/progress.hpp"
 #include "sim/test_cluster/simulated_port.hpp"
+#include "sim/test_cluster/verdict.hpp"
 
 namespace raft::sim {
 namespace {
 
-std::string seconds_of(Duration duration) {
-  const auto millis = std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-  return std::to_string(millis / 1000) + "." + std::to_string(1000 + millis % 1000).substr(1) +
-         " s";
-}
-
-std::string last_commands(const Transcript& transcript, const Subject& subject) {
-  constexpr std::size_t shown_max = 10;
-  std::string text;
-  std::size_t shown = 0;
-  for (auto at = transcript.commands.rbegin(); at != transcript.commands.rend(); ++at) {
-    const auto& [index, command] = *at;
-    if (transcript.failed_check && index > transcript.failed_check->index) continue;
-    if (++shown > shown_max) break;
-    text.insert(0, "  index " + to_string(index) + " at " +
-                       seconds_of(command.time.since_founding) + ": " +
-                       exchange_text(subject, command.bytes, command.reply) + '\n');
-  }
-  return "\nThe last commands, which the application has sent and the machine has applied:\n" +
-         text;
-}
-
 Subject with_version(Subject subject, const TestOptions& options) {
   subject.machine_version = std::max(subject.machine_version, options.group.machine_version);
   return subject;
+}
+
+/// Whether a node takes no snapshot by itself in a test of ordinary length, and would keep the
+/// whole log of such a test after a snapshot.
+bool never_compacts(const Retention& retention) {
+  return retention.trailing_entries == Retention{}.trailing_entries &&
+         retention.snapshot_log_entries > retention.trailing_entries &&
+         retention.snapshot_log_bytes >= Retention{}.snapshot_log_bytes;
 }
 
 /// Nothing is drawn, and the world causes no fault by itself.
@@ -52,7 +38,9 @@ Profile calm_profile(const Subject& subject, std::uint64_t seed, const TestOptio
   profile.seed = seed;
   profile.nodes = options.nodes;
   profile.faults = {Fault::unsynced_loss};
+  if (options.starts_earlier) profile.faults.insert(Fault::upgrade);
   profile.group = options.group;
+  if (never_compacts(options.group.retention)) profile.group.retention.trailing_entries = 0;
   profile.group.group = {};
   profile.group.founding = {};
   profile.is_durable = static_cast<bool>(subject.durable_machine);
@@ -73,32 +61,38 @@ class TestCluster::Impl {
   void act(const std::function<void()>& function);
   void await(const std::function<std::string()>& what, const std::function<bool()>& condition,
              Duration at_most);
-  [[noreturn]] void fail(const std::string& why) const;
+  std::string with_seed(const std::string& text) const;
+  [[noreturn]] void fail(const std::string& why) const { throw TestFailure(with_seed(why)); }
   void require(bool is_so, const std::string& why) const {
     if (!is_so) fail(why);
   }
   NodeId known(NodeId id) const;
   std::set<NodeId> known(const std::vector<NodeId>& ids) const;
   void require_link(NodeId from, NodeId to) const;
+  void require_may_wait() const;
 
   void found();
-  NodeId add_server();
+  NodeId add_server(bool is_earlier);
+  bool shut_down(NodeId id);
   void spawn(NodeId id, bool is_awaited, Function function);
-  void compare_machines();
   void finish();
+  void finish_in_destructor();
 
   const Subject subject;
   const TestOptions options;
   Trace trace;
   Effects effects;
   Timeline timeline;
+  Comparison comparison{bool{subject.digest}};  ///< Explains the violations of a store.
   World world;
   Calls calls{world};
   std::map<NodeId, Server> servers;
-  Tasks tasks{world, [this] { return report(); }};
+  Tasks tasks{world, [this] { return verdict.report(); }};
+  Story story{world};
   std::vector<Function> at_each_start;
-  Controls controls{world, tasks, [this](NodeId id) { started(id); }};
-  FaultInjector injector{world, controls};
+  Controls controls{world, tasks, story, [this](NodeId id) { started(id); }};
+  FaultInjector injector{world, controls, story};
+  Verdict verdict{world, controls, story};
   core::Random random;
 
  private:
@@ -106,11 +100,10 @@ class TestCluster::Impl {
 
   Trace::Sink printer();
   void started(NodeId id);
-  const std::string& report();
+  void end_tasks();
 
   const int exceptions_before_ = std::uncaught_exceptions();
-  std::string report_;        ///< Of the violation; empty until it is first needed.
-  bool is_reported_ = false;  ///< A function of the cluster has thrown it.
+  bool is_reported_ = false;  ///< A function of the cluster has thrown the violation.
 };
 
 class TestCluster::Impl::RunningTask final : public Task {
@@ -122,9 +115,13 @@ class TestCluster::Impl::RunningTask final : public Task {
     cluster_.require(bool{node_}, "a client has no server of its own: use TestCluster::node()");
     return cluster_.servers.at(node_);
   }
-  detail::ServerPort::Time now() const override { return time_on(cluster_.world, node_); }
+  detail::ServerPort::Time now() const override {
+    cluster_.tasks.count(Tasks::Cost::look);
+    return detail::ServerPort::Time(time_on(cluster_.world, node_));
+  }
   void sleep(Duration duration) override {
-    cluster_.act([&] { cluster_.tasks.sleep(duration); });
+    cluster_.require_may_wait();
+    cluster_.tasks.sleep(duration);
   }
 
  private:
@@ -138,22 +135,26 @@ TestCluster::Impl::Impl(Subject given, std::uint64_t seed, const TestOptions& ch
     : subject(with_version(std::move(given), chosen)),
       options(chosen),
       trace(printer()),
-      world(calm_profile(subject, seed, chosen), subject, trace, effects),
+      world(calm_profile(subject, seed, chosen), subject, trace, effects,
+            subject.durable_machine ? &comparison : nullptr),
       random(seed * 16) {
   require(subject.machine || subject.durable_machine,
           "Subject::machine or Subject::durable_machine is needed");
   require(options.nodes > 0, "TestOptions::nodes must be at least 1");
+  require(!options.starts_earlier || subject.machine_version > 1,
+          "TestOptions::starts_earlier needs a Subject::machine_version above 1");
   detail::check_patience(options.patience);
   replica::check(world.profile().group).value();
   world.steps_max = ~std::uint64_t{0};
   world.shows_commands = true;
   world.jobs().are_prompt = true;
+  world.network().retransmit();
   if (options.timeline != nullptr) world.timeline = &timeline;
 }
 
 // The tasks use all other members while they unwind.
 TestCluster::Impl::~Impl() {
-  tasks.end_all();
+  end_tasks();
   if (options.timeline == nullptr || world.ids().empty()) return;
   const std::string title = "seed " + std::to_string(world.profile().seed);
   timeline.draw(*options.timeline, {title, {}, world.now(), world.checkers().violation()});
@@ -169,19 +170,24 @@ Trace::Sink TestCluster::Impl::printer() {
 void TestCluster::Impl::found() {
   Founding founding;
   for (std::uint64_t count = 0; count < options.nodes; ++count) {
-    const NodeId id = add_server();
+    const NodeId id = add_server(options.starts_earlier);
     founding.initial_members.push_back({id, world.node(id).address});
   }
   for (const NodeId id : world.ids()) controls.start_new(id, founding);
 }
 
-NodeId TestCluster::Impl::add_server() {
+NodeId TestCluster::Impl::add_server(bool is_earlier) {
   const NodeId id = world.add();
-  servers.try_emplace(id, simulated_port(world, calls, tasks, id), options.patience);
+  world.node(id).old_since = is_earlier ? std::optional(world.now()) : std::nullopt;
+  servers.try_emplace(id, simulated_port(world, calls, tasks, story, id), options.patience);
   return id;
 }
 
 void TestCluster::Impl::started(NodeId id) {
+  // A store that syncs by itself would else have its log compacted after each command.
+  if (world.node(id).lives == 1 && never_compacts(options.group.retention)) {
+    for (auto& [group, store] : world.node(id).stores) store.shown_max = {};
+  }
   for (const Function& function : at_each_start) spawn(id, false, function);
 }
 
@@ -193,38 +199,59 @@ void TestCluster::Impl::spawn(NodeId id, bool is_awaited, Function function) {
   });
 }
 
-/// During the run, states are compared only at some entries.
-void TestCluster::Impl::compare_machines() {
-  for (const NodeId id : world.up()) {
-    if (world.works(id)) world.node(id).process->group({})->observed().compare();
-  }
+void TestCluster::Impl::end_tasks() {
+  // A task that never begins destroys these functions, so their destructors' calls do nothing.
+  if (!at_each_start.empty()) tasks.spawn({}, false, [last = std::exchange(at_each_start, {})] {});
+  tasks.end_all();
+  tasks.close();
 }
 
 void TestCluster::Impl::finish() {
-  if (tasks.has_unrun() && std::uncaught_exceptions() == exceptions_before_) {
-    world.violated({}, task_failure, "a task has never run: wait for it with await_tasks()");
-  }
-  tasks.end_all();
-  if (is_reported_ || std::uncaught_exceptions() > exceptions_before_) return;
-  if (!world.checkers().violation()) compare_machines();
-  if (!world.checkers().violation() && subject.durable_machine && subject.check) {
-    const auto wrong = check_each_command(world.transcript({}), subject);
-    if (wrong) world.violated({}, "check", *wrong);
+  require(tasks.caller() == 0 && !tasks.is_within_step(), "only the test itself may call finish()");
+  if (!tasks.is_closed()) {
+    verdict.check_tasks_have_run(tasks);
+    end_tasks();
+    verdict.check_machines();
+    verdict.check_loading();
   }
   tasks.after_action();
+}
+
+void TestCluster::Impl::finish_in_destructor() {
+  if (tasks.is_closed() || std::uncaught_exceptions() > exceptions_before_) return;
+  verdict.check_tasks_have_run(tasks);
+  end_tasks();
+  if (is_reported_) return;
+  verdict.check_machines();
+  tasks.after_action();
+}
+
+/// Shuts the node down in order. False: a task has started the node again meanwhile.
+bool TestCluster::Impl::shut_down(NodeId id) {
+  require(!controls.is_by_test(known(id), Controls::State::paused),
+          node_name(id) + " is paused: resume or kill it first");
+  require(tasks.node_of_caller() != id, "a task cannot restart its own node");
+  if (controls.state(id) != Controls::State::down) {
+    controls.revive(id);
+    controls.shut_down(id);
+  }
+  const Node& node = world.node(id);
+  const std::uint64_t life = node.lives;
+  if (node.process) tasks.wait([&] { return !node.process || node.lives != life; });
+  return node.lives == life;
 }
 
 // --- calls and their failures ---
 
 void TestCluster::Impl::act(const std::function<void()>& function) {
-  require(!tasks.is_within_step(),
-          "a condition, a read's function or a machine must not act on the cluster or wait");
+  require_may_wait();
   try {
     if (!tasks.may_act()) return;
+    tasks.count(Tasks::Cost::action);
     function();
     tasks.after_action();
   } catch (const TestFailure&) {
-    is_reported_ = is_reported_ || !report_.empty();
+    is_reported_ = is_reported_ || world.checkers().violation().has_value();
     throw;
   }
 }
@@ -233,31 +260,19 @@ void TestCluster::Impl::await(const std::function<std::string()>& what,
                               const std::function<bool()>& condition, Duration at_most) {
   act([&] {
     if (tasks.wait_for(condition, at_most)) return;
-    fail("waited " + seconds_of(at_most) + " in vain for " + what() + '\n' +
-         state_of_nodes(world, controls));
+    throw WaitTimeout(with_seed("waited " + seconds_of(at_most) + " in vain for " + what() + '\n' +
+                                verdict.story()));
   });
 }
 
-void TestCluster::Impl::fail(const std::string& why) const {
-  throw TestFailure("seed " + std::to_string(world.profile().seed) + " at " +
-                    seconds_of(world.now()) + ": " + why);
+std::string TestCluster::Impl::with_seed(const std::string& text) const {
+  return "seed " + std::to_string(world.profile().seed) + " at " + seconds_of(world.now()) + ": " +
+         text;
 }
 
-const std::string& TestCluster::Impl::report() {
-  if (!report_.empty()) return report_;
-  const Violation& found = *world.checkers().violation();
-  Summary::Violation violation{world.profile().seed, found.invariant, found.what};
-  if (violation.invariant == task_failure) {
-    report_ = "seed " + std::to_string(violation.seed) + " fails: " + violation.what + '\n';
-  } else if (violation.invariant == "check") {
-    // The application may have sent a wrong command, so no example may blame the machine.
-    report_ = headline_of(violation) + last_commands(world.transcript({}), subject);
-  } else {
-    explain(violation, world.transcript({}), subject);
-    report_ = headline_of(violation) + shortened(violation.explanation);
-  }
-  report_ += "\nThe nodes at " + seconds_of(world.now()) + ":\n" + state_of_nodes(world, controls);
-  return report_;
+void TestCluster::Impl::require_may_wait() const {
+  if (!tasks.is_within_step()) return;
+  fail("a condition, a read's function or a machine must not act on the cluster or wait");
 }
 
 NodeId TestCluster::Impl::known(NodeId id) const {
@@ -283,7 +298,11 @@ TestCluster::TestCluster(Subject subject, std::uint64_t seed, const TestOptions&
 }
 
 // NOLINTNEXTLINE(bugprone-exception-escape): it is declared to throw.
-TestCluster::~TestCluster() noexcept(false) { impl_->finish(); }
+TestCluster::~TestCluster() noexcept(false) { impl_->finish_in_destructor(); }
+
+void TestCluster::finish() { impl_->finish(); }
+
+std::string TestCluster::story() const { return impl_->verdict.story(); }
 
 Server& TestCluster::node(NodeId id) { return impl_->servers.at(impl_->known(id)); }
 
@@ -292,7 +311,10 @@ StateMachine& TestCluster::machine_of(NodeId id) {
   return impl_->world.node(id).process->group({})->observed().inner();
 }
 
-bool TestCluster::is_up(NodeId id) const { return impl_->world.is_up(impl_->known(id)); }
+bool TestCluster::is_up(NodeId id) const {
+  impl_->tasks.count(Tasks::Cost::look);
+  return impl_->world.is_up(impl_->known(id));
+}
 
 std::vector<NodeId> TestCluster::nodes() const { return impl_->world.ids(); }
 
@@ -302,7 +324,10 @@ std::vector<NodeId> TestCluster::others(NodeId id) const {
   return ids;
 }
 
-Duration TestCluster::elapsed() const { return impl_->world.now(); }
+Duration TestCluster::elapsed() const {
+  impl_->tasks.count(Tasks::Cost::look);
+  return impl_->world.now();
+}
 
 std::uint64_t TestCluster::draw(std::uint64_t low, std::uint64_t high) {
   impl_->require(low < high, "draw() needs a low that is below its high");
@@ -336,17 +361,18 @@ void TestCluster::delay_link(NodeId from, NodeId to, Duration delay) {
     impl_->require_link(from, to);
     impl_->require(delay >= Duration{0} && delay <= std::chrono::hours(24),
                    "a delay must not be negative or above a day");
-    impl_->controls.tell(from, by_test, "delay to " + to_string(to) + " by " + seconds_of(delay));
-    impl_->world.network().delay(from, to, delay);
+    impl_->controls.delay(from, to, delay);
   });
 }
 
 void TestCluster::heal() {
+  impl_->act([&] { impl_->controls.heal(by_test); });
+}
+
+void TestCluster::heal_link(NodeId one, NodeId other) {
   impl_->act([&] {
-    impl_->controls.heal(by_test);
-    for (const NodeId from : nodes()) {
-      for (const NodeId to : nodes()) impl_->world.network().delay(from, to, {});
-    }
+    impl_->require_link(one, other);
+    impl_->controls.heal_link(one, other);
   });
 }
 
@@ -390,18 +416,55 @@ void TestCluster::resume(NodeId id) {
 
 void TestCluster::restart(NodeId id) {
   impl_->act([&] {
+    if (impl_->shut_down(id)) impl_->controls.revive(id);
+  });
+}
+
+void TestCluster::upgrade(NodeId id) {
+  impl_->act([&] {
+    impl_->require(
+        impl_->world.node(impl_->known(id)).old_since.has_value(),
+        node_name(id) + " runs the new release already; see TestOptions::starts_earlier");
+    while (!impl_->shut_down(id)) continue;
+    impl_->controls.tell(id, by_test, "upgrade");
+    impl_->world.install_release(id, false);
+    impl_->controls.revive(id);
+  });
+}
+
+void TestCluster::take_snapshot(NodeId id) {
+  impl_->act([&] {
+    World& world = impl_->world;
     Controls& controls = impl_->controls;
-    impl_->require(!controls.is_by_test(impl_->known(id), Controls::State::paused),
-                   node_name(id) + " is paused: resume or kill it first");
-    impl_->require(impl_->tasks.node_of_caller() != id, "a task cannot restart its own node");
-    if (controls.state(id) != Controls::State::down) {
-      controls.revive(id);
-      controls.shut_down(id);
-    }
-    const Node& node = impl_->world.node(id);
-    const std::uint64_t life = node.lives;
-    if (node.process) impl_->tasks.wait([&] { return !node.process || node.lives != life; });
-    if (node.lives == life) controls.revive(id);
+    using enum Controls::State;
+    impl_->require(!controls.is_by_test(impl_->known(id), down) && !controls.is_by_test(id, paused),
+                   node_name(id) + " is down or paused, and so can take no snapshot");
+    controls.revive(id);
+    impl_->require(world.works(id) && world.replica(id)->core().applied_index() > Index{},
+                   node_name(id) + " has no state of which to take a snapshot");
+    const Index applied = world.replica(id)->core().applied_index();
+    const std::uint64_t trailing = world.profile().group.retention.trailing_entries;
+    const std::uint64_t life = world.node(id).lives;
+    const auto is_taken = std::make_shared<bool>(false);
+    impl_->story.fault(id, "snapshot and compaction, by the test");
+    controls.take_snapshot(id, [is_taken](const Result<void>& taken) { *is_taken = bool{taken}; });
+    const auto is_over = [&] {
+      if (!world.works(id) || world.node(id).lives != life) return true;
+      const Index base = world.replica(id)->core().log().base().last.index;
+      return *is_taken && distance(std::min(base, applied), applied) <= trailing;
+    };
+    impl_->await([id] { return "a snapshot on " + node_name(id); }, is_over, default_wait);
+  });
+}
+
+void TestCluster::set_clock_rate(NodeId id, double rate) {
+  impl_->act([&] {
+    impl_->require(rate >= 0.5 && rate <= 1.5, "a clock's rate must lie between 0.5 and 1.5");
+    const std::int64_t permille = std::llround(rate * 1000);
+    impl_->require(!impl_->options.group.lease_reads || std::abs(permille - 1000) <= 45,
+                   "lease_reads is safe only with clock rates between 0.955 and 1.045");
+    impl_->controls.tell(impl_->known(id), by_test, "clock rate " + thousandths(permille));
+    impl_->world.node(id).clock.set_rate(impl_->world.now(), permille);
   });
 }
 
@@ -413,7 +476,7 @@ NodeId TestCluster::add_node(Founding founding) {
     if (!founding.wait_to_be_added && founding.join.empty()) {
       for (const NodeId other : nodes()) founding.join.push_back(node(other).address());
     }
-    id = impl_->add_server();
+    id = impl_->add_server(false);
     impl_->controls.start_new(id, std::move(founding));
   });
   return id;
@@ -449,12 +512,10 @@ void TestCluster::spawn_at_each_start(Function function) {
 }
 
 void TestCluster::run_for(Duration duration) {
-  impl_->act([&] {
-    impl_->require(duration >= Duration{0}, "time cannot run backwards");
-    // Unlike a wait that ends at once, a sleep lets the clock go on in a task's loop.
-    if (impl_->tasks.caller() != 0) return impl_->tasks.sleep(duration);
-    impl_->tasks.wait_for([] { return false; }, duration);
-  });
+  impl_->require(duration >= Duration{0}, "time cannot run backwards");
+  // Unlike a wait that ends at once, a sleep lets the clock go on in a task's loop.
+  if (impl_->tasks.caller() != 0) return impl_->tasks.sleep(duration);
+  impl_->act([&] { impl_->tasks.wait_for([] { return false; }, duration); });
 }
 
 void TestCluster::await(const std::function<bool()>& condition, Duration at_most) {
@@ -474,7 +535,7 @@ NodeId TestCluster::await_leader(Duration at_most) {
 void TestCluster::await_agreement(Duration at_most) {
   impl_->await([] { return "all running nodes to apply the whole log of a leader"; },
                [this] { return all_agree(impl_->world, impl_->controls); }, at_most);
-  impl_->act([this] { impl_->compare_machines(); });
+  impl_->act([this] { impl_->verdict.compare_machines(); });
 }
 
 void TestCluster::await_tasks(Duration at_most) {

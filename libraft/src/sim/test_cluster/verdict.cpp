@@ -1,0 +1,111 @@
+#include "sim/test_cluster/verdict.hpp"
+
+#include <algorithm>
+
+#include "sim/explain/explanation.hpp"
+#include "sim/explain/trial.hpp"
+#include "sim/test_cluster/progress.hpp"
+
+namespace raft::sim {
+namespace {
+
+/// Only libraft can break these invariants under the simulator's own clients. In a test, the
+/// application breaks them.
+std::string as_rule_of_application(const std::string& invariant) {
+  if (invariant == "U2") return "upgrade";
+  return invariant == "H1" || invariant == "H3" ? "changed" : invariant;
+}
+
+}  // namespace
+
+void Verdict::compare_machines() {
+  for (const NodeId id : world_.up()) {
+    if (world_.works(id)) machine_of(id).compare();
+  }
+}
+
+void Verdict::check_tasks_have_run(const Tasks& tasks) {
+  if (!tasks.has_unrun()) return;
+  world_.violated({}, task_failure, "a task has never run: wait for it with await_tasks()");
+}
+
+void Verdict::check_machines() {
+  if (!is_violated()) compare_machines();
+  const Subject& subject = world_.subject();
+  if (is_violated() || !subject.durable_machine || !subject.check) return;
+  const auto wrong = check_each_command(world_.transcript({}), subject);
+  if (wrong) world_.violated({}, "check", *wrong);
+}
+
+void Verdict::check_loading() {
+  NodeId newest;
+  for (const NodeId id : world_.up()) {
+    if (!world_.works(id) || world_.replica(id)->core().applied_index() == Index{}) continue;
+    if (!newest || machine_of(id).applied() > machine_of(newest).applied()) newest = id;
+  }
+  if (is_violated() || !newest) return;
+  ObservedMachine& machine = machine_of(newest);
+  const Node& node = world_.node(newest);
+  SavedState saved{machine.inner(), node.old_since.has_value(),
+                   world_.replica(newest)->core().applied_index()};
+  // The digest of a store may include its meta records, so the fresh one gets the same.
+  for (const auto& [group, store] : node.stores) {
+    const Bytes state = machine.state();
+    const auto commit = std::find_if(store.commits.rbegin(), store.commits.rend(),
+                                     [&](const auto& item) { return item.second.state == state; });
+    if (commit == store.commits.rend()) continue;
+    saved.last = commit->first;
+    for (const auto& [key, value] : commit->second.meta) saved.meta.push_back({key, value});
+  }
+  const auto wrong = sim::check_loading(saved, world_.subject());
+  if (!wrong) return;
+  world_.transcript({}).restores.push_back({Index{}, machine.applied()});
+  world_.violated({}, wrong->starts_with("fails") ? "recovery" : "P3",
+                  "a fresh machine that loads the state of " + node_name(newest) + " " + *wrong);
+}
+
+/// The world expects such failures, because a random search downgrades nodes too late on purpose.
+void Verdict::check_earlier_nodes() {
+  if (!world_.profile().has(Fault::upgrade)) return;
+  for (const NodeId id : world_.ids()) {
+    const Node& node = world_.node(id);
+    if (!world_.is_too_old(node)) continue;
+    world_.violated({}, "upgrade",
+                    node_name(id) + " runs the earlier release, and stops: " +
+                        node.failures.begin()->second.detail);
+  }
+}
+
+const std::string* Verdict::report() {
+  check_earlier_nodes();
+  if (!is_violated()) return nullptr;
+  if (!report_.empty()) return &report_;
+  const Violation& found = *world_.checkers().violation();
+  Summary::Violation violation{world_.profile().seed, as_rule_of_application(found.invariant),
+                               found.what};
+  // After a failed check no example may blame the machine: the command may have been a wrong one.
+  if (found.invariant != task_failure && found.invariant != "check") {
+    explain(violation, world_.transcript({}), world_.subject());
+    const Comparison* const comparison = world_.comparison({});
+    if (!violation.has_example && comparison != nullptr) {
+      violation.explanation += comparison->difference();
+    }
+  }
+  report_ = found.invariant == task_failure
+                ? "seed " + std::to_string(violation.seed) + " fails: " + violation.what + '\n'
+                : headline_of(violation) + shortened(violation.explanation);
+  report_ += story();
+  return &report_;
+}
+
+// With a headline of two lines, a report then has at most 30.
+std::string Verdict::story() const {
+  constexpr std::size_t lines_max = 27;
+  constexpr std::size_t nodes_max = 15;
+  const std::size_t nodes = std::min(world_.ids().size(), nodes_max);
+  return "The nodes of seed " + std::to_string(world_.profile().seed) + " at " +
+         seconds_of(world_.now()) + ":\n" + state_of_nodes(world_, controls_) +
+         story_.text(lines_max - nodes);
+}
+
+}  // namespace raft::sim

@@ -1,0 +1,40 @@
+// The checks that a TestCluster adds to those of its world, and the report of a violation.
+#pragma once
+
+#include <string>
+
+#include "sim/test_cluster/controls.hpp"
+
+namespace raft::sim {
+
+/// Each check records its finding as the world's violation.
+class Verdict {
+ public:
+  Verdict(World& world, const Controls& controls, const Story& story)
+      : world_(world), controls_(controls), story_(story) {}
+
+  /// During the run, states are compared only at some entries.
+  void compare_machines();
+
+  // --- at the end of a test ---
+  void check_tasks_have_run(const Tasks& tasks);
+  void check_machines();
+  void check_loading();
+
+  /// Null: nothing is violated.
+  const std::string* report();
+  /// As TestCluster::story().
+  std::string story() const;
+
+ private:
+  bool is_violated() const { return world_.checkers().violation().has_value(); }
+  ObservedMachine& machine_of(NodeId id) { return world_.node(id).process->group({})->observed(); }
+  void check_earlier_nodes();
+
+  World& world_;
+  const Controls& controls_;
+  const Story& story_;
+  std::string report_;  ///< Empty until it is first needed.
+};
+
+}  // namespace raft::sim
