@@ -40,7 +40,7 @@ constexpr std::array<Rule, 12> rules = {{
     {"fail-stop", "a replica must keep running, so its machine must not throw", Symptom::exception},
     {"recovery", "a node must be able to start again", Symptom::exception},
     {"upgrade", "no node may get what its release cannot read, so use execute_at_version()", {}},
-    {"changed", "only apply() and a restore may change the state of a machine", {}},
+    {"changed", "all replicas must have the same state, which only apply() may change", {}},
     {"D6", "a request must be executed once, and its retries must get the same reply", {}},
     {"D9", "what clients read and write must be linearizable", {}},
     {"S1", "a store must open with the data and the meta records of one commit", {}, true},

@@ -80,6 +80,7 @@ bool ObservedMachine::applies_again(const AppliedEntry& entry, BytesView remembe
 Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   const bool is_own = is_own_command(entry.command);
+  if (!is_own) recorder_.applies(entry);
   checkers_.version(node_, entry,
                     subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
   is_staged_ = static_cast<bool>(subject_.durable_machine);
@@ -88,7 +89,6 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   if (is_own) {
     reply = to_string(entry.index);
   } else {
-    recorder_.applies(entry);
     const sandbox::Date date(date_on(node_, entry.index));
     reply = machine_->apply(entry);
     read_clock = date.was_read();

@@ -50,9 +50,14 @@ void Story::add(Lines& lines, NodeId id, Line line) {
 }
 
 void Story::sent(const Session& session, NodeId via, const std::string& caller) {
-  senders_.try_emplace(Fingerprint().mix(session.client).mix(session.sequence).value(),
-                       "; " + caller + " sent it to " + node_name(via) + " at " +
-                           seconds_of(world_.now()) + ", " + text_of(session));
+  constexpr const char* repeated = ", with retries";
+  std::string& text = senders_[Fingerprint().mix(session.client).mix(session.sequence).value()];
+  if (text.empty()) {
+    text = "; " + caller + " sent it to " + node_name(via) + " at " + seconds_of(world_.now()) +
+           ", " + text_of(session);
+  } else if (!text.ends_with(repeated)) {
+    text += repeated;
+  }
 }
 
 Story::Lines Story::commands() const {

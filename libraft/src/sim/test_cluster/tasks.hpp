@@ -22,7 +22,7 @@ inline constexpr const char* task_failure = "task";
 class Tasks {
  public:
   /// Roughly what a call costs in real time, so that each kind of loop ends within a second or so.
-  enum class Cost : std::uint16_t { look = 1, status = 20, action = 200, wait = 1000 };
+  enum class Cost : std::uint16_t { look = 4, status = 100, action = 200, wait = 1000 };
 
   /// `verdict` is asked after each step. It returns the report of a violation, or null.
   Tasks(World& world, std::function<const std::string*()> verdict);
