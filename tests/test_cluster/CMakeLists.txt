@@ -1,9 +1,33 @@
 raft_test(test_cluster_test QUICK
-  SOURCES actions_test.cpp applications_test.cpp failures_test.cpp tasks_test.cpp
+  SOURCES actions_test.cpp applications_test.cpp failures_test.cpp faults_test.cpp
+    reports_test.cpp tasks_test.cpp
   USES libraft::sim)
 
 if(NOT LIBRAFT_SANITIZE)
   raft_test(test_cluster_real_test SOURCES real_test.cpp USES libraft::sim libraft::raft)
+
+  # The test runs without arguments, and the bench with the argument "bench".
+  add_executable(two_worlds EXCLUDE_FROM_ALL ../system/two_worlds.cpp)
+  target_include_directories(two_worlds PRIVATE ..)
+  target_link_libraries(two_worlds PRIVATE libraft::sim libraft::raft libraft_flags test_flags)
+  raft_register(test_cluster_two_worlds COMMAND two_worlds)
+
+  set(examples ${PROJECT_SOURCE_DIR}/libraft/examples/frameworks)
+  add_executable(with_catch2 EXCLUDE_FROM_ALL ${examples}/with_catch2.cpp)
+  target_link_libraries(with_catch2 PRIVATE libraft::sim catch_main libraft_flags)
+  target_compile_options(with_catch2 PRIVATE -O0 -U_FORTIFY_SOURCE)
+  raft_register(test_cluster_with_catch2 COMMAND with_catch2)
+  find_package(GTest CONFIG QUIET)
+  if(GTest_FOUND)
+    add_executable(with_googletest EXCLUDE_FROM_ALL ${examples}/with_googletest.cpp)
+    target_link_libraries(with_googletest PRIVATE
+      libraft::sim GTest::gtest_main libraft_flags test_flags)
+    raft_register(test_cluster_with_googletest COMMAND with_googletest)
+  else()
+    raft_register(test_cluster_with_googletest
+      COMMAND sh -c "echo 'skipped: GoogleTest is not installed' && exit 77")
+  endif()
+
   foreach(tree ${LIBRAFT_TEST_SAME_TRACES})
     cmake_path(GET tree FILENAME name)
     raft_register(test_cluster_same_traces_in_${name} OTHER_TREES

@@ -14,10 +14,13 @@
 namespace cluster_test::actions {
 namespace {
 
-/// Appends its whole state to a file at each commit, and syncs only when it is asked to.
+/// Appends its whole state to a file at each commit, and by default syncs only when it is asked to.
 class StoredCounter final : public raft::DurableStateMachine {
  public:
-  explicit StoredCounter(const std::string& folder) : path_(folder + "/counter") {
+  enum class Syncs : std::uint8_t { when_asked, always, never };
+
+  StoredCounter(const std::string& folder, Syncs syncs)
+      : path_(folder + "/counter"), syncs_(syncs) {
     std::ostringstream content;
     content << std::ifstream(path_).rdbuf();
     const std::string bytes = content.str();
@@ -46,6 +49,7 @@ class StoredCounter final : public raft::DurableStateMachine {
     for (const auto& [key, value] : meta_) line += " " + spelled(key) + " " + spelled(value);
     line += '\n';
     REQUIRE(::write(file_, line.data(), line.size()) == static_cast<ssize_t>(line.size()));
+    if (syncs_ != Syncs::when_asked) sync();
     return {};
   }
   raft::Result<std::vector<raft::MetaRecord>> load_meta() override {
@@ -91,21 +95,22 @@ class StoredCounter final : public raft::DurableStateMachine {
     for (std::string key, value; words >> key >> value;) meta_[unspelled(key)] = unspelled(value);
   }
   void sync() {
-    ::fsync(file_);
+    if (syncs_ != Syncs::never) ::fsync(file_);
     durable_ = applied_;
   }
 
   std::string path_;
+  Syncs syncs_;
   int file_ = -1;
   raft::Index applied_;
   raft::Index durable_;
   std::map<raft::Bytes, raft::Bytes> meta_;
 };
 
-raft::sim::Subject stored_counter() {
+raft::sim::Subject stored_counter(StoredCounter::Syncs syncs = StoredCounter::Syncs::when_asked) {
   raft::sim::Subject subject;
-  subject.durable_machine = [](const std::string& folder) {
-    return std::make_unique<StoredCounter>(folder);
+  subject.durable_machine = [syncs](const std::string& folder) {
+    return std::make_unique<StoredCounter>(folder, syncs);
   };
   return subject;
 }
@@ -246,6 +251,65 @@ TEST_CASE("a new node joins by itself or is added, and gets a snapshot", "[test-
   CHECK(cluster.node({1}).status().membership.membership->voters().size() == 4);
   cluster.node({2}).add_member(added.value, cluster.node(added).address());
   CHECK(cluster.node(added).execute("up") == "31");
+}
+
+TEST_CASE("a log is whole until the test takes a snapshot, which a node behind it then needs",
+          "[test-cluster]") {
+  TestCluster cluster(
+      GENERATE(counter(), stored_counter(), stored_counter(StoredCounter::Syncs::always)), 1);
+  for (int count = 0; count < 5; ++count) cluster.node({1}).execute("up");
+  cluster.restart({1});
+  cluster.kill({3});
+  const raft::Index last = cluster.node({1}).propose("up").id.index;
+  cluster.run_for(1s);
+  CHECK(cluster.node({1}).read_log({1}).commands.size() == 6);
+  for (const NodeId id : cluster.others({3})) {
+    cluster.take_snapshot(id);
+    CHECK(error_of([&] { cluster.node(id).read_log(last); }) == Errc::compacted);
+  }
+  cluster.restart({3});
+  cluster.await_agreement();
+  CHECK(cluster.node({3}).status().counters.snapshots_installed == 1);
+  cluster.restart({2});
+  CHECK(cluster.node({2}).execute("up") == "7");
+  cluster.finish();
+}
+
+TEST_CASE("a snapshot keeps the entries that the test's retention asks for", "[test-cluster]") {
+  raft::sim::TestOptions options;
+  options.group.retention.trailing_entries = 3;
+  TestCluster cluster(counter(), 1, options);
+  for (int count = 0; count < 10; ++count) cluster.node({1}).execute("up");
+  cluster.await_agreement();
+  cluster.take_snapshot({1});
+  CHECK(cluster.node({1}).read_log(cluster.node({1}).status().first_index).commands.size() == 3);
+}
+
+TEST_CASE("a store works under random faults", "[test-cluster]") {
+  TestCluster cluster(
+      stored_counter(GENERATE(StoredCounter::Syncs::when_asked, StoredCounter::Syncs::always)),
+      GENERATE(range(1U, 4U)));
+  cluster.start_faults();
+  for (int count = 0; count < 30; ++count, cluster.run_for(200ms)) {
+    error_of([&] { cluster.node({cluster.draw(1, 4)}).propose("up", raft::Duration(500ms)); });
+  }
+  cluster.stop_faults();
+  cluster.await_agreement();
+  CHECK(cluster.machine<StoredCounter>({1}).count > 0);
+  cluster.finish();
+}
+
+TEST_CASE("the report of a store that never syncs says so", "[test-cluster]") {
+  const auto test = [] {
+    TestCluster cluster(stored_counter(StoredCounter::Syncs::never), 1);
+    for (int round = 0; round < 20; ++round) {
+      cluster.node({1}).execute("up");
+      cluster.cut_power();
+      for (const NodeId id : cluster.nodes()) cluster.restart(id);
+    }
+  };
+  CHECK_THROWS_WITH(test(), Catch::Contains("the file counter") &&
+                                Catch::Contains("only after the files are synced"));
 }
 
 TEST_CASE("a new node does not reach an isolated one", "[test-cluster]") {

@@ -1,4 +1,4 @@
-// Four mistakes of applications, outside their state machines. Random faults must find each within
+// Seven mistakes of applications, outside their state machines. Random faults must find each within
 // 200 seeds, and must let its correction pass. The hidden case "[thousand]" tries more seeds.
 #include <catch2/catch.hpp>
 #include <sstream>
@@ -11,8 +11,8 @@ namespace {
 enum class Version : std::uint8_t { buggy, correct };
 using Application = void (*)(Version, std::uint64_t seed);
 
-void expect(bool is_so, const char* what) {
-  if (!is_so) throw std::runtime_error(what);
+void expect(const TestCluster& cluster, bool is_so, const std::string& what) {
+  if (!is_so) throw std::runtime_error(what + '\n' + cluster.story());
 }
 
 void run_under_faults(TestCluster& cluster, raft::Duration duration) {
@@ -40,7 +40,8 @@ void count_to_fifty(Version version, std::uint64_t seed) {
     }
   });
   run_under_faults(cluster, 10s);
-  expect(cluster.node({1}).execute("up") == "51", "a command is applied twice");
+  expect(cluster, cluster.node({1}).execute("up") == "51", "a command is applied twice");
+  cluster.finish();
 }
 
 // --- a decision on a stale read ---
@@ -60,6 +61,7 @@ void take_only_what_is_there(Version version, std::uint64_t seed) {
     }
   });
   run_under_faults(cluster, 10s);
+  cluster.finish();
 }
 
 // --- a lease without fencing ---
@@ -117,7 +119,8 @@ void share_a_storage(Version version, std::uint64_t seed) {
   run_under_faults(cluster, 10s);
   const long before = storage.increments;
   cluster.await([&] { return storage.increments > before; });
-  expect(storage.value == storage.increments, "an increment is lost");
+  expect(cluster, storage.value == storage.increments, "an increment is lost");
+  cluster.finish();
 }
 
 // --- a leader's job without its term ---
@@ -151,6 +154,105 @@ void number_invoices(Version version, std::uint64_t seed) {
   run_under_faults(cluster, 10s);
   const long before = cluster.machine<Invoices>({1}).count;
   cluster.await([&] { return cluster.machine<Invoices>({1}).count > before; });
+  cluster.finish();
+}
+
+// --- a change feed that skips what is compacted ---
+
+struct Feed {
+  void read_on(TestCluster& cluster, NodeId id, Version version) {
+    raft::Server& server = cluster.node(id);
+    const auto error = error_of([&] {
+      const raft::LogPage page = server.read_log(next, 1000, 1s);
+      count += std::ssize(page.commands);
+      next = page.next;
+    });
+    if (error != Errc::compacted) return;
+    if (version == Version::buggy) {
+      next = std::max(next, server.status().first_index);
+      return;
+    }
+    server.read([&](raft::Index applied) {
+      count = cluster.machine<Counter>(id).count;
+      next = applied.next();
+    });
+  }
+
+  raft::Index next{1};
+  long count = 0;
+};
+
+void follow_the_changes(Version version, std::uint64_t seed) {
+  Feed feed;
+  TestCluster cluster(counter(), seed);
+  cluster.spawn([&](Task& task) {
+    for (std::uint64_t number = 1; number <= 50; ++number) {
+      const raft::ProposeOptions options({"client", number}, 1s);
+      until_done(cluster, [&](NodeId id) { cluster.node(id).propose("up", options); });
+      task.sleep(100ms);
+    }
+  });
+  cluster.spawn([&](Task&) {
+    while (feed.count < 50 && cluster.elapsed() < 12s) {
+      error_of([&] { feed.read_on(cluster, {1}, version); });
+    }
+  });
+  run_under_faults(cluster, 10s);
+  cluster.await_agreement();
+  while (feed.next <= cluster.node({1}).status().applied) feed.read_on(cluster, {1}, version);
+  expect(cluster, feed.count == 50, "the feed has another count");
+  cluster.finish();
+}
+
+// --- a lease without a margin for the drift of clocks ---
+
+void hold_a_lease_to_its_end(Version version, std::uint64_t seed) {
+  const raft::Duration usable = version == Version::correct ? 850ms : 1s;
+  Storage storage{.fences = true};
+  TestCluster cluster({.machine = [] { return std::make_unique<Lease>(); }}, seed);
+  for (const NodeId id : cluster.nodes()) {
+    cluster.set_clock_rate(id, static_cast<double>(cluster.draw(950, 1051)) / 1000);
+  }
+  cluster.spawn_at_each_start([&](Task& task) {
+    for (;; task.sleep(100ms)) {
+      const auto asked = task.now();
+      std::string token;
+      error_of([&] { token = task.server().propose("acquire", raft::Duration(1s)).reply; });
+      for (; !token.empty() && task.now() - asked < usable; task.sleep(20ms)) {
+        if (!storage.admits(std::stol(token))) throw std::runtime_error("two nodes hold the lease");
+      }
+    }
+  });
+  run_under_faults(cluster, 10s);
+  const long before = storage.newest_token;
+  cluster.await([&] { return storage.newest_token > before; });
+  cluster.finish();
+}
+
+// --- a new command before all nodes are upgraded ---
+
+void send_a_new_command(Version version, std::uint64_t seed) {
+  int resets = 0;
+  TestCluster cluster(two_releases(), seed, {.starts_earlier = true});
+  cluster.spawn_at_each_start([&](Task& task) {
+    const bool is_new = cluster.machine<ResettableCounter>(task.node()).knows_reset;
+    for (;; task.sleep(500ms)) {
+      error_of([&] {
+        task.server().execute("up");
+        if (!is_new) return;
+        task.server().execute_at_version(version == Version::correct ? 2 : 1, "reset");
+        ++resets;
+      });
+    }
+  });
+  cluster.start_faults();
+  for (const NodeId id : cluster.nodes()) {
+    cluster.run_for(1ms * cluster.draw(0, 3000));
+    cluster.upgrade(id);
+  }
+  cluster.stop_faults();
+  cluster.await([&] { return resets > 0; });
+  cluster.finish();
 }
 
 // --- the cases ---
@@ -165,7 +267,10 @@ const std::vector<Case> cases = {
     {"a second attempt without a session", count_to_fifty, "a command is applied twice"},
     {"a decision on a stale read", take_only_what_is_there, "the count is negative"},
     {"a lease without fencing", share_a_storage, "an increment is lost"},
-    {"a leader's job without its term", number_invoices, "the count is negative"}};
+    {"a leader's job without its term", number_invoices, "the count is negative"},
+    {"a feed that skips what is compacted", follow_the_changes, "the feed has another count"},
+    {"a lease without a margin", hold_a_lease_to_its_end, "two nodes hold the lease"},
+    {"a new command before the upgrade ends", send_a_new_command, "execute_at_version"}};
 
 /// Empty: all seeds pass.
 std::string first_failure(const Case& tried, Version version, std::uint64_t seeds) {

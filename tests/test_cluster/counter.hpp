@@ -40,6 +40,24 @@ inline raft::sim::Subject counter() {
   return subject;
 }
 
+/// Only version 2 knows the command "reset".
+struct ResettableCounter final : Counter {
+  explicit ResettableCounter(bool is_new) : knows_reset(is_new) {}
+  std::string apply(const raft::AppliedEntry& entry) override {
+    if (entry.command != "reset") return Counter::apply(entry);
+    if (!knows_reset) throw raft::NewerFormat("this kind of command");
+    return std::to_string(count = 0);
+  }
+
+  const bool knows_reset;
+};
+
+inline raft::sim::Subject two_releases() {
+  return {.machine = [] { return std::make_unique<ResettableCounter>(true); },
+          .machine_version = 2,
+          .earlier_machine = [] { return std::make_unique<ResettableCounter>(false); }};
+}
+
 /// The code of the Failure that the call throws; absent: it succeeds.
 inline std::optional<Errc> error_of(const std::function<void()>& call) {
   try {

@@ -1,6 +1,7 @@
 // How a test fails: by a violation, a wait that does not end, or a call that cannot have its
 // effect.
 #include <catch2/catch.hpp>
+#include <cmath>
 #include <sstream>
 
 #include "test_cluster/counter.hpp"
@@ -31,7 +32,7 @@ TEST_CASE("waits end although all nodes are down, and the test may leave them so
   cluster.spawn([](Task& task) { task.sleep(raft::Duration::max()); });
   cluster.cut_power();
   cluster.run_for(24h);
-  CHECK_THROWS_AS(cluster.await_agreement(), TestFailure);
+  CHECK_THROWS_AS(cluster.await_agreement(), raft::sim::WaitTimeout);
   CHECK_THROWS_WITH(cluster.await([] { return false; }), Contains("the test's condition"));
   CHECK_THROWS_WITH(cluster.await_tasks(), Contains("the end of task 1 (a client)"));
 }
@@ -40,13 +41,15 @@ TEST_CASE("a call that cannot have its effect throws", "[test-cluster]") {
   TestCluster cluster(counter(), 1);
   const NodeId unknown{9};
   const std::vector<std::function<void()>> on_unknown = {
-      [&] { cluster.node(unknown); },          [&] { cluster.machine<Counter>(unknown); },
-      [&] { cluster.is_up(unknown); },         [&] { cluster.others(unknown); },
-      [&] { cluster.isolate(unknown); },       [&] { cluster.partition({NodeId{1}}, {unknown}); },
-      [&] { cluster.cut_link({1}, unknown); }, [&] { cluster.delay_link(unknown, {1}, 1s); },
-      [&] { cluster.kill(unknown); },          [&] { cluster.cut_power(unknown); },
-      [&] { cluster.pause(unknown); },         [&] { cluster.resume(unknown); },
-      [&] { cluster.restart(unknown); },       [&] { cluster.spawn(unknown, [](Task&) {}); }};
+      [&] { cluster.node(unknown); },           [&] { cluster.machine<Counter>(unknown); },
+      [&] { cluster.is_up(unknown); },          [&] { cluster.others(unknown); },
+      [&] { cluster.isolate(unknown); },        [&] { cluster.partition({NodeId{1}}, {unknown}); },
+      [&] { cluster.cut_link({1}, unknown); },  [&] { cluster.delay_link(unknown, {1}, 1s); },
+      [&] { cluster.kill(unknown); },           [&] { cluster.cut_power(unknown); },
+      [&] { cluster.pause(unknown); },          [&] { cluster.resume(unknown); },
+      [&] { cluster.heal_link({1}, unknown); }, [&] { cluster.upgrade(unknown); },
+      [&] { cluster.take_snapshot(unknown); },  [&] { cluster.set_clock_rate(unknown, 1); },
+      [&] { cluster.restart(unknown); },        [&] { cluster.spawn(unknown, [](Task&) {}); }};
   for (const auto& call : on_unknown) CHECK_THROWS_WITH(call(), Contains("has no node 9"));
   cluster.kill({1});
   cluster.pause({2});
@@ -65,6 +68,13 @@ TEST_CASE("a call that cannot have its effect throws", "[test-cluster]") {
       [&] { cluster.cut_link({1}, {1}); },
       [&] { cluster.delay_link({1}, {2}, -1s); },
       [&] { cluster.run_for(-1s); },
+      [&] { cluster.heal_link({1}, {1}); },
+      [&] { cluster.upgrade({3}); },
+      [&] { cluster.take_snapshot({1}); },
+      [&] { cluster.take_snapshot({2}); },
+      [&] { cluster.set_clock_rate({3}, 0); },
+      [&] { cluster.set_clock_rate({3}, NAN); },
+      [&] { cluster.take_snapshot(cluster.add_node(raft::wait_to_be_added())); },
       [&] { cluster.spawn({}); },
       [&] { cluster.add_node(raft::bootstrap_alone()); },
       [&] { cluster.draw(1, 1); }};
@@ -75,7 +85,12 @@ TEST_CASE("a cluster needs a machine, a node and valid options", "[test-cluster]
   CHECK_THROWS_WITH(TestCluster({}, 1), Contains("Subject::machine"));
   CHECK_THROWS_WITH(TestCluster(counter(), 1, {.nodes = 0}), Contains("nodes"));
   CHECK_THROWS_WITH(TestCluster(counter(), 1, {.patience = 1h}), Contains("patience"));
+  CHECK_THROWS_WITH(TestCluster(counter(), 1, {.starts_earlier = true}),
+                    Contains("machine_version"));
   raft::sim::TestOptions options;
+  options.group.lease_reads = true;
+  CHECK_THROWS_WITH(TestCluster(counter(), 1, options).set_clock_rate({1}, 0.9),
+                    Contains("lease_reads"));
   options.group.timing.heartbeat = 1min;
   CHECK_THROWS_WITH(TestCluster(counter(), 1, options), Contains("heartbeat"));
 }

@@ -157,6 +157,75 @@ TEST_CASE("a task that cannot unwind ends all the same", "[test-cluster]") {
   CHECK(std::get_terminate() == handler);
 }
 
+TEST_CASE("an assertion that catches the end of its task fails once, and says what to do",
+          "[test-cluster]") {
+  std::vector<std::string> caught;
+  bool has_unwound = false;
+  const bool sleeps = GENERATE(false, true);
+  std::ostringstream warnings;
+  const AtExit restore([before = std::cerr.rdbuf(warnings.rdbuf())] { std::cerr.rdbuf(before); });
+  TestCluster cluster(counter(), 1);
+  cluster.spawn([&](Task& task) {
+    const AtExit guard([&] { has_unwound = true; });
+    while (true) {
+      try {
+        cluster.node({1}).execute("up");
+      } catch (const std::string& text) {  // As Catch2 does.
+        caught.push_back(text);
+      }
+      if (sleeps) task.sleep(1ms);
+    }
+  });
+  cluster.isolate({1});
+  cluster.run_for(1s);
+  cluster.finish();
+  REQUIRE(caught.size() == 1);
+  CHECK_THAT(caught[0], Contains("make the call first"));
+  CHECK(warnings.str() == "seed 1, task 1 (a client): " + caught[0] + '\n');
+  CHECK(has_unwound == sleeps);
+}
+
+TEST_CASE("a task destroys its function and its thread_local objects itself", "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  const auto release = [&] { cluster.node({1}).execute("up"); };
+  const auto owner = [&] { return [guard = std::make_shared<AtExit>(release)](Task&) {}; };
+  cluster.spawn(owner());
+  cluster.spawn([&](Task&) { thread_local const AtExit guard(release); });
+  cluster.spawn_at_each_start(owner());
+  cluster.spawn({3}, owner());
+  cluster.kill({3});
+  cluster.await_tasks();
+  CHECK(count_on(cluster, {1}) == 2);
+  cluster.finish();
+}
+
+TEST_CASE("a loop in which no time passes ends with a report", "[test-cluster]") {
+  TestCluster cluster(counter(), 3);
+  const auto in_task = [&](const TestCluster::Function& loop) {
+    cluster.spawn(loop);
+    CHECK_THROWS_WITH(cluster.await_tasks(),
+                      Contains("task 1") && Contains("no simulated time passes"));
+  };
+  SECTION("a task's waits") {
+    in_task([&](Task&) {
+      while (cluster.await_leader()) continue;
+    });
+  }
+  SECTION("a task's clock") {
+    in_task([](Task& task) {
+      for (const auto start = task.now(); task.now() == start;) continue;
+    });
+  }
+  SECTION("the test's status()") {
+    CHECK_THROWS_WITH(
+        [&] {
+          while (cluster.node({1}).status().leader) continue;
+        }(),
+        Contains("seed 3 fails: the test") && Contains("no simulated time passes"));
+  }
+  CHECK_THROWS_AS(cluster.finish(), TestFailure);
+}
+
 TEST_CASE("a task begins anew at each start, also on a new node", "[test-cluster]") {
   std::string starts;
   TestCluster cluster(counter(), 1);
