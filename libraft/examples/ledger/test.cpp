@@ -49,6 +49,7 @@ void each_deposit_counts_once(std::uint64_t seed) {
   cluster.await_tasks();
   cluster.stop_faults();
   expect(total(cluster, {1}) == 100, "a deposit is lost or doubled");
+  cluster.finish();
 }
 
 void interest_moves_with_the_leadership(std::uint64_t seed) {
@@ -69,6 +70,7 @@ void interest_moves_with_the_leadership(std::uint64_t seed) {
   cluster.resume(old);  // Its period is over, but another node leads.
   cluster.run_for(2s);
   expect(total(cluster, old) == 102, "the new leader alone must have paid again");
+  cluster.finish();
 }
 
 }  // namespace

@@ -17,6 +17,7 @@ int main() try {
   std::cout << "majority: " << cluster.node(cluster.await_leader()).execute("up") << '\n';
   cluster.heal();
   cluster.await_agreement();
+  cluster.finish();
   return cluster.machine<Counter>(old).count == 1 ? 0 : 1;
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';
