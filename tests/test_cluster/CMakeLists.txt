@@ -12,14 +12,15 @@ if(NOT LIBRAFT_SANITIZE)
   target_link_libraries(two_worlds PRIVATE libraft::sim libraft::raft libraft_flags test_flags)
   raft_register(test_cluster_two_worlds COMMAND two_worlds)
 
-  set(examples ${PROJECT_SOURCE_DIR}/libraft/examples/frameworks)
-  add_executable(with_catch2 EXCLUDE_FROM_ALL ${examples}/with_catch2.cpp)
+  add_executable(with_catch2 EXCLUDE_FROM_ALL
+    ${PROJECT_SOURCE_DIR}/libraft/examples/frameworks/with_catch2.cpp)
   target_link_libraries(with_catch2 PRIVATE libraft::sim catch_main libraft_flags)
   target_compile_options(with_catch2 PRIVATE -O0 -U_FORTIFY_SOURCE)
   raft_register(test_cluster_with_catch2 COMMAND with_catch2)
   find_package(GTest CONFIG QUIET)
   if(GTest_FOUND)
-    add_executable(with_googletest EXCLUDE_FROM_ALL ${examples}/with_googletest.cpp)
+    add_executable(with_googletest EXCLUDE_FROM_ALL
+      ${PROJECT_SOURCE_DIR}/libraft/examples/frameworks/with_googletest.cpp)
     target_link_libraries(with_googletest PRIVATE
       libraft::sim GTest::gtest_main libraft_flags test_flags)
     raft_register(test_cluster_with_googletest COMMAND with_googletest)
