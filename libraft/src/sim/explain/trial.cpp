@@ -305,7 +305,7 @@ std::optional<std::string> check_loading(const SavedState& saved, const Subject&
     if (fresh.state() == state) return std::nullopt;
     return "has another state";
   } catch (const std::exception& error) {
-    return "fails in " + result.call + ": the state machine threw: " + error.what();
+    return "fails in " + result.call + ": " + error.what();
   }
 }
 

@@ -11,11 +11,15 @@ namespace {
 
 /// Only libraft can break these invariants under the simulator's own clients. In a test, the
 /// application breaks them.
-std::string as_rule_of_application(const Violation& found) {
-  if (found.invariant == "U2") return "upgrade";
-  const bool differs = found.invariant == "H1" || found.invariant == "H3" ||
-                       found.what.find("differs from the majority") != std::string::npos;
-  return differs ? "changed" : found.invariant;
+std::string as_rule_of_application(const std::string& invariant, const World& world) {
+  if (invariant == "U2") return "upgrade";
+  const auto is_corrupt = [&](NodeId id) {
+    const auto& failures = world.node(id).failures;
+    return !failures.empty() && failures.begin()->second.code == Errc::corrupt;
+  };
+  const bool is_outvoted = invariant == "fail-stop" && world.profile().group.integrity.compare &&
+                           std::ranges::any_of(world.ids(), is_corrupt);
+  return is_outvoted || invariant == "H1" || invariant == "H3" ? "changed" : invariant;
 }
 
 }  // namespace
@@ -83,7 +87,8 @@ const std::string* Verdict::report() {
   if (!is_violated()) return nullptr;
   if (!report_.empty()) return &report_;
   const Violation& found = *world_.checkers().violation();
-  Summary::Violation violation{world_.profile().seed, as_rule_of_application(found), found.what};
+  Summary::Violation violation{world_.profile().seed,
+                               as_rule_of_application(found.invariant, world_), found.what};
   // After a failed check no example may blame the machine: the command may have been a wrong one.
   if (found.invariant != task_failure && found.invariant != "check") {
     explain(violation, world_.transcript({}), world_.subject());
