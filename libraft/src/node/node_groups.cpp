@@ -1,4 +1,12 @@
 // The groups of a node: they start, stop and are erased while the others run.
+//
+// start_group() opens the group on the calling thread, and hands it to the strand. Before that it
+// uses only thread-safe objects: the identity, the engine and the sink of the log lines.
+//
+// A group stops in the same order as a whole node. The next tick detaches its GroupRun from the
+// Group and from the host, which answers the pending requests. Jobs and writes in progress finish,
+// and their results are dropped. Only then is the run destroyed, and the id can be started or
+// erased. The Group itself stays, because other threads may hold it.
 #include <algorithm>
 #include <utility>
 
