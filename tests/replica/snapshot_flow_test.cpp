@@ -1,6 +1,7 @@
 // Snapshots between whole replicas: beside the log, beside heartbeats, and where there is no room.
 #include <algorithm>
 #include <catch2/catch.hpp>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -49,6 +50,49 @@ struct Behind {
   }
 
   NoWitness witness;
+  HandGroup group;
+  const NodeId leader;
+  const NodeId behind;
+  std::uint64_t proposed = 0;
+};
+
+/// The same with durable machines, which write a snapshot only for a peer.
+struct DurableBehind {
+  explicit DurableBehind(const GroupOptions& options, std::size_t padding = 0)
+      : group(3, options,
+              [this, padding](NodeId id) {
+                return std::make_unique<DurableRegister>(witness, MachineTraits{false, padding},
+                                                         stores[id]);
+              }),
+        leader(group.leader()),
+        behind(group.follower()) {
+    group.connect();
+    group.isolate(behind);
+    write_and_compact();
+  }
+
+  void write_and_compact() {
+    const Index last = status(leader).last_index;
+    for (int i = 0; i < 10; ++i) group.propose(++proposed);
+    stores[leader].flush();
+    group.run_for(seconds(1));
+    REQUIRE(status(leader).first_index > last.next());
+  }
+  Status status(NodeId id) { return group.replica(id).status(); }
+  PeerStatus peer() {
+    const std::vector<PeerStatus> peers = status(leader).peers;
+    return *std::ranges::find(peers, behind, &PeerStatus::id);
+  }
+  std::uint64_t copies() { return status(leader).counters.snapshots_taken; }
+  bool catches_up_within(Duration time) {
+    return group.run_until([&] { return status(behind).applied == status(leader).applied; }, time);
+  }
+  void set_free_bytes(std::uint64_t bytes) {
+    group.node(behind).disk.faults().set_free_bytes(bytes);
+  }
+
+  NoWitness witness;
+  std::map<NodeId, RegisterStore> stores;
   HandGroup group;
   const NodeId leader;
   const NodeId behind;
@@ -144,6 +188,67 @@ TEST_CASE("a follower without room declines, is asked less and less, and catches
   CHECK_FALSE(nodes.group.replica(nodes.behind).failure());
   faults.set_free_bytes(~std::uint64_t{0});
   CHECK(nodes.group.run_until([&] { return nodes.is_caught_up(); }, seconds(20)));
+}
+
+TEST_CASE("a leader copies its store once for a follower without room",
+          "[replica][snapshot][space]") {
+  DurableBehind nodes(short_log());
+  nodes.set_free_bytes(storage::low_space_bytes);  // Enough for the log, but for no snapshot.
+  nodes.group.heal();
+  const bool is_idle = GENERATE(true, false);
+  for (int round = 0; round < 6; ++round) {
+    nodes.group.run_for(seconds(10));
+    if (!is_idle) nodes.write_and_compact();
+  }
+  CHECK(nodes.copies() == 1);
+  CHECK(nodes.peer().snapshot_failed);
+  CHECK(nodes.peer().health.value().is_short);
+  CHECK_THAT(nodes.status(nodes.behind).shortage.value().detail, Catch::Contains("snapshot"));
+
+  nodes.set_free_bytes(storage::plenty_bytes);
+  CHECK(nodes.catches_up_within(seconds(18)));
+  nodes.group.run_for(seconds(1));
+  CHECK_FALSE(nodes.peer().snapshot_failed);
+  CHECK_FALSE(nodes.status(nodes.behind).shortage);
+}
+
+// The follower waits for room for the file that it has declined, which may never come.
+TEST_CASE("a follower without room is tried now and then", "[replica][snapshot][space]") {
+  DurableBehind nodes(short_log());
+  nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  nodes.group.run_for(std::chrono::minutes(6));
+  CHECK(nodes.copies() == 2);
+}
+
+TEST_CASE("a leader copies its store ever more rarely while transfers fail",
+          "[replica][snapshot]") {
+  GroupOptions options = short_log();
+  options.timing.snapshot_patience = seconds(2);
+  DurableBehind nodes(options, std::size_t{16} << 20);
+  nodes.group.loses = [](const ServiceMessage& message) {
+    return std::holds_alternative<ChunkRequest>(message.body);
+  };
+  nodes.group.heal();
+  nodes.group.run_for(seconds(200));
+  CHECK(nodes.copies() == 6);
+  CHECK(nodes.peer().snapshot_failed);
+  nodes.group.loses = {};
+  CHECK(nodes.catches_up_within(seconds(300)));
+}
+
+TEST_CASE("a comparison does not wait for a follower without room", "[replica][snapshot][space]") {
+  GroupOptions options = short_log();
+  options.integrity.compare = true;
+  DurableBehind nodes(options);
+  nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  nodes.group.run_for(seconds(1));
+  const HandGroup::Told told = HandGroup::nobody();
+  nodes.group.replica(nodes.leader).compare(HandGroup::tell(told));
+  REQUIRE(nodes.group.run_until([&] { return told->has_value(); }, seconds(2)));
+  REQUIRE(told->value());
+  CHECK(nodes.status(nodes.leader).comparison.value().absent == std::vector{nodes.behind});
 }
 
 // Would write all snapshots at the same moment, on what may be one disk.

@@ -353,6 +353,20 @@ TEST_CASE("a file that only other nodes need leaves the log its space",
   CHECK(world.names().empty());
 }
 
+// Would keep a node with a larger disk from joining a cluster whose disks are all short.
+TEST_CASE("a file for other nodes may use half of the margin only on a disk that is short already",
+          "[storage][snapshot][space]") {
+  World world;
+  world.snapshots.set_state_on_disk();
+  const bool was_short = GENERATE(true, false);
+  world.disk.faults().set_free_bytes(storage::low_space_bytes - (was_short ? 1 : 0));
+  auto writer = value_of(world.snapshots.begin(SnapshotMeta{}, {}));
+  world.disk.faults().set_free_bytes(storage::low_space_bytes / 2);
+  CHECK(writer->append("state").has_value() == was_short);
+  world.disk.faults().set_free_bytes(storage::low_space_bytes / 2 - 1);
+  if (was_short) CHECK(writer->append("state").code() == Errc::storage_full);
+}
+
 TEST_CASE("a receive that runs out of space gives it back at once",
           "[storage][snapshot][receive][space][DU-14]") {
   Transfer transfer;

@@ -1,6 +1,8 @@
 // The storage thread on a disk that is full, or nearly so.
 #include <atomic>
+#include <cstdlib>
 #include <filesystem>
+#include <thread>
 
 #include "storage_thread_world.hpp"
 
@@ -98,6 +100,37 @@ TEST_CASE("little free space shows before a write fails", "[storage][thread][spa
   world.submit("a");
   world.wait_for_completions(1);
   CHECK(world.completions() == Strings{"a:1"});
+}
+
+// Would catch: a store that has met a quota and stays blocked, while the log keeps its reserve.
+TEST_CASE("a full store has the reserve given up", "[storage][thread][space][reserve]") {
+  StorageThreadOptions options = test_options();
+  options.reserve_bytes = std::uint64_t{1} << 20;
+  StorageWorld world(options);
+  // The disk has space, so a new file takes the place of the linked one.
+  const std::string link = world.folder / "link";
+  std::filesystem::create_hard_link(world.folder / "reserve", link);
+  world.thread().store_is_full();
+  const auto until = std::chrono::steady_clock::now() + patience;
+  while (std::filesystem::hard_link_count(link) > 1) {
+    REQUIRE(std::chrono::steady_clock::now() < until);
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+}
+
+TEST_CASE("a store has its own reserve only on another disk", "[storage][thread][space][reserve]") {
+  const TemporaryFolder beside;
+  std::string apart = "/dev/shm/libraft-XXXXXX";
+  const bool has_other_disk =
+      ::mkdtemp(apart.data()) != nullptr && storage::are_on_different_disks(apart, beside.path());
+  StorageThreadOptions options = test_options();
+  options.reserve_bytes = std::uint64_t{1} << 20;
+  options.store_folders = {beside.path(), beside / "absent", apart};
+  StorageWorld world(options);
+  CHECK_FALSE(world.thread().shortage());
+  CHECK_FALSE(std::filesystem::exists(beside / "reserve"));
+  CHECK(std::filesystem::exists(apart + "/reserve") == has_other_disk);
+  std::filesystem::remove_all(apart);
 }
 
 }  // namespace raft

@@ -382,9 +382,9 @@ class Node {
   /// of check(), the old certificates stay.
   Result<void> reload_tls();
 
-  /// The free bytes on the disk of the log, as of about a second ago. Absent: they cannot be told.
-  /// A quota that statvfs(3) does not show counts only while the node has reached it, and then the
-  /// number is an estimate. Any thread.
+  /// The free bytes on the fullest disk of the log and NodeOptions::store_dirs, as of about a
+  /// second ago. Absent: they cannot be told. A quota that statvfs(3) does not show counts only
+  /// while the node has reached it, and then the number is an estimate. Any thread.
   std::optional<std::uint64_t> free_bytes() const;
 
   class Impl;

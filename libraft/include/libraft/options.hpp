@@ -243,6 +243,10 @@ struct NodeOptions {
   /// may be this node, or of none (0). The news may be out of date: of two leaders the one with the
   /// higher term is newer.
   std::function<void(GroupId, NodeId leader, Term term)> on_leader_change{};
+  /// The directories of durable state machines that may be on other disks than `data_dir`. The node
+  /// is short of space if any of these disks is. On another disk, the node keeps a file `reserve`
+  /// of 64 MiB in the directory, if the directory exists when the node opens.
+  std::vector<std::string> store_dirs{};
 };
 
 }  // namespace raft

@@ -61,6 +61,7 @@ struct PeerStatus {
   std::uint64_t snapshot_bytes_sent = 0;
   std::uint64_t snapshot_bytes_total = 0;
   std::optional<MemberHealth> health{};  ///< Absent: it is silent, or runs a release before 0.3.
+  bool snapshot_failed = false;  ///< It needs a snapshot, and the last attempt to send one failed.
 };
 
 /// The versions of a member, as it told this node. Both are absent while it is not connected.
@@ -193,6 +194,8 @@ struct TransportStatus {
     std::string address{};
     bool connected = false;
     std::string last_error{};  ///< Why the last attempt or connection failed; empty: none has.
+    /// The peer has connected, but this node cannot dial it, and so cannot fetch its snapshots.
+    bool dial_fails = false;
   };
   std::vector<Peer> peers{};
   /// In the handshake, for the certificate, cluster, node, instance or version.

@@ -53,6 +53,7 @@ class LogStorage final : public replica::Storage {
   std::optional<Error> shortage() const override { return thread_.shortage(); }
   bool waits_for_space() const override { return thread_.waits_for_space(); }
   storage::Space space() const override { return thread_.space(); }
+  void store_is_full() override { thread_.store_is_full(); }
 
  private:
   void submit(storage::KvBatch batch, bool sync, Done done);

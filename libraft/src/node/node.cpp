@@ -23,6 +23,7 @@ util::Log log_of(const NodeOptions& options) {
 // Files are opened by name for as long as the node runs, and the program may change its directory.
 void make_paths_absolute(NodeOptions& options) {
   options.data_dir = storage::absolute_path(options.data_dir);
+  for (std::string& folder : options.store_dirs) folder = storage::absolute_path(folder);
   if (!options.tls) return;
   for (std::string* file :
        {&options.tls->certificate, &options.tls->key, &options.tls->authority}) {
@@ -149,7 +150,7 @@ std::string Node::address() const { return impl_->address(); }
 Result<void> Node::reload_tls() { return impl_->reload_tls(); }
 
 std::optional<std::uint64_t> Node::free_bytes() const {
-  const std::uint64_t bytes = impl_->storage_thread().space().free;
+  const std::uint64_t bytes = impl_->storage_thread().least_free_bytes();
   return bytes == storage::plenty_bytes ? std::nullopt : std::optional(bytes);
 }
 

@@ -47,7 +47,8 @@ std::optional<Error> Context::failure() const {
 
 std::optional<Error> Context::shortage() const {
   const lifecycle::Shortage* const lack = machine.state().shortage();
-  return lack != nullptr ? lack->error : ports.storage.shortage();
+  if (lack != nullptr) return lack->error;
+  return unfit_snapshot ? unfit_snapshot->why : ports.storage.shortage();
 }
 
 bool Context::is_other_directory(NodeId peer) const {

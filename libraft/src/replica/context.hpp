@@ -40,6 +40,12 @@ inline Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
 /// Whether the membership in force or the committed one names this data directory.
 bool is_member(const core::Core& core, NodeId id, InstanceId directory);
 
+/// The leader's snapshot, which this replica needs and has declined for lack of space.
+struct UnfitSnapshot {
+  SnapshotInfo file;
+  Error why;
+};
+
 /// No part keeps a flag for a failure, a healing or a stop. The machine's state has the first two,
 /// and the group's phase has the third.
 struct Context {
@@ -56,7 +62,7 @@ struct Context {
   bool leads() const {
     return core.is_leader() && !has_failed() && !is_stopping() && !is_healing();
   }
-  /// What the machine or the log lacks for writes.
+  /// What the machine or the log lacks for writes, or the disk for the snapshot that they need.
   std::optional<Error> shortage() const;
   /// Whether the peer has a member's id, but is connected with another data directory than the
   /// membership names. That connection serves other groups.
@@ -99,6 +105,7 @@ struct Context {
   NodeId told_leader;  ///< The leader that Driver::leader_changed() was told last.
   LeaderClock leader_clock;
   std::set<NodeId> connected;
+  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Snapshots sets and clears it.
   Counters counters;
   bool is_pumping = false;
 };

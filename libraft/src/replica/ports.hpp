@@ -52,8 +52,10 @@ class Storage {
   virtual std::optional<Error> shortage() const = 0;
   /// Whether a write has found no space, and is repeated until it does.
   virtual bool waits_for_space() const { return false; }
-  /// Of the disk, which all groups of the node share. It may be a second old.
+  /// Of the log's disk, which all groups of the node share. It may be a second old.
   virtual storage::Space space() const { return {}; }
+  /// A commit of the state machine waits for space, which the reserve for a full disk can give.
+  virtual void store_is_full() {}
 };
 
 /// Runs work that may block.

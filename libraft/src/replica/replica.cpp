@@ -161,8 +161,7 @@ void Replica::tick() try {
   context_.machine.go_on();
   if (context_.has_failed()) return;
   if (fetch_again_ && now >= fetch_again_at_) fetch(*std::exchange(fetch_again_, std::nullopt));
-  snapshots_.sender().tick();
-  snapshots_.receiver().tick();
+  snapshots_.tick(now);
   repair_.tick(now);
   if (context_.has_failed()) return;
   if (now - last_maintenance_ >= std::chrono::milliseconds(100)) {
@@ -210,6 +209,7 @@ void Replica::tell_trouble(Instant now) {
     if (!trouble.empty() || !context_.ignores(member.id)) continue;
     trouble = "ignoring the connected node " + to_string(member.id) + ": " + id_is_taken(member);
   }
+  if (trouble.empty()) trouble = snapshots_.stuck_peers();
   if (trouble.empty()) return tell_trouble_at_.reset();
   if (!tell_trouble_at_) tell_trouble_at_ = context_.is_healing() ? now + stuck : now;
   if (now < *tell_trouble_at_) return;

@@ -88,6 +88,7 @@ Status Replica::status() const {
       view.since_contact = awake_at - peer.last_heard;
       view.round_trip = peer.round_trip;
       view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
+      view.snapshot_failed = peer.snapshot_failures > 0;
       if (const auto found = snapshots_.sender().transfers().find(id);
           found != snapshots_.sender().transfers().end()) {
         view.snapshot_bytes_sent = found->second.bytes_sent;

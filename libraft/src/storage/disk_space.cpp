@@ -41,6 +41,13 @@ std::uint64_t free_bytes(const std::string& folder) {
   return static_cast<std::uint64_t>(space.f_bavail) * static_cast<std::uint64_t>(space.f_frsize);
 }
 
+bool are_on_different_disks(const std::string& folder, const std::string& other) {
+  struct stat first {};
+  struct stat second {};
+  return ::stat(folder.c_str(), &first) == 0 && ::stat(other.c_str(), &second) == 0 &&
+         first.st_dev != second.st_dev;
+}
+
 bool refuses_to_allocate(const std::string& folder, std::uint64_t bytes) {
   return means_no_space(allocate(folder, O_TMPFILE, bytes));
 }

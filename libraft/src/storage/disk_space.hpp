@@ -16,7 +16,7 @@ inline constexpr std::uint64_t ample_space_bytes = std::uint64_t{2} << 30;
 /// The free space of a disk that does not tell it.
 inline constexpr std::uint64_t plenty_bytes = ~std::uint64_t{0};
 
-/// The space on the disk of the log, in bytes.
+/// The space on a disk, in bytes.
 struct Space {
   std::uint64_t free = plenty_bytes;
   std::uint64_t needed = low_space_bytes;  ///< With less free, clients are refused.
@@ -26,6 +26,9 @@ struct Space {
 
 /// Bytes that may still be written to the file system of a folder. Most quotas do not show in it.
 std::uint64_t free_bytes(const std::string& folder);
+
+/// Whether both folders exist, on different file systems.
+bool are_on_different_disks(const std::string& folder, const std::string& other);
 
 /// Whether the disk refuses to allocate so many bytes in a folder, as it does at any quota. They
 /// are released at once.
@@ -39,6 +42,7 @@ class DiskSpace {
   /// `reserve_bytes` 0: no reserve.
   DiskSpace(std::string folder, std::uint64_t reserve_bytes);
 
+  const std::string& folder() const { return folder_; }
   std::uint64_t free_bytes() const { return storage::free_bytes(folder_); }
 
   /// Creates the reserve unless it exists or less than twice its size is free.

@@ -145,8 +145,14 @@ Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belo
 
 Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::begin(const SnapshotMeta& meta,
                                                                     BytesView head_records) {
-  Writer::Target target{
-      begun_name(group_, meta.last), snapshot_name(group_, meta.last), meta, {}, is_state_on_disk_};
+  // A file for a peer must not stop the clients' writes. But where they have stopped already, the
+  // peer may be the node with the larger disk.
+  const std::uint64_t margin = low_space_bytes / (files_.free_bytes() < low_space_bytes ? 2 : 1);
+  Writer::Target target{begun_name(group_, meta.last),
+                        snapshot_name(group_, meta.last),
+                        meta,
+                        {},
+                        is_state_on_disk_ ? margin : 0};
   Result<std::unique_ptr<FileSystem::Writer>> file = files_.create(target.temporary);
   if (!file) return file.error();
   auto writer = std::make_unique<Writer>(files_, *std::move(file), std::move(target), 0);
@@ -188,8 +194,10 @@ Result<SnapshotMeta> SnapshotFiles::rewrite(const SnapshotMeta& meta,
 }
 
 Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::receive(const SnapshotInfo& info) {
+  // The check below demands low_space_bytes. During the transfer half of that is enough, so that a
+  // transfer that was just allowed does not fail at once.
   Writer::Target target{received_name(group_, info), snapshot_name(group_, info.meta.last),
-                        info.meta, info, true};
+                        info.meta, info, low_space_bytes / 2};
   if (const auto removed = remove_receives_except(target.temporary); !removed) {
     return removed.error();
   }
@@ -223,6 +231,11 @@ Result<std::unique_ptr<SnapshotFiles::Writer>> SnapshotFiles::receive(const Snap
       bytes > 0 ? files_.reopen(target.temporary) : files_.create(target.temporary);
   if (!file) return file.error();
   return std::make_unique<Writer>(files_, *std::move(file), std::move(target), bytes);
+}
+
+bool SnapshotFiles::has_room_for(const SnapshotInfo& info) const {
+  const std::uint64_t copies = is_state_on_disk_ ? 2 : 1;
+  return check_room(files_, received_name(group_, info), copies * info.bytes).has_value();
 }
 
 /// Whether the file is already complete. Another file of that name was never installed or does not
@@ -312,10 +325,7 @@ Result<void> SnapshotFiles::Writer::append(BytesView bytes) {
     return Error{Errc::corrupt,
                  "snapshot " + files_.path_of(target_.temporary) + ": more bytes than announced"};
   }
-  // receive() has checked for low_space_bytes. During the transfer half of that is enough, so that
-  // a transfer that was just allowed does not fail at once.
-  const std::uint64_t spared = target_.announced ? low_space_bytes / 2 : low_space_bytes;
-  if (target_.spares_log && files_.free_bytes() < spared) {
+  if (target_.spared_bytes > 0 && files_.free_bytes() < target_.spared_bytes) {
     return give_up(no_space(files_, target_.temporary, bytes.size()));
   }
   // After an error a later sync may succeed although data was lost, so no file is resumed.

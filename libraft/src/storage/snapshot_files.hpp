@@ -57,7 +57,8 @@ class SnapshotFiles {
   /// newest(); corrupt and newer_format name the file; then nothing was removed.
   Result<std::optional<SnapshotInfo>> recover(const Predicate& belongs, Index base = {});
 
-  /// Begins a snapshot of the own machine: the head first, then append(), then finish().
+  /// Begins a snapshot of the own machine: the head first, then append(), then finish(). With
+  /// the state on disk, the file leaves low_space_bytes free, or half of that on a short disk.
   Result<std::unique_ptr<Writer>> begin(const SnapshotMeta& meta, BytesView head_records);
 
   /// Writes a whole snapshot. `read` returns the machine's next bytes, and none at the end.
@@ -73,6 +74,8 @@ class SnapshotFiles {
   /// storage_full: the rest, or its restore, would leave less than low_space_bytes for the log;
   /// what was received is removed.
   Result<std::unique_ptr<Writer>> receive(const SnapshotInfo& info);
+  /// Whether the disk has the space that receive() needs for all of the file.
+  bool has_room_for(const SnapshotInfo& info) const;
 
   /// Bytes of the finished file for a peer. Empty past the end. corrupt: it does not exist any
   /// more.
@@ -112,7 +115,7 @@ class SnapshotFiles::Writer {
     std::string name;
     SnapshotMeta meta;
     std::optional<SnapshotInfo> announced;
-    bool spares_log;  ///< Ends with storage_full before the log has no space left.
+    std::uint64_t spared_bytes;  ///< With less free space, the write ends with storage_full.
   };
 
   /// Continues behind the `bytes` in the temporary file. Without a `file`, the finished one exists

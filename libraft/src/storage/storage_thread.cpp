@@ -1,5 +1,6 @@
 #include "storage/storage_thread.hpp"
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <deque>
@@ -28,7 +29,9 @@ class StorageThread::Impl {
   void submit(KvBatch batch, bool sync, Done done) RAFT_EXCLUDES(mutex_);
   std::optional<Error> shortage() const RAFT_EXCLUDES(mutex_);
   Space space() const RAFT_EXCLUDES(mutex_);
+  std::uint64_t least_free_bytes() const { return least_free_bytes_; }
   bool waits_for_space() const { return waits_for_space_; }
+  void store_is_full() { is_store_full_ = true; }
 
  private:
   struct Job {
@@ -45,6 +48,8 @@ class StorageThread::Impl {
   void wait_because(const Error& error) RAFT_EXCLUDES(mutex_);
   bool pause() RAFT_EXCLUDES(mutex_);
   void look_at_space(Clock::time_point now) RAFT_EXCLUDES(mutex_);
+  Space space_of(const DiskSpace& disk) const;
+  Error shortage_of(const DiskSpace& disk, const std::string& user) const;
   void measure_space() RAFT_EXCLUDES(mutex_);
 
   KvEngine& engine_;
@@ -57,21 +62,30 @@ class StorageThread::Impl {
   bool waits_ RAFT_GUARDED_BY(mutex_) = true;
   Error waits_because_ RAFT_GUARDED_BY(mutex_){Errc::storage_full, {}};
   Space measured_ RAFT_GUARDED_BY(mutex_);
-  bool is_at_quota_ RAFT_GUARDED_BY(mutex_) = false;
+  std::optional<Error> low_because_ RAFT_GUARDED_BY(mutex_);
 
   // Used by the thread only.
   std::optional<Error> final_error_;
   DiskSpace space_;
+  std::vector<DiskSpace> stores_;
   Clock::time_point looked_at_space_;
 
   std::atomic<bool> waits_for_space_{false};
   std::atomic<bool> low_on_space_{false};
+  std::atomic<bool> is_store_full_{false};
+  std::atomic<std::uint64_t> least_free_bytes_{plenty_bytes};
 
   std::thread thread_;  ///< Last: it uses all of the above.
 };
 
 StorageThread::Impl::Impl(KvEngine& engine, std::string folder, StorageThreadOptions options)
-    : engine_(engine), options_(options), space_(std::move(folder), options.reserve_bytes) {
+    : engine_(engine),
+      options_(std::move(options)),
+      space_(std::move(folder), options_.reserve_bytes) {
+  for (const std::string& store : options_.store_folders) {
+    const bool has_reserve = are_on_different_disks(store, space_.folder());
+    stores_.emplace_back(store, has_reserve ? options_.reserve_bytes : 0);
+  }
   look_at_space(Clock::now());
   thread_ = std::thread([this] { run(); });
 }
@@ -192,14 +206,7 @@ std::optional<Error> StorageThread::Impl::shortage() const {
   if (!waits_for_space_ && !low_on_space_) return std::nullopt;
   const util::MutexLock lock(mutex_);
   if (waits_for_space_) return waits_because_;
-  if (!low_on_space_) return std::nullopt;
-  if (is_at_quota_) {
-    return Error{Errc::storage_full, "the disk of the log refuses to allocate " +
-                                         std::to_string((2 * options_.reserve_bytes) >> 20) +
-                                         " MiB, as it does at a quota"};
-  }
-  return Error{Errc::storage_full, "less than " + std::to_string(options_.low_bytes >> 20) +
-                                       " MiB are free on the disk of the log"};
+  return low_because_;
 }
 
 Space StorageThread::Impl::space() const {
@@ -220,25 +227,53 @@ void StorageThread::Impl::look_at_space(Clock::time_point now) {
     return;
   }
   looked_at_space_ = now;
+  // The thread does not know which disk is full. A disk with space gets its reserve back at once.
+  if (is_store_full_.exchange(false)) {
+    space_.give_up_reserve();
+    for (DiskSpace& store : stores_) store.give_up_reserve();
+  }
   space_.restore_reserve();
+  for (DiskSpace& store : stores_) store.restore_reserve();
   measure_space();
   engine_.set_space(space());
 }
 
 // A node meets a quota only by a write that fails, and then gives up its reserve. So most of the
 // reserve is free, and it is kept for writes that free space.
+Space StorageThread::Impl::space_of(const DiskSpace& disk) const {
+  return disk.is_at_quota() ? Space{options_.reserve_bytes / 4 * 3, options_.reserve_bytes}
+                            : Space{disk.free_bytes(), options_.low_bytes};
+}
+
+Error StorageThread::Impl::shortage_of(const DiskSpace& disk, const std::string& user) const {
+  if (disk.is_at_quota()) {
+    return {Errc::storage_full, "the disk of " + user + " refuses to allocate " +
+                                    std::to_string((2 * options_.reserve_bytes) >> 20) +
+                                    " MiB, as it does at a quota"};
+  }
+  return {Errc::storage_full, "less than " + std::to_string(options_.low_bytes >> 20) +
+                                  " MiB are free on the disk of " + user};
+}
+
 void StorageThread::Impl::measure_space() {
-  const Space space = space_.is_at_quota()
-                          ? Space{options_.reserve_bytes / 4 * 3, options_.reserve_bytes}
-                          : Space{space_.free_bytes(), options_.low_bytes};
+  const Space of_log = space_of(space_);
+  std::uint64_t least = of_log.free;
+  std::optional<Error> low;
+  if (of_log.is_short()) low = shortage_of(space_, "the log");
+  for (const DiskSpace& store : stores_) {
+    const Space of_store = space_of(store);
+    least = std::min(least, of_store.free);
+    if (!low && of_store.is_short()) low = shortage_of(store, store.folder());
+  }
   const util::MutexLock lock(mutex_);
-  measured_ = space;
-  is_at_quota_ = space_.is_at_quota();
-  low_on_space_ = space.is_short();
+  measured_ = of_log;
+  least_free_bytes_ = least;
+  low_on_space_ = low.has_value();
+  low_because_ = std::move(low);
 }
 
 StorageThread::StorageThread(KvEngine& engine, std::string folder, StorageThreadOptions options)
-    : impl_(std::make_unique<Impl>(engine, std::move(folder), options)) {}
+    : impl_(std::make_unique<Impl>(engine, std::move(folder), std::move(options))) {}
 
 StorageThread::~StorageThread() = default;
 
@@ -248,9 +283,13 @@ void StorageThread::submit(KvBatch batch, bool sync, Done done) {
   impl_->submit(std::move(batch), sync, std::move(done));
 }
 
+void StorageThread::store_is_full() { impl_->store_is_full(); }
+
 std::optional<Error> StorageThread::shortage() const { return impl_->shortage(); }
 
 Space StorageThread::space() const { return impl_->space(); }
+
+std::uint64_t StorageThread::least_free_bytes() const { return impl_->least_free_bytes(); }
 
 bool StorageThread::waits_for_space() const { return impl_->waits_for_space(); }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
@@ -33,6 +34,8 @@ struct StorageThreadOptions {
   std::size_t write_bytes = std::size_t{4} << 20;
   /// How long a write that found no space waits before the next try.
   Duration retry_after = std::chrono::milliseconds(250);
+  /// The folders of stores. `low_bytes` holds for them too, and on another disk each has a reserve.
+  std::vector<std::string> store_folders{};
 };
 
 class StorageThread {
@@ -53,12 +56,18 @@ class StorageThread {
   /// An empty batch without `sync` writes nothing, but `done` keeps its place in the order.
   void submit(KvBatch batch, bool sync, Done done);
 
-  /// Why writes wait, or that the space() is short. Absent: no shortage. Any thread;
-  /// cheap while it is absent.
+  /// A write of a store has found no space, so the reserves are given up within a second. Any
+  /// thread; cheap.
+  void store_is_full();
+
+  /// Why writes wait, or which disk is short of space. Absent: no shortage. Any thread; cheap while
+  /// it is absent.
   std::optional<Error> shortage() const;
-  /// As of about a second ago. At a quota, the space is short until twice the reserve fits. Any
-  /// thread.
+  /// Of the log's disk, as of about a second ago. At a quota, the space is short until twice the
+  /// reserve fits. Any thread.
   Space space() const;
+  /// The same, but of the fullest disk of the log and the stores.
+  std::uint64_t least_free_bytes() const;
   /// A write has found no space, and later ones wait behind it. Any thread; cheap.
   bool waits_for_space() const;
 

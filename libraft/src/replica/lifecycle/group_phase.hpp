@@ -56,6 +56,7 @@ class PhasedPorts final : public Storage, public Worker {
   std::optional<Error> shortage() const override { return storage_.shortage(); }
   bool waits_for_space() const override { return storage_.waits_for_space(); }
   storage::Space space() const override { return storage_.space(); }
+  void store_is_full() override { storage_.store_is_full(); }
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
 
  private:

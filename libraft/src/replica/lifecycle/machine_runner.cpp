@@ -41,6 +41,7 @@ std::optional<Job> MachineRunner::change(Event event) {
 
 void MachineRunner::look() {
   if (!is_durable() || state_.healing() != nullptr) return;
+  if (std::holds_alternative<Blocked>(state_.condition())) ports_.storage.store_is_full();
   std::optional<Error> trouble = read_durable_index();
   if (!trouble) trouble = machine_->damage();
   if (trouble) handle(TroubleFound{*std::move(trouble)});

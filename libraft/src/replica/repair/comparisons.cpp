@@ -258,7 +258,7 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
     answer(State::healing, 0);
   } else if (request.index <= core_.applied_index() || core_.is_restoring()) {
     answer(State::absent, 0);
-  } else if (is_stuck) {
+  } else if (is_stuck || context_.unfit_snapshot) {
     answer(State::absent, 1);
   }
 }

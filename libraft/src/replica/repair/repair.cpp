@@ -104,6 +104,7 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
     RAFT_LOG(context_.ports.log, warning,
              "declined the snapshot at " + to_string(last) + " of node " + to_string(wanted.from) +
                  ": " + result.error().detail);
+    snapshots_.declined(wanted.snapshot, result.error());
     return core_.snapshot_received(wanted, false, sleep_.now());
   }
   const bool replaces =

@@ -103,6 +103,12 @@ void Snapshots::tell_durable_callers() {
   if (next) compaction_.request_durable(Index{requests_.callers().at(*next).event.number});
 }
 
+void Snapshots::tick(Instant now) {
+  sender_.tick();
+  receiver_.tick();
+  if (context_.unfit_snapshot) look_for_room(now);
+}
+
 void Snapshots::maintain(bool keeps_log, Instant now) {
   if (context_.machine.is_durable()) tell_durable_callers();
   if (!is_taking() || now >= overdue_at_) sender_.offer_newest();
@@ -116,7 +122,7 @@ void Snapshots::maintain(bool keeps_log, Instant now) {
 bool Snapshots::is_idle() const {
   const bool has_spare_file = newest_ && context_.machine.is_durable();
   return !writing_ && !has_spare_file && compaction_.is_idle() && sender_.is_idle() &&
-         receiver_.is_idle();
+         receiver_.is_idle() && !context_.unfit_snapshot;
 }
 
 // --- taking ---
@@ -164,6 +170,8 @@ void Snapshots::stop_writing() {
 }
 
 void Snapshots::write_on() {
+  if (writing_->writer)
+    retries_.wrote(writing_->writer->bytes_written(), context_.ports.driver.now());
   const std::uint64_t bytes_max = bytes_max_.value_or(storage::plenty_bytes);
   if (writing_->exceeds(bytes_max)) {
     RAFT_LOG(context_.ports.log, info,
@@ -195,6 +203,7 @@ void Snapshots::write_on() {
         const SnapshotInfo& file = ***written;
         ++context_.counters.snapshots_taken;
         compaction_.share().wrote(file.bytes);
+        retries_.wrote(file.bytes, context_.ports.driver.now());
         RAFT_LOG(context_.ports.log, info,
                  "snapshot at " + to_string(file.meta.last) + ", " + std::to_string(file.bytes) +
                      " bytes");
@@ -261,8 +270,27 @@ void Snapshots::send(const core::SnapshotSend& request) {
     sender_.send_next(request);
     start();
   } else if (!sender_.send(request)) {
-    start();
+    if (is_taking() || may_write_for(request.to)) return start();
+    sender_.stop(request.to);
+    context_.core.snapshot_failed(request.to, context_.ports.driver.now());
   }
+}
+
+bool Snapshots::may_write_for(NodeId peer) {
+  const core::Leader* const leader = core_.leader_state();
+  return leader != nullptr && leader->peers.contains(peer) &&
+         retries_.admit(core_, peer, leader->peers.at(peer), context_.ports.driver.now());
+}
+
+std::string Snapshots::stuck_peers() const {
+  std::string text;
+  if (!core_.is_leader()) return text;
+  for (const auto& [id, peer] : core_.leader_state()->peers) {
+    if (peer.snapshot_failures == 0 || peer.is_lost) continue;
+    text += (text.empty() ? "node " : "; node ") + to_string(id) + " needs a snapshot, but " +
+            (peer.is_full ? "has no room for it" : "the last attempt to send one failed");
+  }
+  return text;
 }
 
 /// Whether the newest file would do, but so much log follows it that a fresh one saves the peer
@@ -307,6 +335,27 @@ SnapshotInfo Snapshots::take_received(Index last) {
   SnapshotInfo file = received_.at(last);
   received_.erase(received_.begin(), received_.upper_bound(last));
   return file;
+}
+
+void Snapshots::declined(const SnapshotInfo& file, const Error& why) {
+  if (why.code == Errc::storage_full) context_.unfit_snapshot = UnfitSnapshot{file, why};
+}
+
+/// The shortage also ends if a smaller file fits, or if another leader has sent the entries.
+void Snapshots::look_for_room(Instant now) {
+  const SnapshotInfo& file = context_.unfit_snapshot->file;
+  if (receiver_.bytes_received() > 0 || core_.commit() >= file.meta.last.index) {
+    return context_.unfit_snapshot.reset();
+  }
+  if (now < look_for_room_at_) return;
+  look_for_room_at_ = never;
+  auto fits = std::make_shared<bool>();
+  context_.files_queue.run([this, fits, file] { *fits = context_.ports.files.has_room_for(file); },
+                           [this, fits] {
+                             look_for_room_at_ =
+                                 context_.ports.driver.now() + std::chrono::seconds(1);
+                             if (*fits) context_.unfit_snapshot.reset();
+                           });
 }
 
 void Snapshots::file_is_there(const SnapshotInfo& file) {

@@ -6,9 +6,11 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "replica/requests/requests.hpp"
 #include "replica/snapshots/compaction.hpp"
+#include "replica/snapshots/retry_pace.hpp"
 #include "replica/snapshots/snapshot_receiver.hpp"
 #include "replica/snapshots/snapshot_sender.hpp"
 
@@ -24,6 +26,8 @@ class Snapshots {
 
   /// Completes once a snapshot, or a durable machine's store, has all that is applied now.
   Ticket take(Done done);
+  /// Advances the transfers in both directions.
+  void tick(Instant now);
   /// To be called now and then. `keeps_log`: see Compaction::Needs::whole_log.
   void maintain(bool keeps_log, Instant now);
   /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
@@ -33,6 +37,8 @@ class Snapshots {
   void captured(Capture capture, Duration took);
   /// Offers a peer the newest snapshot, or takes one for it.
   void send(const core::SnapshotSend& request);
+  /// Names the peers that need a snapshot and did not get the last one. Empty: there are none.
+  std::string stuck_peers() const;
   /// The state is lost: its snapshots are neither finished nor offered.
   void abandon();
   /// Takes a snapshot if one is due, and removes old files. Returns the index that the machine
@@ -42,6 +48,9 @@ class Snapshots {
   /// Keeps a peer's file until the core has it installed.
   void received(const SnapshotInfo& file) { received_[file.meta.last.index] = file; }
   SnapshotInfo take_received(Index last);
+  /// The transfer of the leader's file has failed. If the file did not fit, the replica has a
+  /// shortage until it does, so that the leader knows when to try again.
+  void declined(const SnapshotInfo& file, const Error& why);
   /// Registers a finished file. A file that this node has written may be older than a snapshot that
   /// was installed meanwhile.
   void file_is_there(const SnapshotInfo& file);
@@ -90,6 +99,8 @@ class Snapshots {
   bool is_due(const LogSizes& sizes) const;
   bool is_outdated_for(const core::SnapshotSend& request) const;
   bool may_refresh();
+  bool may_write_for(NodeId peer);
+  void look_for_room(Instant now);
 
   Context& context_;
   const core::Core& core_ = context_.core;
@@ -97,6 +108,7 @@ class Snapshots {
   SnapshotSender sender_;
   SnapshotReceiver receiver_;
   Compaction compaction_{context_, *this};
+  RetryPace retries_;
 
   std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
@@ -106,6 +118,7 @@ class Snapshots {
   Duration pause_{};                        ///< Grows while own snapshots fail.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
+  Instant look_for_room_at_{};
   std::uint64_t read_when_verified_ = 0;
   std::optional<Duration> capture_took_;  ///< How long the last capture since the start took.
   /// When the snapshot that is being taken becomes overdue. Peers then get the newest finished file

@@ -563,9 +563,30 @@ std::uint64_t Liveness::news() const {
   return sum;
 }
 
+/// A durable machine writes a snapshot only for a peer, and one is enough to find that it has no
+/// room.
+void Liveness::spares_stores() {
+  const auto copies = [&] {
+    std::uint64_t sum = 0;
+    for (const GroupId group : world_.groups()) {
+      for (const NodeId id : judged()) {
+        if (world_.works(id, group))
+          sum += world_.replica(id, group)->status().counters.snapshots_taken;
+      }
+    }
+    return sum;
+  };
+  if (has_failed() || !world_.profile().is_durable) return;
+  const std::uint64_t before = copies();
+  world_.run_for(2 * snapshot_pauses * timeout_);
+  const std::uint64_t after = copies();
+  require(has_failed() || after <= before + rest_.size() * world_.groups().size(), "V9",
+          std::to_string(after - before) + " copies of a store for members without room");
+}
+
 void Liveness::idles() {
-  // A member that never catches up keeps comparisons waiting, so the cluster is not idle.
-  if (has_failed() || (!core_.empty() && world_.profile().rest_is_cramped)) return;
+  if (!core_.empty() && world_.profile().rest_is_cramped) spares_stores();
+  if (has_failed()) return;
   // First lets old packets arrive and be answered.
   std::uint64_t told = 0;
   // A probe and its answer for each pair; two of them may fall into one second.
