@@ -33,8 +33,8 @@ TransportStatus TcpTransport::status() const {
                          traffic.bytes_sent,
                          traffic.bytes_received};
   for (wire::PeerLink& link : peers()) {
-    status.peers.push_back(
-        {link.node, std::move(link.address), link.is_connected, std::move(link.last_error)});
+    status.peers.push_back({link.node, std::move(link.address), link.is_connected,
+                            std::move(link.last_error), link.dial_fails});
   }
   return status;
 }

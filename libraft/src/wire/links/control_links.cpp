@@ -396,8 +396,7 @@ bool ControlLinks::is_proven(NodeId node) const {
 std::vector<std::shared_ptr<Connection>> ControlLinks::unproven() const {
   std::vector<std::shared_ptr<Connection>> links;
   for (const auto& [id, peer] : peers_) {
-    const bool may_be_asked = peer.is_named() && peer.link && peer.link->side() == Side::listener;
-    if (may_be_asked && !peer.link->is_proven()) links.push_back(peer.link);
+    if (peer.awaits_proof()) links.push_back(peer.link);
   }
   return links;
 }
@@ -436,7 +435,11 @@ bool ControlLinks::is_named(NodeId node) const {
 std::vector<PeerLink> ControlLinks::status() const {
   std::vector<PeerLink> links;
   for (const auto& [id, peer] : peers_) {
-    links.push_back({id, address_of(id), is_connected(id), peer.last_error});
+    // A peer that has moved needs a moment to get its new address into the membership.
+    const bool is_settled =
+        environment_.now() - peer.linked_at > environment_.rules().handshake_timeout;
+    links.push_back(
+        {id, address_of(id), is_connected(id), peer.last_error, is_settled && peer.awaits_proof()});
   }
   return links;
 }

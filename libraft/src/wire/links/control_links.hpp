@@ -23,7 +23,8 @@ struct PeerLink {
   NodeId node;
   std::string address;  ///< Where it was reached, or is dialled.
   bool is_connected = false;
-  std::string last_error;  ///< Why the last attempt or connection failed; empty: none has.
+  std::string last_error;   ///< Why the last attempt or connection failed; empty: none has.
+  bool dial_fails = false;  ///< The peer has dialled the link, and does not answer at its address.
 };
 
 /// Both nodes of a pair dial, for one of them may not be able to reach the other. If both succeed,
@@ -78,6 +79,10 @@ class ControlLinks final : public Connection::Owner {
     bool is_named_at(const std::string& address) const;
     /// Returns `wanted` if set_peers() has named it, and else the first address that it has named.
     std::string named_address(const std::string& wanted) const;
+    /// It has dialled the link, and has not confirmed that at its address.
+    bool awaits_proof() const {
+      return is_named() && link && link->side() == Connection::Side::listener && !link->is_proven();
+    }
     /// Its address differs from those in the memberships.
     bool has_moved() const {
       return is_named() && !heard.address.empty() && !is_named_at(heard.address);

@@ -81,6 +81,7 @@ void Reception::prove_peers_later() {
 void Reception::answered(Connection& connection, Proof proof) {
   const Hello& hello = *connection.peer();
   const bool is_beside = hello.purpose == Purpose::control && control_.is_heard(hello.node);
+  if (proof == Proof::unknown && !is_beside) prove_peers_later();
   if (proof == Proof::given || (proof == Proof::unknown && !is_beside)) return judge(connection);
   const auto refused = environment_.handler().judge(hello, false);
   connection.refuse(refused.value_or(
