@@ -236,6 +236,7 @@ class App {
     raft::NodeOptions options;
     options.id = options_.node;
     options.data_dir = data_;
+    options.store_dirs = {data_ + "/kv"};
     options.listen = to_string(options_.raft);
     options.advertise = options_.advertise_raft;
     if (options_.tls && !options_.tls->authority.empty()) options.tls = options_.tls;
@@ -432,7 +433,7 @@ class App {
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
     const int code = joining_->exit_code_for(error.code);
-    shutdown_.fail(code, why + joining_->advice(error.code) +
+    shutdown_.fail(code, why + joining_->advice(error) +
                              advice(code, why, /*is_refused=*/error.code == raft::Errc::id_taken));
   }
 

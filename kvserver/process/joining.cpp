@@ -251,8 +251,9 @@ asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
   contacts.new_member = boost::json::serialize(member);
   const auto added = co_await find_cluster(contacts, options_.join_timeout, log_);
   if (added || shutdown_.has_begun()) co_return;
-  shutdown_.fail(exit_code::unreachable, "no member adds this node as a learner: " +
-                                             added.error().detail + advice(raft::Errc::timed_out));
+  const raft::Error why{raft::Errc::timed_out, added.error().detail};
+  shutdown_.fail(exit_code::unreachable,
+                 "no member adds this node as a learner: " + why.detail + advice(why));
 }
 
 // The node knows it once it has the entry that names it, perhaps after a large snapshot.
@@ -303,7 +304,8 @@ int Joining::exit_code_for(raft::Errc error) const {
   return is_list_wrong ? exit_code::usage : exit_code_of(error);
 }
 
-std::string Joining::advice(raft::Errc error) const {
+std::string Joining::advice(const raft::Error& failure) const {
+  const raft::Errc error = failure.code;
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
@@ -331,7 +333,9 @@ std::string Joining::advice(raft::Errc error) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  if (error == raft::Errc::timed_out) {
+  // A leader that cannot dial a newcomer names the address. Other refusals have other causes.
+  const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
+  if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";
   }
   return {};

@@ -54,7 +54,7 @@ class Joining {
   int exit_code_for(raft::Errc error) const;
   /// What the operator can do about an error that has ended the group, as a clause to append. Empty
   /// if the error is not about membership.
-  std::string advice(raft::Errc error) const;
+  std::string advice(const raft::Error& failure) const;
 
  private:
   boost::asio::awaitable<std::optional<raft::Founding>> found_or_join();

@@ -232,6 +232,28 @@ TEST_CASE("a joiner follows the hint to the leader at once", "[replica][joining]
   CHECK_FALSE(one.next(at(seconds(3))));
 }
 
+TEST_CASE("a joiner that gives up reports what the leader has said", "[replica][joining]") {
+  Joiner one = joiner();
+  const auto answer = [&](const Result<ServiceReply>& said, int second) {
+    REQUIRE(one.next(at(seconds(second))));
+    return one.answered(said, at(seconds(second)));
+  };
+  const auto hint = reply(Errc::not_leader, {}, "leader");
+  const bool is_reached = GENERATE(true, false);
+  answer(hint, 1);
+  answer(is_reached ? reply(Errc::busy, "the reason") : Error{Errc::timed_out, "the reason"}, 1);
+  std::string expected = "the reason";
+  Result<ServiceReply> last = hint;
+  SECTION("although a follower has answered last") {}
+  SECTION("although the last seed is down") { last = Error{Errc::timed_out, "b is down"}; }
+  SECTION("unless no seed names it any more") {
+    last = reply(Errc::not_leader);
+    for (const int second : {2, 3}) answer(last, second);
+    expected = "knows no leader";
+  }
+  CHECK_THAT(std::get<Error>(answer(last, 30)).detail, Catch::EndsWith(expected));
+}
+
 TEST_CASE("a joiner ends when it is taken in", "[replica][joining]") {
   Joiner one = joiner();
   static_cast<void>(one.next(at(seconds(0))));

@@ -86,14 +86,14 @@ Joiner::Joiner(std::vector<std::string> seeds, Member self, BootNumber boot, Ins
 std::optional<Joiner::Ask> Joiner::next(Instant now) {
   if (asking_ || now < not_before_) return std::nullopt;
   asking_ = true;
-  const std::string address =
-      leader_.empty() ? seeds_[turn_++ % seeds_.size()] : std::exchange(leader_, {});
+  const std::string address = leader_.empty() ? seeds_[turn_++ % seeds_.size()] : leader_;
   last_answer_ = address + " has not answered";
   return Ask{address, JoinRequest{{boot_, ++last_number_}, self_, newest_}};
 }
 
 Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now) {
   asking_ = false;
+  const bool has_asked_leader = !std::exchange(leader_, {}).empty();
   if (reply && reply->error == 0) {
     not_before_ = now + pause_between_tries;
     return Joined{reply->cluster};
@@ -104,7 +104,20 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
   if (code == Errc::id_taken || code == Errc::invalid_argument || code == Errc::newer_format) {
     return Error{code, last_answer_};
   }
-  if (now >= give_up_) return Error{Errc::timed_out, "nobody took this node in: " + last_answer_};
+  if (reply && code == Errc::not_leader && detail.empty()) {
+    last_answer_ = reply->leader_address.empty()
+                       ? "the member that was asked knows no leader"
+                       : "a member names the leader at " + reply->leader_address;
+  }
+  if (code != Errc::not_leader && (reply || has_asked_leader)) {
+    leaders_answer_ = last_answer_;
+    leaders_answer_until_ = turn_ + seeds_.size();
+  }
+  if (now >= give_up_) {
+    return Error{Errc::timed_out,
+                 "nobody took this node in: " +
+                     (turn_ <= leaders_answer_until_ ? leaders_answer_ : last_answer_)};
+  }
   if (reply && code == Errc::not_leader && !reply->leader_address.empty()) {
     leader_ = reply->leader_address;  // Without a pause, since the leader is known.
   } else {

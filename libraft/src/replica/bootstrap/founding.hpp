@@ -76,6 +76,9 @@ class Joiner {
   bool asking_ = false;
   Instant not_before_{};
   std::string last_answer_;
+  /// Why the leader last refused or was not reached. It explains more than a seed's answer does.
+  std::string leaders_answer_;
+  std::size_t leaders_answer_until_ = 0;  ///< The turn by which each seed was asked again.
 };
 
 /// Lets nodes that were started with one list of members agree on a cluster. Each asks the others
