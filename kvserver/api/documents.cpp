@@ -45,6 +45,7 @@ void add_progress(json::object& object, const raft::PeerStatus& peer, raft::Inde
   object["match"] = peer.match.value;
   object["lag"] = raft::distance(peer.match, last);
   object["last_contact_ms"] = milliseconds(peer.since_contact);
+  if (peer.snapshot_failed) object["snapshot_failed"] = true;
 }
 
 json::object peer_object(const raft::PeerStatus& peer, raft::Index last) {
@@ -67,6 +68,7 @@ json::array connections(const raft::TransportStatus& transport) {
     object["raft"] = peer.address;
     object["connected"] = peer.connected;
     if (!peer.last_error.empty()) object["last_error"] = peer.last_error;
+    if (peer.dial_fails) object["dial_fails"] = true;
     array.push_back(std::move(object));
   }
   return array;

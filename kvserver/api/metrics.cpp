@@ -218,6 +218,11 @@ void raft_peers(Page& page, const raft::Status& status) {
     if (!has_answered(peer)) continue;
     page.sample(raft::distance(peer.match, status.last_index), peer_label(peer.id));
   }
+  page.family("raft_peer_snapshot_failed", "gauge",
+              "On the leader: 1 if a peer's snapshot failed.");
+  for (const auto& peer : status.peers) {
+    page.sample(std::uint64_t{peer.snapshot_failed}, peer_label(peer.id));
+  }
   page.family("raft_peer_round_trip_seconds", "gauge", "On the leader: smoothed round trip.");
   for (const auto& peer : status.peers) {
     if (peer.round_trip == raft::Duration{0}) continue;
@@ -307,6 +312,8 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   page.gauge("kv_own_data_limit_bytes", "This node's --max-data, in force while it leads.",
              facts.data_bytes_max);
   page.gauge("kv_full", "1 while writes that add data are refused.", facts.is_full());
+  page.family("kv_disk_free_bytes", "gauge", "On the fuller disk of the log and the store.");
+  if (facts.free_bytes) page.sample(*facts.free_bytes);
   page.gauge("kv_keys_with_ttl", "Keys that expire.", facts.state.expiring);
   // Prometheus would take a fall for a reset, and count all since the founding again.
   page.family("kv_expired_total", "counter", "Keys that have expired, in the whole cluster.");

@@ -21,7 +21,7 @@ struct Facts {
   std::uint64_t misses = 0;          ///< Reads on this node that did not.
   std::uint64_t watchers = 0;
   std::uint64_t watch_overflows = 0;
-  std::optional<std::uint64_t> free_bytes{};  ///< On the disk of the log.
+  std::optional<std::uint64_t> free_bytes{};  ///< On the fuller disk of the log and the store.
   raft::Duration uptime{0};
   bool draining = false;
   bool is_replaying = false;  ///< After a start the store's totals are lower than they were before.

@@ -106,6 +106,15 @@ void add_warnings(const json::value& status, Health& health) {
         "the file that journalctl -p err -u kvserver@" +
         id + " names");
   }
+  if (const json::value* const connections = status.as_object().if_contains("connections")) {
+    for (const json::value& peer : connections->as_array()) {
+      if (field(peer, "dial_fails") != "true") continue;
+      health.warnings.push_back("node " + id + " cannot dial node " + field(peer, "id") + " at " +
+                                field(peer, "raft") +
+                                ", so it cannot fetch a snapshot from there; check the firewall "
+                                "and that address");
+    }
+  }
   const json::value* const certificate = status.as_object().if_contains("certificate");
   const std::string expiry = certificate != nullptr ? expiry_warning(*certificate) : "";
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
@@ -119,6 +128,10 @@ void judge_member(const json::value& member, std::vector<Probe>& probes, Health&
   std::erase_if(probes, is_its);
   const std::string state = field(member, "health");
   std::string problem = own.problem;
+  if (state != "silent" && field(member, "snapshot_failed") == "true") {
+    problem = state == "storage_full" ? "needs a snapshot, but has no room for it"
+                                      : "needs a snapshot, but the last attempt to send one failed";
+  }
   if (problem.empty() && state != "ok" && state != "-") {
     problem = state == "storage_full" ? "lacks disk space or file descriptors" : "is " + state;
   }
