@@ -52,6 +52,7 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
       return std::make_unique<OnDisk>(*std::move(store), tamper());
     };
     subject.tears_appends = true;
+    subject.fills_disk = true;
   }
   subject.machine_version = setup.version;
   subject.version_of = version_needed_by;
