@@ -108,6 +108,11 @@ expect_after_boot() {
   same "$(sed -E 's/ 127.0.1.([0-9]):6001 127.0.1.\1:7000 .*/@\1/' <<<"$before" | xargs)" "$1"
   same "$(cut -d' ' -f5 <<<"$before" | sort -u)" "${cluster:=${before##* }}"
   same "$(find hosts -name '*.enabled' | wc -l)" "$(wc -l <<<"$before")"
+  for enabled in hosts/*/*.enabled; do  # Each node could join through each of the others.
+    unit=$(basename "$enabled" .enabled)
+    same "$(sed -n 's/^join = //p' "${enabled%/*}/etc/kvserver/node-${unit#*@}.conf")" \
+      "$(cut -d' ' -f2 <<<"$before" | xargs | sed 's/ /, /g')"
+  done
   prints ann kvctl get name
   update_writer
 }
