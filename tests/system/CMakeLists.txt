@@ -116,6 +116,9 @@ if(NOT LIBRAFT_SANITIZE)
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.replay COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay.py
     $<TARGET_FILE:kvserver>)
+  raft_register(system.troubled-members
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/troubled_members.py
+      $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.lagging-follower
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lagging_follower.py
       $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)

@@ -5,9 +5,10 @@
 // while the file `die` lies there, with a number N in it, the process kills itself in place of its
 // N-th sync; while the file `mute` lies there the name server does not answer; while the file
 // `small` or `tiny` lies there the node's disk seems to have a fixed size, and with `quota` it has
-// a limit that does not show. To kill a process proves nothing about syncs, because the kernel
-// keeps what was written; this shows whether anything is acknowledged before its sync is done, and
-// what a start finds between any two steps of the one before.
+// a limit that does not show; `free`, `small-store` and `store-quota` are explained below. To kill
+// a process proves nothing about syncs, because the kernel keeps what was written; this shows
+// whether anything is acknowledged before its sync is done, and what a start finds between any two
+// steps of the one before.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -80,12 +81,15 @@ bool is_without_room(int file) {
 }
 
 // The folder "switches-N" belongs to the node whose data is in "data/node-N".
-std::uintmax_t bytes_of_node() {
+std::string folder_of_node() {
   const std::string switches = path_of("");
+  return "data/node" + switches.substr(switches.rfind('-'));
+}
+
+std::uintmax_t bytes_in(const std::string& folder) {
   std::uintmax_t bytes = 0;
   std::error_code gone;
-  std::filesystem::recursive_directory_iterator at(
-      "data/node" + switches.substr(switches.rfind('-')), gone);
+  std::filesystem::recursive_directory_iterator at(folder, gone);
   for (; at != std::filesystem::end(at); at.increment(gone)) {
     const std::uintmax_t size = at->file_size(gone);
     if (!gone) bytes += size;
@@ -102,14 +106,26 @@ bool exceeds_quota(int file, off64_t offset, std::uintmax_t bytes) {
   if (fstat(file, &facts) != 0 || !S_ISREG(facts.st_mode)) return false;
   const auto size = static_cast<std::uintmax_t>(facts.st_size);
   const auto begin = static_cast<std::uintmax_t>(offset < 0 ? lseek(file, 0, SEEK_CUR) : offset);
-  return begin + bytes > size && bytes_of_node() + begin + bytes - size > quota;
+  return begin + bytes > size && bytes_in(folder_of_node()) + begin + bytes - size > quota;
+}
+
+// With `store-quota`, the store has met a quota first. No table grows until the reserve is given
+// up, and no new reserve fits.
+bool exceeds_quota_of_store(int file, std::uintmax_t bytes) {
+  if (file <= STDERR_FILENO || !is_switched_on("store-quota")) return false;
+  std::error_code gone;
+  const auto path = std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(file), gone);
+  const bool is_table = path.extension() == ".sst" && path.parent_path().filename() == "kv";
+  return bytes >= 64 << 20 ||
+         (is_table && std::filesystem::exists(path.parent_path() / "../log/reserve", gone));
 }
 
 // Calls the function of that name in the C library, unless there is no room for the bytes.
 template <class Result, class Size, class... Args>
 Result write_through(const char* function, off64_t offset, Size bytes, int file, Args... args) {
   const bool is_full = is_without_room(file);
-  if (is_full || exceeds_quota(file, offset, static_cast<std::uintmax_t>(bytes))) {
+  const auto size = static_cast<std::uintmax_t>(bytes);
+  if (is_full || exceeds_quota(file, offset, size) || exceeds_quota_of_store(file, size)) {
     errno = is_full ? ENOSPC : EDQUOT;
     return -1;
   }
@@ -118,15 +134,23 @@ Result write_through(const char* function, off64_t offset, Size bytes, int file,
 }
 
 // A node leaves 256 MiB free and has a reserve of 64 MiB. A small disk has 80 MiB more, a tiny one
-// 20 MiB.
+// 20 MiB. With `small-store`, the folder kv has a disk of its own with room for 20 MiB. The file
+// `free` has the number of MiB that are free, whatever the node writes.
 template <class Space>
 int space_through(const char* function, const char* path, Space* space) {
   using Look = int (*)(const char*, Space*);
   const int result = reinterpret_cast<Look>(dlsym(RTLD_NEXT, function))(path, space);
+  if (std::uintmax_t free = 0; result == 0 && std::ifstream(path_of("free")) >> free) {
+    space->f_bavail = (free << 20) / space->f_frsize;
+  }
+  if (result == 0 && is_switched_on("small-store") && std::string(path).ends_with("/kv")) {
+    const std::uintmax_t size = (256 + 20) << 20;
+    space->f_bavail = (size - std::min(size, bytes_in(path))) / space->f_frsize;
+  }
   const std::uintmax_t more = is_switched_on("tiny") ? 20 : is_switched_on("small") ? 80 : 0;
   if (result != 0 || more == 0) return result;
   const std::uintmax_t size = (256 + 64 + more) << 20;
-  space->f_bavail = (size - std::min(size, bytes_of_node())) / space->f_frsize;
+  space->f_bavail = (size - std::min(size, bytes_in(folder_of_node()))) / space->f_frsize;
   return result;
 }
 
