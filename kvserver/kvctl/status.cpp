@@ -2,6 +2,7 @@
 #include <boost/algorithm/string/join.hpp>
 #include <ctime>
 #include <future>
+#include <set>
 
 #include "kvserver/kvctl/commands.hpp"
 
@@ -120,15 +121,28 @@ void add_warnings(const json::value& status, Health& health) {
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
+// Only a leader knows this. It is asked even if it is not ready, as on a short disk.
+std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
+  std::set<std::string> ids;
+  for (const Probe& each : probes) {
+    if (field(each.status, "role") != "leader") continue;
+    for (const json::value& member : each.cluster.at("members").as_array()) {
+      if (field(member, "snapshot_failed") == "true") ids.insert(field(member, "id"));
+    }
+  }
+  return ids;
+}
+
 // Adds a member's row and problem, and takes the probes of that member out of `probes`.
-void judge_member(const json::value& member, std::vector<Probe>& probes, Health& health) {
+void judge_member(const json::value& member, bool lacks_snapshot, std::vector<Probe>& probes,
+                  Health& health) {
   const auto is_its = [&](const Probe& each) { return is_probe_of(each, member); };
   const auto found = std::ranges::find_if(probes, is_its);
   const Probe own = found != probes.end() ? *found : Probe{};
   std::erase_if(probes, is_its);
   const std::string state = field(member, "health");
   std::string problem = own.problem;
-  if (state != "silent" && field(member, "snapshot_failed") == "true") {
+  if (state != "silent" && lacks_snapshot) {
     problem = state == "storage_full" ? "needs a snapshot, but has no room for it"
                                       : "needs a snapshot, but the last attempt to send one failed";
   }
@@ -165,8 +179,9 @@ Health judge(std::vector<Probe> probes) {
     }
     const std::string leader = field(best.status, "leader");
     if (leader == "0") health.problems.emplace_back("there is no leader");
+    const std::set<std::string> stuck = failed_snapshots(probes);
     for (const json::value& member : best.cluster.at("members").as_array()) {
-      judge_member(member, probes, health);
+      judge_member(member, stuck.contains(field(member, "id")), probes, health);
     }
     const json::value* const comparison = best.status.as_object().if_contains("comparison");
     if (comparison != nullptr && field(*comparison, "verdict") == "split") {

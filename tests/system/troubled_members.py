@@ -196,11 +196,16 @@ def replace_short_disks(programs, store):
             put(old[0], key, VALUE[key:])
         cluster.wait(lambda: all(node.status()["first_index"] > 10 for node in old), "compaction")
         for node in old:
-            set_free(node, 200)
+            set_free(node, 100)
         until_status(old[0], "PUT", "/v1/kv/probe", (507,), b"", (200, 201))
         new = [cluster.add() for _ in old]
         for node in new:
             node.start(*cluster.join_flags(node))
+            if store == ON_DISK and node is new[0]:
+                cluster.wait(lambda: "node 4 needs a snapshot" in str(programs.status(old)),
+                             "the leader has no room for a snapshot")
+                for each in old:
+                    set_free(each, 200)  # Stands for the deletion of keys.
             cluster.wait(lambda: member(old[0], node).get("role") in ("voter", "leader"),
                          f"{node} votes")
         for node in old:
