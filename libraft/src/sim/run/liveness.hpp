@@ -49,8 +49,8 @@ class Liveness {
   void stays_calm();       ///< V1: no further term.
   void has_answered();     ///< V3: no call is left unanswered.
 
-  void idles();  ///< V9: an idle cluster sends heartbeats only.
-  void spares_stores();    ///< V9: a member without room causes no copy after copy of a store.
+  void idles();            ///< V9: an idle cluster sends heartbeats only.
+  void spares_stores();    ///< V9: no store is copied again and again.
   void takes_snapshots();  ///< D8: all nodes write equal snapshots.
   void lets_hours_pass();  ///< D13: a session lasts an hour, and no longer.
 
