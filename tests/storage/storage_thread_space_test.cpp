@@ -114,7 +114,7 @@ TEST_CASE("a full store has the reserve given up", "[storage][thread][space][res
   const auto until = std::chrono::steady_clock::now() + patience;
   while (std::filesystem::hard_link_count(link) > 1) {
     REQUIRE(std::chrono::steady_clock::now() < until);
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    std::this_thread::yield();
   }
 }
 
