@@ -97,7 +97,8 @@ struct MembershipChange {
   /// adding voters: a request may wait for a leader, and bring back nodes that were removed
   /// meanwhile.
   std::optional<Index> expected_index;
-  /// Also make a change that leaves no majority of live voters in the new membership.
+  /// Also make a change that leaves no majority of voters that are up and can write, or no member
+  /// with a sound state.
   bool force = false;
 
   bool operator==(const MembershipChange&) const = default;

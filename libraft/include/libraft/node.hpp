@@ -112,9 +112,10 @@ class Group {
   /// A change without MembershipChange::expected_index first waits for one that is under way.
   /// Changes that one thread asks for on one node take effect in the order of the calls, unless the
   /// earlier one ends with unknown_outcome.
-  /// Errors: conflict (the other change has not ended, or `expected_index` does not match),
-  /// id_taken, invalid_argument, too_large, busy, storage_full: nothing changed; unknown_outcome,
-  /// also where it takes longer than default_deadline.
+  /// Errors: conflict (the other change has not ended, `expected_index` does not match, or the
+  /// change needs MembershipChange::force), id_taken, invalid_argument, too_large, busy,
+  /// storage_full: nothing changed; unknown_outcome, also where it takes longer than
+  /// default_deadline.
   template <class Token>
   auto async_change_membership(MembershipChange change, Token&& token);
   /// The same, and `why` gets the text of an error, in place of an as_result(). It may stay empty,

@@ -115,11 +115,12 @@ struct InitialMember {
 /// How a node without data of the group founds or joins a cluster. A node that is a member already
 /// ignores this, but asks at the addresses given here while a member is not connected.
 struct Founding {
-  /// Found a cluster of this node alone. Never do this on two nodes of one cluster. The node first
-  /// waits for two seconds. If members of an existing cluster dial it under its id, its former
-  /// directory was lost, and `on_failure` reports `id_taken`.
+  /// Found a cluster of this node alone. Never do this on two nodes of one cluster. A node without
+  /// a cluster first waits for two seconds. If members of an existing cluster dial it under its id,
+  /// its former directory was lost, and `on_failure` reports `id_taken`.
   bool bootstrap = false;
-  /// Join through any of these Raft addresses, as a learner that is promoted once caught up.
+  /// Join through any of these Raft addresses, as a learner that is promoted once caught up. Once
+  /// the request is answered, only a start that names addresses here repeats it.
   std::vector<std::string> join{};
   /// Wait until a member adds this node.
   bool wait_to_be_added = false;
