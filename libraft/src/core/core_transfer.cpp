@@ -51,7 +51,10 @@ void Core::send_timeout_now_if_ready() {
   const Progress& peer = leader.peers.at(leader.transfer->target);
   if (peer.match != log_.last_index()) return;
   // The other nodes grant a forced vote only to a candidate that they know as a voter.
-  if (membership().index > hard_.commit) return;
+  // A healing leader cannot wait for the commit, which may need a snapshot that it cannot send.
+  const bool was_voter =
+      log_.membership_at(hard_.commit).membership->is_voter(leader.transfer->target);
+  if (membership().index > hard_.commit && !(lacks_machine() && was_voter)) return;
   // A forced vote ignores lease promises, so this leader's lease ends here.
   if (options_.lease_reads && !leader.lease.is_given_up()) note(NoteKind::lease_dropped);
   leader.lease.give_up();

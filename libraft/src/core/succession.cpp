@@ -44,15 +44,18 @@ bool others_suffice(const Outlook& outlook, Predicate is_so) {
 template <class Predicate>
 NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   NodeId best;
-  std::tuple<bool, bool, bool, bool, Duration::rep, Index> best_rank;
+  std::tuple<bool, bool, bool, bool, bool, Duration::rep, Index> best_rank;
   for (const auto& [id, peer] : outlook.peers) {
     const Member* member = outlook.membership.find(id);
-    if (member == nullptr || member->role != Role::voter) continue;
+    if (member == nullptr || !outlook.membership.is_voter(id)) continue;
+    // A healing leader has no snapshot for the new voters, so an outgoing one may have to send it.
+    const bool stays = member->role == Role::voter;
+    if (!stays && outlook.own.state != Health::State::healing) continue;
     if (is_silent(peer, outlook) || !peer.health.can_lead() || !is_better_off(peer)) continue;
     const Duration::rep lags = lag_of(peer.health) / (outlook.election_timeout / 5);
     const std::tuple rank(lags == 0, !peer.is_full && writes_promptly(peer, outlook),
-                          id != outlook.unwilling, std::ranges::count(outlook.avoided, id) == 0,
-                          -lags, peer.match);
+                          id != outlook.unwilling, stays,
+                          std::ranges::count(outlook.avoided, id) == 0, -lags, peer.match);
     if (!best || rank > best_rank) {
       best = id;
       best_rank = rank;
