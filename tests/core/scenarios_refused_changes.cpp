@@ -104,6 +104,25 @@ TEST_CASE("a dead voter is removed whatever the trouble of another one", "[membe
   CHECK(cluster.change(n1, removing({n2})));
 }
 
+TEST_CASE("a healing voter stays while the group writes only with its help", "[membership]") {
+  const std::string trouble = GENERATE(full, compacted, stalled);
+  Cluster cluster;
+  lead(cluster, n1);
+  afflict(cluster, n2, healing);
+  afflict(cluster, n3, trouble);
+  check_refused(cluster, removing({n2}), "could write: node 3 " + trouble);
+}
+
+// The change commits only once node 3 has a snapshot, and the leader heals only after a commit.
+TEST_CASE("a healing leader hands over to an outgoing voter", "[membership]") {
+  Cluster cluster;
+  lead(cluster, n1);
+  afflict(cluster, n3, compacted);
+  check_refused(cluster, removing({n1, n2}), "node 3 " + compacted);
+  cluster.lose_machine(n1);
+  CHECK(cluster.run_until([&] { return cluster.core(n3).is_leader(); }, 2s));
+}
+
 TEST_CASE("on short disks only a change that would stop the deletes is refused", "[membership]") {
   Cluster cluster;
   lead(cluster, n1);

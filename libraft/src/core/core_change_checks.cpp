@@ -17,6 +17,11 @@ std::vector<NodeId> ids_of(const Membership& membership) {
   return ids;
 }
 
+/// Between two attempts to send a snapshot, the peer is probed.
+bool needs_snapshot(const Progress& peer, const Log& log) {
+  return peer.state == Progress::State::snapshot || peer.next <= log.base().last.index;
+}
+
 /// Returns "node 2 is healing, node 3 is short of disk space", for the nodes that have a trouble.
 template <class TroubleOf>
 std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) {
@@ -58,16 +63,13 @@ const char* Core::why_stateless(NodeId id) const {
   if (id == options_.id) return lacks_machine() ? "is healing" : nullptr;
   const Progress& peer = leader_state()->peers.at(id);
   if (peer.health.state == Health::State::healing) return "is healing";
-  // Between two attempts to send a snapshot, the peer is probed.
-  const bool needs_snapshot =
-      peer.state == Progress::State::snapshot || peer.next <= log_.base().last.index;
-  return needs_snapshot ? "needs a snapshot" : nullptr;
+  return needs_snapshot(peer, log_) ? "needs a snapshot" : nullptr;
 }
 
 /// Why the member could not take a new entry; null if it could.
 const char* Core::why_cannot_write(NodeId id, Space space) const {
-  if (const char* const trouble = why_stateless(id)) return trouble;
   const Progress* const peer = id == options_.id ? nullptr : &leader_state()->peers.at(id);
+  if (peer != nullptr && needs_snapshot(*peer, log_)) return "needs a snapshot";
   const std::optional<Instant> since = peer != nullptr ? peer->inflight.oldest() : writing_since();
   if (since && now_ - *since >= options_.timing.election_timeout) {
     return "has not acknowledged an append for an election timeout";
@@ -109,16 +111,19 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
 
 /// A group that cannot write already may change its members, since that may be its way out.
 std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
-  const auto trouble_of = [&](NodeId id) {
-    const char* const absence = why_absent(id);
-    return absence != nullptr ? absence : why_cannot_write(id, space);
-  };
-  const auto can_write = [&](NodeId id) { return trouble_of(id) == nullptr; };
-  if (!has_quorum(*membership().membership, can_write) || has_quorum(next, can_write)) {
-    return std::nullopt;
+  // A healing voter still appends to its log, so the group may be writing only with its help.
+  for (const bool needs_state : {true, false}) {
+    const auto trouble_of = [&](NodeId id) {
+      const char* trouble = why_absent(id);
+      if (trouble == nullptr && needs_state) trouble = why_stateless(id);
+      return trouble != nullptr ? trouble : why_cannot_write(id, space);
+    };
+    const auto can_write = [&](NodeId id) { return trouble_of(id) == nullptr; };
+    if (!has_quorum(*membership().membership, can_write) || has_quorum(next, can_write)) continue;
+    return Error{Errc::conflict, "no majority of the new voters could write: " +
+                                     list_troubles(next.voters(), trouble_of)};
   }
-  return Error{Errc::conflict, "no majority of the new voters could write: " +
-                                   list_troubles(next.voters(), trouble_of)};
+  return std::nullopt;
 }
 
 /// A healing member gets its state from another one, so one member must keep a usable state.
