@@ -212,6 +212,20 @@ TEST_CASE("a cut refuses until it is healed", "[sim][network]") {
   world.meet();
 }
 
+// Catches: a closed port that stops the node's own dials too, or that stays closed.
+TEST_CASE("a node behind a closed port can dial but cannot be dialled", "[sim][network]") {
+  Two world(1);
+  world.network.close_port(one);
+  world.network.reset(one, two);
+  world.meet();
+  world.network.close_port(two);
+  world.network.reset(one, two);
+  world.run_for(20s);
+  CHECK(world.network.connections_between(one, two) == 0);
+  world.network.heal_all();
+  world.meet();
+}
+
 // Catches: an end without an owner that is told, or an owner that never is.
 TEST_CASE("a connection may break before its process has taken it", "[sim][network]") {
   for (std::uint64_t seed = 0; seed < seeds; ++seed) {

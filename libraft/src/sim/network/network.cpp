@@ -62,6 +62,7 @@ void Network::heal(NodeId a, NodeId b) {
 
 void Network::heal_all() {
   cuts_.clear();
+  closed_ports_.clear();
   for (auto& [nodes, each] : paths_) {
     each.is_blocked = false;
     each.bytes_per_second = 0;
@@ -121,7 +122,7 @@ void Network::knock(const std::shared_ptr<Port>& from, const std::string& addres
   const auto found = places_.find(address);
   if (found == places_.end()) return refuse(*from, address, dial);
   const Place& place = found->second;
-  if (is_unreachable(from->node, place.node)) return;
+  if (closed_ports_.contains(place.node) || is_unreachable(from->node, place.node)) return;
   if (cuts_.contains(unordered(from->node, place.node))) {
     context_.effects.hit(Fault::partition);
     return refuse(*from, address, dial);

@@ -55,6 +55,8 @@ class Network {
   /// Makes all present connections of the two silent: nothing arrives any more, not even that an
   /// end was closed. New ones work.
   void silence(NodeId a, NodeId b);
+  /// Dials to the node get no answer until heal_all(), as behind a firewall. It can still dial.
+  void close_port(NodeId node) { closed_ports_.insert(node); }
   /// Limits the bytes per second from one node to another, over all connections; 0: no limit.
   void limit(NodeId from, NodeId to, std::uint64_t bytes_per_second);
   /// Each packet takes so much longer, until the next call. A shorter delay also holds for the
@@ -111,9 +113,10 @@ class Network {
   void refuse(Port& from, const std::string& address, const std::shared_ptr<Dial>& dial);
 
   NetworkContext context_;
-  std::map<std::string, Place> places_;             ///< By address.
-  std::map<NodePair, Path> paths_;                  ///< From the first to the second.
-  std::set<NodePair> cuts_;                         ///< Unordered.
+  std::map<std::string, Place> places_;  ///< By address.
+  std::map<NodePair, Path> paths_;       ///< From the first to the second.
+  std::set<NodePair> cuts_;              ///< Unordered.
+  std::set<NodeId> closed_ports_;
   std::vector<std::shared_ptr<Stream>> streams_{};  ///< Including some that have ended.
   std::uint64_t last_stream_ = 0;
 };
