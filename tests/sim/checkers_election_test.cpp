@@ -87,6 +87,16 @@ TEST_CASE("two leaders of one term are E1", "[sim][checkers]") {
   CHECK(lab.violated() == "E1");
 }
 
+TEST_CASE("two directories of one id that lead one term are E1", "[sim][checkers]") {
+  Alone leader(1, {1, 2, 3});
+  claims_term(leader.ghost, leader.node, Term{7});
+  claims_term(leader.ghost, leader.node, Term{7});
+  CHECK_FALSE(leader.ghost.report.first());
+  leader.node.instance = {9, 9};
+  claims_term(leader.ghost, leader.node, Term{7});
+  CHECK(leader.ghost.report.first().value().invariant == "E1");
+}
+
 TEST_CASE("a second vote in a term is E2", "[sim][checkers]") {
   Lab lab;
   lab.elect(1);

@@ -35,7 +35,7 @@ class Claims {
   bool leads_this_term() const { return core_.is_leader() && core_.term() == message_.term; }
 
   void check_mark(const LeaderMark& mark) {
-    claims_term(ghost_, node_.id, message_.term);
+    claims_term(ghost_, node_, message_.term);
     if (!leads_this_term()) return;
     if (mark.round > core_.leader_state()->reads.newest() || mark.round < node_.round_sent) {
       violated("R4", "makes up a read round: ");

@@ -143,12 +143,14 @@ void check_is_heard(Ghost& ghost, WatchedNode& node, const Sight& now) {
 
 }  // namespace
 
-void claims_term(Ghost& ghost, NodeId node, Term term) {
-  const auto [leader, is_new] = ghost.leaders.emplace(term, node);
-  if (leader->second != node) {
-    ghost.report.violated("E1", "term " + to_string(term) + " has two leaders: " +
-                                    node_name(leader->second) + " and " + node_name(node));
-  }
+void claims_term(Ghost& ghost, const WatchedNode& node, Term term) {
+  const NodeId leader = ghost.leaders.try_emplace(term, node.id).first->second;
+  const InstanceId directory =
+      ghost.leading_directories.try_emplace(term, node.instance).first->second;
+  if (leader == node.id && directory == node.instance) return;
+  const std::string other = leader == node.id ? "another directory of it" : node_name(node.id);
+  ghost.report.violated(
+      "E1", "term " + to_string(term) + " has two leaders: " + node_name(leader) + " and " + other);
 }
 
 void check_election(Ghost& ghost, WatchedNode& node, const Sight& now) {
@@ -162,7 +164,7 @@ void check_election(Ghost& ghost, WatchedNode& node, const Sight& now) {
                           node_name(node.id) + " changes its vote in term " + to_string(now.term));
   }
   if (now.leads() && !(before.leads() && same_term)) {
-    claims_term(ghost, node.id, now.term);
+    claims_term(ghost, node, now.term);
     check_votes(ghost, node, now);
     check_completeness(ghost, node, now);
     node.heard.clear();

@@ -114,6 +114,7 @@ struct Ghost {
   std::map<NodeId, WatchedNode> nodes;
   CommittedLog committed;
   std::map<Term, NodeId> leaders;
+  std::map<Term, InstanceId> leading_directories;
 
   struct Known {
     std::uint64_t entry;
