@@ -140,6 +140,7 @@ void restarts_wrong_state(Stage& stage) {
   }
   world.run_for(seconds(2));
   stage.restart(id);
+  stage.is_staged();
   for (int reads = 0; reads < 3; ++reads) {
     stage.inquiries.read_stale(id);
     world.run_for(stage.timeout);

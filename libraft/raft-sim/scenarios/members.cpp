@@ -187,6 +187,7 @@ void outgrows_disks(Stage& stage) {
     if (!stage.take_snapshot(id).result) return;
   }
   for (const NodeId id : world.ids()) world.node(id).disk->leave_room(room_bytes);
+  stage.is_staged();
   // A node takes no early snapshot while it keeps one for a peer that heals.
   const bool may_lend = world.profile().group.integrity.heal;
   const Duration lent_until = world.now() + (may_lend ? 2 : 0) * stage.timing.snapshot_patience;

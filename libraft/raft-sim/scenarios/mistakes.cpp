@@ -79,6 +79,7 @@ void meets_disk_errors(Stage& stage) {
 }  // namespace
 
 void makes_mistakes(Stage& stage) {
+  stage.is_staged();
   if (stage.chance(40)) meets_disk_errors(stage);
   if (!stage.has_failed()) draws_first_starts(stage.world);
 }

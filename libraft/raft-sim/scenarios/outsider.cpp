@@ -11,9 +11,18 @@ namespace {
 
 class EmptyMachine final : public MemoryMachine {
  public:
-  Bytes apply(const AppliedEntry&) override { return {}; }
+  EmptyMachine(Outsider::Watch* watch, GroupId group) : watch_(watch), group_(group) {}
+
+  Bytes apply(const AppliedEntry& entry) override {
+    if (watch_ != nullptr) watch_->applies(group_, entry.command);
+    return {};
+  }
   Bytes save() const override { return "nothing"; }
   void load(const Bytes&) override {}
+
+ private:
+  Outsider::Watch* const watch_;
+  const GroupId group_;
 };
 
 class HollowMachine final : public DurableStateMachine {
@@ -48,12 +57,60 @@ class HollowMachine final : public DurableStateMachine {
   HollowStore& store_;
 };
 
-std::unique_ptr<StateMachine> machine_on(std::optional<HollowStore>& store) {
-  if (store) return std::make_unique<HollowMachine>(*store);
-  return std::make_unique<EmptyMachine>();
+std::unique_ptr<StateMachine> machine_on(Outsider& node, GroupId group) {
+  if (node.store) return std::make_unique<HollowMachine>(*node.store);
+  return std::make_unique<EmptyMachine>(node.watch, group);
 }
 
 }  // namespace
+
+class OutsiderHost final : public replica::Host {
+ public:
+  using Host::Host;
+  using Host::received;
+
+  void received(GroupId group, Message message) override {
+    if (watch != nullptr) watch->receives(group, message);
+    Host::received(group, std::move(message));
+  }
+
+  Outsider::Watch* watch = nullptr;
+};
+
+/// One group in one process, with the parts that it runs on.
+class OutsiderGroup {
+ public:
+  OutsiderGroup(Outsider& node, replica::Host& host, SimulatedStorageThread& thread,
+                replica::Worker& worker, const GroupOptions& options, std::uint64_t seed)
+      : machine_(machine_on(node, options.group)),
+        store_(node.disk.engine(), options.group),
+        files_(node.disk.files(), options.group),
+        storage_(options.group, store_, thread),
+        hosted_(host, options,
+                {*machine_, storage_, worker, store_, node.disk.engine(), files_, seed,
+                 [this](const std::string&, const std::vector<Member>& founders) {
+                   return take_backup(founders);
+                 }}) {}
+
+  replica::HostedGroup& hosted() { return hosted_; }
+
+ private:
+  /// Every backup is that of an empty state.
+  Result<SnapshotMeta> take_backup(const std::vector<Member>& founders) {
+    SnapshotMeta meta;
+    meta.last = {Term{3}, Index{40}};
+    const std::unique_ptr<SnapshotReader> state = snapshot_of("nothing");
+    const Bytes no_sessions(4, '\0');
+    return files_.write(replica::with_founders(meta, founders), no_sessions,
+                        [&](std::size_t max) { return state->read(max); });
+  }
+
+  const std::unique_ptr<StateMachine> machine_;
+  storage::LogStore store_;
+  storage::SnapshotFiles files_;
+  SimulatedStorage storage_;
+  replica::HostedGroup hosted_;
+};
 
 class Outsider::Keeper final : public replica::IdentityKeeper {
  public:
@@ -73,25 +130,43 @@ class Outsider::Keeper final : public replica::IdentityKeeper {
 
 class Outsider::Life final : private Loop, private LogWatch, private replica::HostDriver {
  public:
-  Life(Outsider& node, storage::IdentityFile identity, const GroupOptions& options)
+  Life(Outsider& node, storage::IdentityFile identity)
       : node_(node),
         world_(node.world_),
         keeper_(std::move(identity)),
-        machine_(machine_on(node.store)),
-        host(*this, keeper_, voice_.log()),
-        transport_(world_.network(), *this, node.id, node.address, host),
-        group(host, options,
-              {*machine_, storage_, worker_, store_, node.disk.engine(), files_,
-               world_.jobs().random.next(),
-               [this](const std::string&, const std::vector<Member>& founders) {
-                 return take_backup(founders);
-               }}) {}
+        host_(*this, keeper_, voice_.log()),
+        transport_(world_.network(), *this, node.id, node.address, host_) {
+    host_.watch = node.watch;
+  }
 
-  Result<void> open() {
-    if (Result<void> opened = group.open(); !opened) return opened;
-    host.take_in(group);
-    tick();
+  replica::Host& host() { return host_; }
+  replica::HostedGroup* hosted(GroupId group) {
+    const auto found = groups_.find(group);
+    return found == groups_.end() ? nullptr : &found->second->hosted();
+  }
+
+  Result<void> start_group(const GroupOptions& options) {
+    auto group = std::make_unique<OutsiderGroup>(node_, host_, thread_, worker_, options,
+                                                 world_.jobs().random.next());
+    if (Result<void> opened = group->hosted().open(); !opened) return opened;
+    host_.take_in(group->hosted());
+    groups_[options.group] = std::move(group);
+    if (!std::exchange(ticks_, true)) tick(options.timing.tick);
     return {};
+  }
+
+  void stop_group(GroupId group) {
+    hosted(group)->stop(now());
+    host_.let_go(group);
+    draining_.insert(groups_.extract(group));
+  }
+
+  Result<void> erase(GroupId group) {
+    std::erase_if(draining_, [](const auto& item) {
+      return item.second->hosted().phase() == replica::HostedGroup::Phase::closed;
+    });
+    if (draining_.contains(group)) return Errc::busy;
+    return replica::erase_group(group, node_.disk.engine(), node_.disk.files(), keeper_);
   }
 
   void after(Duration delay, Events::Function function) override {
@@ -100,27 +175,20 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
                    if (alive.expired()) return;
                    function();
                    while (std::exchange(is_woken_, false)) {
-                     host.turn();
-                     host.run_completions();
+                     host_.turn();
+                     host_.run_completions();
+                     if (node_.watch != nullptr) node_.watch->turn_ended();
                    }
                  });
   }
 
  private:
-  /// Every backup is that of an empty state.
-  Result<SnapshotMeta> take_backup(const std::vector<Member>& founders) {
-    SnapshotMeta meta;
-    meta.last = {Term{3}, Index{40}};
-    const std::unique_ptr<SnapshotReader> state = snapshot_of("nothing");
-    const Bytes no_sessions(4, '\0');
-    return files_.write(replica::with_founders(meta, founders), no_sessions,
-                        [&](std::size_t max) { return state->read(max); });
-  }
+  using Groups = std::map<GroupId, std::unique_ptr<OutsiderGroup>>;
 
-  void tick() {
-    after(group.options().timing.tick, [this] {
-      host.tick();
-      tick();
+  void tick(Duration period) {
+    after(period, [this, period] {
+      host_.tick();
+      tick(period);
     });
   }
 
@@ -144,26 +212,18 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
   World& world_;
   const std::shared_ptr<const void> life_ = std::make_shared<int>();
   bool is_woken_ = false;
+  bool ticks_ = false;
   Voice voice_{world_, node_.id};
   Keeper keeper_;
-  const std::unique_ptr<StateMachine> machine_;
   const std::shared_ptr<DiskWeather> weather_ = std::make_shared<DiskWeather>();
   Ledger ledger_;
   SimulatedStorageThread thread_{{world_.events(), *this, node_.disk, weather_, ledger_,
                                   world_.disk_random(), world_.effects(), *this}};
   SimulatedWorker worker_{*this, world_.jobs()};
-  storage::LogStore store_{node_.disk.engine(), GroupId{}};
-  storage::SnapshotFiles files_{node_.disk.files(), GroupId{}};
-  SimulatedStorage storage_{GroupId{}, store_, thread_};
-
- public:
-  replica::Host host;
-
- private:
+  OutsiderHost host_;
   SimulatedTransport transport_;
-
- public:
-  replica::HostedGroup group;
+  Groups groups_;
+  Groups draining_;
 };
 
 Outsider::Outsider(World& world, NodeId node)
@@ -182,13 +242,22 @@ Result<void> Outsider::start(const Founding& founding) {
 
 Result<void> Outsider::start(const GroupOptions& options) {
   if (life_) stop();
+  return start_group(options);
+}
+
+Result<void> Outsider::start_group(const GroupOptions& options) {
   if (Result<void> checked = replica::check(options); !checked) return checked;
+  if (life_) return life_->start_group(options);
   Result<storage::IdentityFile> identity = disk.open_directory(id, instance_);
   if (!identity) return identity.error();
-  life_ = std::make_unique<Life>(*this, *std::move(identity), options);
-  Result<void> opened = life_->open();
+  life_ = std::make_unique<Life>(*this, *std::move(identity));
+  Result<void> opened = life_->start_group(options);
   if (!opened) stop();
   return opened;
+}
+
+void Outsider::stop_group(GroupId group) {
+  if (hosted(group) != nullptr) life_->stop_group(group);
 }
 
 void Outsider::stop() {
@@ -197,18 +266,31 @@ void Outsider::stop() {
   disk.power_on(world_.disk_random());
 }
 
-void Outsider::run(const std::function<void(replica::Host&, replica::HostedGroup&)>& function) {
-  life_->after(Duration{0}, [&life = *life_, function] { function(life.host, life.group); });
+void Outsider::run(const std::function<void(replica::Host&, replica::HostedGroup&)>& function,
+                   GroupId group) {
+  life_->after(Duration{0}, [&life = *life_, function, group] {
+    if (replica::HostedGroup* const running = life.hosted(group)) function(life.host(), *running);
+  });
 }
 
-Result<void> Outsider::erase() {
+Result<void> Outsider::erase(GroupId group) {
+  if (life_) return life_->erase(group);
   Result<storage::IdentityFile> identity = disk.open_directory(id, instance_);
   if (!identity) return identity.error();
   Keeper keeper(*std::move(identity));
-  return replica::erase_group(GroupId{}, disk.engine(), disk.files(), keeper);
+  return replica::erase_group(group, disk.engine(), disk.files(), keeper);
 }
 
-Status Outsider::status() const { return life_ ? life_->group.status() : Status{}; }
+replica::Host& Outsider::host() { return life_->host(); }
+
+replica::HostedGroup* Outsider::hosted(GroupId group) {
+  return life_ ? life_->hosted(group) : nullptr;
+}
+
+Status Outsider::status() const {
+  const replica::HostedGroup* const group = life_ ? life_->hosted({}) : nullptr;
+  return group != nullptr ? group->status() : Status{};
+}
 
 bool Outsider::leads() const {
   const Status now = status();

@@ -1,6 +1,7 @@
 // A node on the simulated network that is no part of the cluster, and that no checker follows.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -18,9 +19,19 @@ struct HollowStore {
   std::map<Bytes, Bytes> meta{};
 };
 
-/// Runs the production host with one group. Its disk and its store outlast its processes.
+/// Runs the production host on one data directory. Its disk and its store outlast its processes.
 class Outsider {
  public:
+  /// Hears what the groups do.
+  class Watch {
+   public:
+    virtual ~Watch() = default;
+    /// Before the group gets the message.
+    virtual void receives(GroupId group, const Message& message) = 0;
+    virtual void applies(GroupId group, BytesView command) = 0;
+    virtual void turn_ended() = 0;
+  };
+
   Outsider(World& world, NodeId node);
   ~Outsider();
 
@@ -28,10 +39,20 @@ class Outsider {
   Result<void> start(const GroupOptions& options);
   Result<void> start(const Founding& founding);
   void stop();
-  /// Runs a function in the process, which then takes its turn. It must be up.
-  void run(const std::function<void(replica::Host&, replica::HostedGroup&)>& function);
-  /// Erases the group while the process is down.
-  Result<void> erase();
+  /// Adds a group to the process, and starts the process if it is down.
+  Result<void> start_group(const GroupOptions& options);
+  void stop_group(GroupId group);
+  /// Runs a function in the process if the group still runs then. The process must be up.
+  void run(const std::function<void(replica::Host&, replica::HostedGroup&)>& function,
+           GroupId group = {});
+  /// Erases a group that does not run. `busy`: it has stopped, but still has jobs under way.
+  Result<void> erase(GroupId group = {});
+
+  bool is_up() const { return life_ != nullptr; }
+  /// The process must be up.
+  replica::Host& host();
+  /// Null unless the group runs.
+  replica::HostedGroup* hosted(GroupId group);
 
   Status status() const;
   /// Whether it leads, and has applied all of its log.
@@ -45,6 +66,7 @@ class Outsider {
   Duration quiet{0};  ///< See replica::Home.
   Disk disk;
   std::optional<HollowStore> store;  ///< Absent: the state machine is volatile.
+  Watch* watch = nullptr;
 
  private:
   class Keeper;

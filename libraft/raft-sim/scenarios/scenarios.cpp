@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "maintenance/maintenance.hpp"
 #include "sim/faults/damage.hpp"
 
 namespace raft::sim::scenarios {
@@ -103,13 +104,15 @@ std::vector<Scenario> playable(const Stage& stage, bool is_last) {
 }
 
 void play(Stage& stage, const Scenario& scenario) {
-  stage.world.happened(stage.leader(), std::string("scenario: ") + scenario.name);
+  const std::string name = std::string("scenario: ") + scenario.name;
+  stage.world.trace().event(stage.leader(), name);
+  stage.world.mark(stage.leader(), name.c_str());
+  stage.take_staged();
   scenario.play(stage);
+  if (stage.take_staged()) stage.world.effects().reach(name);
 }
 
-}  // namespace
-
-void play_some(Cluster& cluster) {
+void play_scenarios(Cluster& cluster) {
   Stage stage(cluster);
   // A split lasts until a person ends it, also after the states have become equal.
   const auto is_split = [&](GroupId group) { return stage.its_operator.sees_split(group); };
@@ -123,6 +126,13 @@ void play_some(Cluster& cluster) {
   if (stage.has_failed() || stage.world.profile().lets_hours_pass) return;
   const std::vector<Scenario> last = playable(stage, true);
   if (!last.empty()) play(stage, last[stage.random.between(0, last.size())]);
+}
+
+}  // namespace
+
+void play_some(Cluster& cluster) {
+  play_scenarios(cluster);
+  maintenance::run_some(cluster.world);
 }
 
 }  // namespace raft::sim::scenarios

@@ -6,7 +6,7 @@
 namespace raft::sim::scenarios {
 
 /// The Epilogue of raft-sim: checks the cluster at rest, plays about a third of the scenarios, and
-/// then one of those after which the cluster is of no use.
+/// then one of those after which the cluster is of no use. Maintenance on a new cluster follows.
 void play_some(Cluster& cluster);
 
 // at_rest.cpp

@@ -84,6 +84,7 @@ void Stage::restart(NodeId node) {
 // --- checks ---
 
 bool Stage::require(bool is_so, const char* invariant, const std::string& what) {
+  is_staged();
   if (!is_so) world.violated({}, invariant, what);
   return !has_failed();
 }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "core/random.hpp"
@@ -43,6 +44,11 @@ class Stage {
   Outcome transfer(NodeId node, NodeId target);
   Outcome take_snapshot(NodeId node);
   void restart(NodeId node);
+
+  /// The scenario has staged its situation, and so counts as reached. Each check implies this.
+  void is_staged() { has_staged_ = true; }
+  /// Returns whether a scenario has staged something since the last call.
+  bool take_staged() { return std::exchange(has_staged_, false); }
 
   // --- checks; each returns whether the run goes on ---
   bool require(bool is_so, const char* invariant, const std::string& what);
@@ -86,6 +92,9 @@ class Stage {
   const GroupOptions& options;
   const Timing& timing;
   const Duration timeout;  ///< The election timeout.
+
+ private:
+  bool has_staged_ = false;
 };
 
 }  // namespace raft::sim

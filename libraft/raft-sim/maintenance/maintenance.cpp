@@ -1,0 +1,81 @@
+#include "maintenance/maintenance.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <sstream>
+#include <string>
+
+#include "sim/report/trace_text.hpp"
+
+namespace raft::sim::maintenance {
+namespace {
+
+const std::string note_prefix = "maintenance: ";
+
+/// Keeps the limits, timeouts and kind of state machine that the seed has drawn, but none of its
+/// faults.
+Profile calm_profile(const Profile& drawn, core::Random& random) {
+  Profile profile;
+  profile.seed = drawn.seed;
+  profile.allowed = drawn.allowed;
+  profile.nodes = one_of<std::uint64_t>(random, {1, 2, 3, 3, 3, 3, 4, 5});
+  profile.group = drawn.group;
+  profile.group.spread_leaders = false;
+  profile.group.integrity.compare = profile.group.integrity.heal = true;
+  profile.is_durable = drawn.is_durable;
+  profile.machine_blocks = drawn.machine_blocks;
+  profile.has_initial_members = drawn.has_initial_members;
+  profile.late_turns = drawn.late_turns;
+  return profile;
+}
+
+/// Runs `maintain` on a new cluster, and reports its trace, notes and violation to `outer`.
+template <class Maintain>
+void run_apart(World& outer, const Profile& profile, Maintain maintain) {
+  const World* inner = nullptr;
+  Trace::Sink printer;
+  if (outer.trace().prints()) {
+    printer = [&](NodeId node, const std::string& text) {
+      std::ostringstream line;
+      print_event(line, *inner, node, text, true);
+      outer.trace().remark({}, line.str().substr(0, line.str().size() - 1));
+    };
+  }
+  const auto cluster = std::make_unique<Cluster>(profile, outer.subject(), std::move(printer));
+  inner = &cluster->world;
+  cluster->world.jobs().are_prompt = true;
+  maintain(*cluster);
+  outer.trace().event({}, "maintenance ends", {cluster->trace.hash()});
+  for (const std::string& situation : cluster->effects.reached()) {
+    if (situation.starts_with(note_prefix)) outer.effects().reach(situation);
+  }
+  if (const auto& violation = cluster->world.checkers().violation()) {
+    outer.violated({}, violation->invariant.c_str(), note_prefix + violation->what);
+  }
+}
+
+}  // namespace
+
+void note(World& world, NodeId node, const std::string& what) {
+  world.happened(node, note_prefix + what);
+}
+
+void run_some(World& world) {
+  using enum Fault;
+  const Profile& drawn = world.profile();
+  const auto may_run = [&](std::initializer_list<Fault> faults) {
+    const auto is_allowed = [&](Fault fault) { return drawn.allowed.contains(fault); };
+    return !world.checkers().violation() && std::ranges::all_of(faults, is_allowed);
+  };
+  core::Random random(~drawn.seed * 16);
+  const Profile profile = calm_profile(drawn, random);
+  if (chance(random, 50)) {
+    if (!may_run({membership, crash, wipe})) return;
+    run_apart(world, profile, [&](Cluster& cluster) { change_members(cluster, random); });
+  } else if (may_run({membership, crash, wipe, move, partition, group_erase})) {
+    run_apart(world, profile,
+              [&](Cluster& cluster) { replace_directories(cluster.world, random); });
+  }
+}
+
+}  // namespace raft::sim::maintenance

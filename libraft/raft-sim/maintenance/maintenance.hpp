@@ -1,0 +1,41 @@
+// Clusters of their own, on which an operator does drawn maintenance under harsh faults.
+#pragma once
+
+#include "core/random.hpp"
+#include "sim/run/cluster.hpp"
+
+namespace raft::sim::maintenance {
+
+/// Runs each kind of maintenance with some probability. The world only lends its seed and its
+/// options, and gets the violation.
+void run_some(World& world);
+
+/// changes.cpp; V37, V38. Sets the cluster up, and changes its members beside faults that last.
+void change_members(Cluster& cluster, core::Random& random);
+
+/// replacements.cpp; E1, E2, C5, O5, V4. Replaces disks, moves groups and reuses their ids, on
+/// hosts that it adds to an empty world.
+void replace_directories(World& world, core::Random& random);
+
+inline bool chance(core::Random& random, std::uint64_t percent) {
+  return random.between(0, 100) < percent;
+}
+
+/// Returns one of the items, of which there must be some.
+template <class Item>
+Item one_of(core::Random& random, const std::vector<Item>& items) {
+  return items[random.between(0, items.size())];
+}
+
+template <class Item>
+std::vector<Item> shuffled(core::Random& random, std::vector<Item> items) {
+  for (std::size_t left = items.size(); left > 1; --left) {
+    std::swap(items[left - 1], items[random.between(0, left)]);
+  }
+  return items;
+}
+
+/// Traces a step of the maintenance, and counts it as reached.
+void note(World& world, NodeId node, const std::string& what);
+
+}  // namespace raft::sim::maintenance

@@ -1,0 +1,350 @@
+// An operator who replaces disks and hosts, moves groups and reuses their ids, in any order that
+// the manual allows.
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "maintenance/fleet.hpp"
+#include "maintenance/maintenance.hpp"
+#include "replica/members/admission.hpp"
+
+namespace raft::sim::maintenance {
+namespace {
+
+/// Asks the node whether it may be added, and then adds it, as Group::async_add_member() does.
+void add_member(Directory& asker, GroupId group, Member member) {
+  member.promote = true;
+  const auto add = [&asker, group, member](const Result<Introduction>& introduction) {
+    replica::Replica* const replica = asker.working(group);
+    if (!introduction || replica == nullptr) return;
+    const Result<MembershipChange> change =
+        replica::change_to_add(member, *introduction, asker.node.cluster(),
+                               replica->core().membership().membership->version);
+    if (change) replica->change_membership(*change, [](const Result<void>&) {});
+  };
+  asker.node.run(
+      [=](replica::Host& host, replica::HostedGroup&) {
+        const AdmissionRequest request{{host.identity().identity()->boot, 0}};
+        host.driver().transport().introduce(member.address, group, request, add);
+      },
+      group);
+}
+
+/// Decides on which hosts each group is to run, and takes steps until that is so.
+class Replacer {
+ public:
+  Replacer(World& world, core::Random& random) : world_(world), random_(random) {}
+
+  void run() {
+    for (std::uint64_t count = one_of<std::uint64_t>(random_, {1, 2, 2, 2, 3, 3});
+         shards_.size() < count;) {
+      Shard& shard = shards_.emplace_back();
+      // All hosts run the first group, which makes them one cluster.
+      bootstrap(shard, GroupId{shards_.size() - 1},
+                shards_.size() == 1 ? fleet_.ids() : some_hosts());
+    }
+
+    for (int left = 3; left > 0 && !fleet_.has_failed(); --left) {
+      for (Shard& shard : shards_) transfer(shard);
+      chance(random_, 70) ? replace() : move(any_shard());
+      fleet_.aim_faults(nullptr);
+      for (Shard& shard : shards_) settle(shard);
+    }
+  }
+
+ private:
+  enum class Way : std::uint8_t { join, add_member, add_voters };
+  struct Shard {
+    Lineage* lineage = nullptr;
+    std::set<NodeId> hosts{};  ///< Whose newest directories are to be its voters.
+    Way way = Way::join;       ///< Of the next addition.
+    Index asked_under{};       ///< The membership of the last request.
+    Duration ask_again_at{0};
+
+    GroupId group() const { return lineage->group; }
+  };
+
+  // --- procedures ---
+
+  void bootstrap(Shard& shard, GroupId group, const std::vector<NodeId>& hosts) {
+    shard = {&lineages_.emplace_back(Lineage{group}), {hosts.begin(), hosts.end()}};
+    Founding founding;
+    for (const NodeId id : hosts)
+      founding.initial_members.push_back({id, fleet_.directory(id).node.address});
+    for (const NodeId id : hosts)
+      fleet_.start_group(fleet_.directory(id), *shard.lineage, founding);
+    const auto have_begun = [&] {
+      return std::ranges::all_of(hosts, [&](NodeId id) {
+        Directory& own = fleet_.directory(id);
+        // An old directory that still has the group makes the bootstrap fail.
+        const replica::HostedGroup* const hosted = own.node.hosted(group);
+        if (hosted != nullptr && hosted->failure() && fleet_.is_calm()) fleet_.restart(own);
+        const replica::Replica* const replica = own.working(group);
+        return replica != nullptr && replica->core().was_named();
+      });
+    };
+    require(waits_for(have_begun), "O3", shard, "is not bootstrapped");
+    write(shard);
+  }
+
+  /// Lets the groups have different leaders.
+  void transfer(const Shard& shard) {
+    Directory* const leader = fleet_.leader(*shard.lineage);
+    if (leader == nullptr) return;
+    leader->node.run(
+        [target = any_host(shard)](replica::Host&, replica::HostedGroup& group) {
+          group.replica()->transfer_leadership(target, [](const Result<void>&) {});
+        },
+        shard.group());
+    fleet_.wait(std::chrono::milliseconds(30));
+  }
+
+  /// The groups remove the host one by one, before or after it gets its new disk.
+  void replace() {
+    const NodeId id = chance(random_, 75) ? fleet_.eager() : one_of(random_, fleet_.ids());
+    std::vector<Shard*> own;
+    for (Shard& shard : shards_) {
+      if (shard.hosts.contains(id)) own.push_back(&shard);
+    }
+    const bool is_planned = chance(random_, 60);
+    own = shuffled(random_, own);
+    if (!own.empty() && chance(random_, 80)) fleet_.aim_faults(own.back()->lineage);
+    for (Shard* const shard : own) {
+      if (!is_planned) break;
+      shard->hosts.erase(id);
+      reconcile(*shard);
+      shard->hosts.insert(id);
+    }
+    fleet_.replace_disk(id, chance(random_, 50));
+    if (chance(random_, 25)) own = shuffled(random_, own);
+    for (Shard* const shard : own) {
+      if (!is_planned || chance(random_, 25)) meddle(id);
+      reconcile(*shard);
+    }
+    meddle(id);
+  }
+
+  /// Does what else may happen while a host is being replaced, or afterwards.
+  void meddle(NodeId id) {
+    Shard& shard = any_shard();
+    if (chance(random_, 40)) bootstrap_by_mistake(shard, id);
+    if (shard.group() != GroupId{} && chance(random_, 40)) reuse_id(shard);
+    if (!chance(random_, 40)) return;
+    fleet_.bring_back_old_directory(id);
+    if (chance(random_, 70)) waits_for([&] { return fleet_.is_calm(); });
+  }
+
+  /// The host's program finds no data of the group. So it creates the group, and adds the others.
+  void bootstrap_by_mistake(Shard& shard, NodeId id) {
+    Directory& own = fleet_.directory(id);
+    if (own.replicas.contains(shard.group()) || !own.node.cluster()) return;
+    Lineage& second = lineages_.emplace_back(Lineage{shard.group(), false});
+    fleet_.start_group(own, second, bootstrap_alone());
+    fleet_.wait(std::chrono::milliseconds(100));
+    for (const NodeId other :
+         shuffled(random_, std::vector(shard.hosts.begin(), shard.hosts.end()))) {
+      if (other == id || fleet_.leader(second) == nullptr) continue;
+      note(world_, id, "a lost group is bootstrapped again");
+      propose(second);
+      add_member(own, shard.group(), fleet_.directory(other).as_member());
+      fleet_.wait(std::chrono::milliseconds(random_.between(20, 400)));
+    }
+    fleet_.erase(id, shard.group());
+  }
+
+  void reuse_id(Shard& shard) {
+    const std::vector<NodeId> hosts = some_hosts();
+    if (!waits_for([&] { return fleet_.is_calm(); }) || hosts.size() < 3) return;
+    note(world_, {}, "a group's id is used again");
+    shard.lineage->is_rightful = false;
+    for (const NodeId id : fleet_.ids()) fleet_.erase(id, shard.group());
+    bootstrap(shard, shard.group(), hosts);
+  }
+
+  /// Adds a host and removes another one. To give the move up, the operator erases the new replica
+  /// first, and removes it afterwards.
+  void move(Shard& shard) {
+    if (chance(random_, 50)) fleet_.aim_faults(shard.lineage);
+    std::vector<NodeId> others = fleet_.ids();
+    std::erase_if(others, [&](NodeId id) { return shard.hosts.contains(id); });
+    const NodeId from = any_host(shard);
+    if (others.empty()) return static_cast<void>(shard.hosts.erase(from));
+    const NodeId to = one_of(random_, others);
+    shard.hosts.insert(to);
+    if (chance(random_, 60)) {
+      reconcile(shard);
+      shard.hosts.erase(from);
+      note(world_, to, "a group moves");
+    } else {
+      draw_way(shard);
+      for (std::uint64_t left = random_.between(1, 8); left > 0; --left, fleet_.step())
+        take_step(shard);
+      fleet_.erase(to, shard.group());
+      shard.hosts.erase(to);
+      note(world_, to, "a move is given up");
+    }
+    reconcile(shard);
+  }
+
+  // --- steps ---
+
+  /// V4: the group gets the wanted members, whatever the other groups still name.
+  void reconcile(Shard& shard) {
+    draw_way(shard);
+    const bool is_done = waits_for([&] { return take_step(shard); });
+    require(is_done, "V4", shard, "does not get the members that the operator asks for");
+  }
+
+  /// V2: without faults, a command reaches all members. Then former members are erased.
+  void settle(Shard& shard) {
+    waits_for([&] { return fleet_.is_calm(); });
+    reconcile(shard);
+    write(shard);
+    for (const NodeId id : fleet_.ids()) {
+      if (!shard.hosts.contains(id)) fleet_.erase(id, shard.group());
+    }
+  }
+
+  /// Returns whether nothing is left to do.
+  bool take_step(Shard& shard) {
+    Directory* const leader = fleet_.leader(*shard.lineage);
+    if (leader == nullptr) return false;
+    const core::Core& core = leader->working(shard.group())->core();
+    if (!core.change_is_possible() || core.commit() < core.leader_state()->term_start) return false;
+    const MembershipPtr members = core.membership().membership;
+    for (const Member& member : members->members) {
+      Directory& own = fleet_.directory(member.id);
+      const bool is_newest = own.node.instance() == member.instance;
+      if (is_newest && shard.hosts.contains(member.id)) continue;
+      const auto replica = own.replicas.find(shard.group());
+      if (is_newest && replica != own.replicas.end()) replica->second.is_dismissed = true;
+      MembershipChange removal;
+      removal.remove.push_back(member.id);
+      if (may_ask(shard, *leader)) ask(shard, *leader, removal);
+      return false;
+    }
+    const auto missing = std::ranges::find_if(shard.hosts, [&](NodeId id) {
+      return !members->is_voter(id) || fleet_.directory(id).working(shard.group()) == nullptr;
+    });
+    if (missing != shard.hosts.end()) add(shard, *leader, fleet_.directory(*missing));
+    return missing == shard.hosts.end();
+  }
+
+  void add(Shard& shard, Directory& leader, Directory& newcomer) {
+    const GroupId group = shard.group();
+    if (!newcomer.replicas.contains(group)) {
+      std::vector<std::string> addresses;
+      for (const NodeId id : shard.hosts) {
+        if (id != newcomer.node.id) addresses.push_back(fleet_.directory(id).node.address);
+      }
+      return fleet_.start_group(
+          newcomer, *shard.lineage,
+          shard.way == Way::join ? join_through(addresses) : wait_to_be_added());
+    }
+    if (!newcomer.node.is_up() || !may_ask(shard, leader)) return;
+    // A deposed leader may have refused the join, because it still names the old directory.
+    if (newcomer.working(group) == nullptr) return fleet_.restart(newcomer);
+    if (leader.working(group)->core().membership().membership->find(newcomer.node.id) != nullptr)
+      return;
+    MembershipChange addition;
+    addition.add_voters.push_back(newcomer.as_member());
+    if (shard.way == Way::add_voters) ask(shard, leader, addition);
+    if (shard.way == Way::add_member) add_member(leader, group, newcomer.as_member());
+  }
+
+  /// Lets the operator repeat a request only after a pause.
+  bool may_ask(Shard& shard, Directory& leader) {
+    const Index present = leader.working(shard.group())->core().membership().index;
+    if (std::exchange(shard.asked_under, present) == present && world_.now() < shard.ask_again_at)
+      return false;
+    shard.ask_again_at = world_.now() + std::chrono::milliseconds(300);
+    return true;
+  }
+
+  /// A late removal names only an id, so `expected_index` keeps it from hitting the successor.
+  static void ask(const Shard& shard, Directory& leader, MembershipChange change) {
+    change.expected_index = shard.asked_under;
+    leader.node.run(
+        [change](replica::Host&, replica::HostedGroup& group) {
+          group.replica()->change_membership(change, [](const Result<void>&) {});
+        },
+        shard.group());
+  }
+
+  void propose(const Lineage& lineage) {
+    Directory* const leader = fleet_.leader(lineage);
+    if (leader == nullptr) return;
+    const Command command{{}, 0, "command " + std::to_string(++commands_)};
+    leader->node.run(
+        [command](replica::Host&, replica::HostedGroup& group) {
+          group.replica()->propose(command, replica::never, [](const Result<Applied>&) {});
+        },
+        lineage.group);
+  }
+
+  void write(Shard& shard) {
+    const std::size_t before = shard.lineage->commands.size();
+    const auto has_applied = [&](NodeId id) {
+      return fleet_.directory(id).replicas.at(shard.group()).applied > before;
+    };
+    const bool is_everywhere = waits_for([&] {
+      if (shard.lineage->commands.size() == before && fleet_.is_calm()) propose(*shard.lineage);
+      return std::ranges::all_of(shard.hosts, has_applied);
+    });
+    require(is_everywhere, "V2", shard, "does not apply a command on all members");
+  }
+
+  // --- draws and waits ---
+
+  void draw_way(Shard& shard) {
+    // A replica that has been started keeps its way.
+    const auto has_started = [&](NodeId id) {
+      return fleet_.directory(id).replicas.contains(shard.group());
+    };
+    if (std::ranges::all_of(shard.hosts, has_started)) return;
+    shard.way =
+        one_of<Way>(random_, {Way::join, Way::add_member, Way::add_voters, Way::add_voters});
+  }
+
+  NodeId any_host(const Shard& shard) {
+    return one_of(random_, std::vector(shard.hosts.begin(), shard.hosts.end()));
+  }
+  Shard& any_shard() { return shards_[random_.between(0, shards_.size())]; }
+
+  /// Returns three or four hosts that belong to the cluster, if so many do.
+  std::vector<NodeId> some_hosts() {
+    std::vector<NodeId> hosts = shuffled(random_, fleet_.ids());
+    std::erase_if(hosts, [&](NodeId id) { return !fleet_.directory(id).node.cluster(); });
+    hosts.resize(std::min<std::size_t>(hosts.size(), random_.between(3, 5)));
+    return hosts;
+  }
+
+  template <class Condition>
+  bool waits_for(Condition is_so) {
+    const Duration end = world_.now() + 84 * Timing{}.election_timeout + std::chrono::seconds(30);
+    for (; !fleet_.has_failed() && world_.now() < end; fleet_.step()) {
+      if (is_so()) return true;
+    }
+    return false;
+  }
+
+  void require(bool is_so, const char* invariant, const Shard& shard, const char* what) {
+    if (!is_so) world_.violated({}, invariant, "group " + to_string(shard.group()) + " " + what);
+  }
+
+  World& world_;
+  core::Random& random_;
+  std::deque<Lineage> lineages_;
+  Fleet fleet_{world_, random_};
+  std::deque<Shard> shards_;
+  std::uint64_t commands_ = 0;
+};
+
+}  // namespace
+
+void replace_directories(World& world, core::Random& random) { Replacer(world, random).run(); }
+
+}  // namespace raft::sim::maintenance
