@@ -139,7 +139,6 @@ std::vector<Family> listed() {
       {"first start fails: ", {"conflict", "id_taken", "removed"}},
       {"hang while ", {"campaigning", "replaying"}},
       {"log read: ", {"compacted", "failed", "ok", "stopped", "timed_out", "version_too_old"}},
-      steps_of_maintenance(),
       {"new term while ",
        {"asleep", "blocked", "campaigning", "elected", "healing", "joining", "joint", "receiving",
         "replaying", "restoring", "stopping", "transferring"}},
@@ -180,7 +179,9 @@ std::vector<std::string> never_reached(const raft::sim::Options& options,
     return {};
   }
   std::vector<std::string> missed;
-  for (const Family& family : listed()) {
+  std::vector<Family> families = listed();
+  families.push_back(steps_of_maintenance());
+  for (const Family& family : families) {
     for (const std::string& end : family.ends) {
       if (!summary.reached.contains(family.beginning + end))
         missed.push_back(family.beginning + end);
