@@ -162,7 +162,8 @@ std::map<std::uint64_t, int> make_network() {
     ip("link set lo up\nlink set wire up\naddress add " + subnet(id) + "2/24 dev wire");
     ip("route add default via " + subnet(id) + "1");
     require(::setns(router, CLONE_NEWNET) == 0, "return to the router");
-    ip("link set " + port + " up\naddress add " + subnet(id) + "1/24 dev " + port);
+    ip("link set " + port + " up");
+    ip(("address add " + subnet(id) + "1/24 dev ").append(port));
   }
   return networks;
 }
@@ -178,6 +179,7 @@ std::string receive_text(int socket) {
   return text.substr(0, static_cast<std::size_t>(size));
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the child must end, and not unwind into the parent.
 [[noreturn]] void run_node(std::uint64_t id, const std::string& folder, int socket) noexcept {
   raft::ServerOptions options{.id = id, .data_dir = folder + "/" + std::to_string(id)};
   for (std::uint64_t each = 1; each <= 3; ++each) options.members[each] = subnet(each) + "2:7000";
