@@ -75,6 +75,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   /// proof.
   bool is_proven() const { return is_proven_; }
   void prove() { is_proven_ = true; }
+  /// How often this node has asked at the peer's address, and the peer has not answered there.
+  std::size_t failed_proofs() const { return failed_proofs_; }
+  void proof_failed() { ++failed_proofs_; }
 
   bool is_established() const { return machine_.is_established(); }
   bool has_room() const { return machine_.has_room(); }
@@ -112,6 +115,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   const NodeId target_;
   const std::string remote_;
   bool is_proven_ = false;
+  std::size_t failed_proofs_ = 0;
   std::size_t unfinished_told_ = 0;  ///< Bytes of a frame, at the last Owner::receiving().
 };
 

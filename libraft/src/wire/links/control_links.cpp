@@ -438,8 +438,8 @@ std::vector<PeerLink> ControlLinks::status() const {
     // A peer that has moved needs a moment to get its new address into the membership.
     const bool is_settled =
         environment_.now() - peer.linked_at > environment_.rules().handshake_timeout;
-    links.push_back(
-        {id, address_of(id), is_connected(id), peer.last_error, is_settled && peer.awaits_proof()});
+    const bool dial_fails = is_settled && peer.awaits_proof() && peer.link->failed_proofs() >= 2;
+    links.push_back({id, address_of(id), is_connected(id), peer.last_error, dial_fails});
   }
   return links;
 }

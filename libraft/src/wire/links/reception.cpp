@@ -44,10 +44,17 @@ void Reception::ask_at_its_address(const std::shared_ptr<Connection>& connection
                                    util::UniqueFunction<void(Connection&, Proof)> then) {
   introductions_.prove(
       control_.named_address_of(*connection->peer()), *connection->peer(),
-      [weak = std::weak_ptr(connection), then = std::move(then)](Proof proof) mutable {
+      [this, weak = std::weak_ptr(connection), then = std::move(then)](Proof proof) mutable {
         const auto alive = weak.lock();
         if (!alive) return;
         if (proof == Proof::given) alive->prove();
+        if (proof == Proof::unknown) alive->proof_failed();
+        // The peer may only have been busy, so the second attempt comes soon.
+        if (proof == Proof::unknown && alive->failed_proofs() == 1) {
+          environment_.after(environment_.rules().proof_timeout, [this, weak] {
+            if (const auto link = weak.lock(); link && link->is_established()) prove_peers();
+          });
+        }
         then(*alive, proof);
       });
 }
@@ -81,7 +88,6 @@ void Reception::prove_peers_later() {
 void Reception::answered(Connection& connection, Proof proof) {
   const Hello& hello = *connection.peer();
   const bool is_beside = hello.purpose == Purpose::control && control_.is_heard(hello.node);
-  if (proof == Proof::unknown && !is_beside) prove_peers_later();
   if (proof == Proof::given || (proof == Proof::unknown && !is_beside)) return judge(connection);
   const auto refused = environment_.handler().judge(hello, false);
   connection.refuse(refused.value_or(
