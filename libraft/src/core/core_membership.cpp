@@ -164,6 +164,7 @@ void Core::promote_learners() {
     const auto peer = leader->peers.find(member.id);
     if (peer == leader->peers.end() || !peer->second.catch_up) continue;
     const bool can_write = !peer->second.is_silent(now_, options_.timing.election_timeout) &&
+                           why_stateless(member.id) == nullptr &&
                            why_cannot_write(member.id, Space::needed) == nullptr;
     if (peer->second.catch_up->caught_up && can_write) change.promote.push_back(member.id);
   }
