@@ -11,10 +11,12 @@ struct Counter final : raft::MemoryMachine {
 };
 
 int main() {
-  raft::sim::TestCluster cluster({.machine = [] { return std::make_unique<Counter>(); }}, /*seed=*/1);
+  raft::sim::TestCluster cluster({.machine = [] { return std::make_unique<Counter>(); }},
+                                 /*seed=*/1);
   const raft::NodeId old = cluster.await_leader();
   cluster.isolate(old);
-  cluster.node(cluster.await_leader()).execute("count");  // The other two nodes elect a leader and go on.
+  cluster.node(cluster.await_leader())
+      .execute("count");  // The other two nodes elect a leader and go on.
   assert(cluster.machine<Counter>(old).count == 0);
   cluster.heal();
   cluster.await_agreement();
