@@ -45,7 +45,7 @@ groups:
       - alert: KvserverDiskFull
         expr: raft_storage_full == 1
         for: 1m
-        annotations: {summary: "{{ $labels.instance }} has too little space or too few descriptors for its log"}
+        annotations: {summary: "{{ $labels.instance }} has too little space or too few descriptors"}
       - alert: KvserverMemoryFull
         expr: sum by (job) (rate(kv_http_requests_total{status="507"}[5m])) > 0
         for: 1m
