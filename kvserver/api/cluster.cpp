@@ -200,6 +200,10 @@ Answer replace_voters(Service& service, Call& call) {
     const raft::MembershipChange change = change_to(wanted, members);
     const auto changed = co_await change_members(service, call, change);
     if (changed) co_return done();
+    // All of them are members, so libraft says this only if too many are down.
+    if (changed.code() == raft::Errc::invalid_argument) {
+      throw Problem{ProblemCode::conflict, changed.error().detail};
+    }
     // The leader says so while they are catching up.
     const bool may_succeed = changed.code() == raft::Errc::conflict && !call.access.is_late();
     if (!may_succeed) throw Refusal(changed.error(), Attempt{});

@@ -88,6 +88,7 @@ std::vector<fs::path> node_files_in(const fs::path& folder, std::error_code& err
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename();
     if (name == "lost+found" || name.starts_with('.') || name.starts_with("replaced-")) continue;
+    if (name == "reserve") continue;  // It holds no data, and the next node can use it.
     files.insert(name == "CURRENT" ? files.begin() : files.end(), at->path());
   }
   return files;

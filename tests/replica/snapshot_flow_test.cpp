@@ -237,6 +237,24 @@ TEST_CASE("a leader copies its store ever more rarely while transfers fail",
   CHECK(nodes.catches_up_within(seconds(300)));
 }
 
+// The earlier copies may have failed on the leader's own disk.
+TEST_CASE("a leader that gains space copies its store again soon", "[replica][snapshot][space]") {
+  GroupOptions options = short_log();
+  options.timing.snapshot_patience = seconds(2);
+  DurableBehind nodes(options, std::size_t{16} << 20);
+  std::uint64_t& free = nodes.group.node(nodes.leader).storage.disk.free;
+  free = 2 * storage::low_space_bytes;
+  nodes.group.loses = [](const ServiceMessage& message) {
+    return std::holds_alternative<ChunkRequest>(message.body);
+  };
+  nodes.group.heal();
+  nodes.group.run_for(seconds(200));
+  nodes.group.loses = {};
+  const bool gains_space = GENERATE(true, false);
+  if (gains_space) free *= 2;
+  CHECK(nodes.catches_up_within(seconds(20)) == gains_space);
+}
+
 TEST_CASE("a comparison does not wait for a follower without room", "[replica][snapshot][space]") {
   GroupOptions options = short_log();
   options.integrity.compare = true;

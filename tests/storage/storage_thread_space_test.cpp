@@ -130,6 +130,12 @@ TEST_CASE("a store has its own reserve only on another disk", "[storage][thread]
   CHECK_FALSE(world.thread().shortage());
   CHECK_FALSE(std::filesystem::exists(beside / "reserve"));
   CHECK(std::filesystem::exists(apart + "/reserve") == has_other_disk);
+
+  // With less free space than a reserve has, the store may need that reserve to open.
+  options.reserve_bytes = std::uint64_t{1} << 42;
+  if (has_other_disk) std::filesystem::resize_file(apart + "/reserve", options.reserve_bytes);
+  const StorageWorld on_a_full_disk(options);
+  CHECK_FALSE(std::filesystem::exists(apart + "/reserve"));
   std::filesystem::remove_all(apart);
 }
 

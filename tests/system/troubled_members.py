@@ -170,6 +170,10 @@ def stopped_voter_counts_as_down_at_once(programs):
         cluster.wait(lambda: member(leader, stopped).get("health") == "silent", "it is missed")
         reply = leader.ask("DELETE", f"/v1/cluster/members/{other.number}")
         expect(reply.status == 409, f"the removal gets {reply}")
+        voters = [{key: member(leader, node)[key] for key in ("id", "raft", "http")}
+                  for node in (leader, stopped)]
+        reply = leader.ask("PUT", "/v1/cluster/members", json.dumps(voters))
+        expect(reply.status == 409, f"the new list of voters gets {reply}")
         put(leader, "more", b"")
 
 

@@ -84,7 +84,9 @@ StorageThread::Impl::Impl(KvEngine& engine, std::string folder, StorageThreadOpt
       space_(std::move(folder), options_.reserve_bytes) {
   for (const std::string& store : options_.store_folders) {
     const bool has_reserve = are_on_different_disks(store, space_.folder());
-    stores_.emplace_back(store, has_reserve ? options_.reserve_bytes : 0);
+    DiskSpace& disk = stores_.emplace_back(store, has_reserve ? options_.reserve_bytes : 0);
+    // A store needs space to open, before any commit could ask for the reserve.
+    if (has_reserve && disk.free_bytes() < options_.reserve_bytes) disk.give_up_reserve();
   }
   look_at_space(Clock::now());
   thread_ = std::thread([this] { run(); });

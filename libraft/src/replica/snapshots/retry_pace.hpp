@@ -23,14 +23,20 @@ class RetryPace {
   }
 
   /// Whether a snapshot may be written for this peer of the leader now. If so, counts the attempt.
-  bool admit(const core::Core& core, NodeId id, const core::Progress& peer, Instant now) {
+  /// `free_bytes` is the space on the leader's own disk.
+  bool admit(const core::Core& core, NodeId id, const core::Progress& peer,
+             std::uint64_t free_bytes, Instant now) {
     // A new term or membership begins the count again, and so does any progress of the peer.
     const std::pair era(core.term(), core.membership().index);
     if (std::exchange(era_, era) != era) attempts_.clear();
     Attempts& attempts = attempts_[id];
     if (attempts.match != peer.match) attempts = {peer.match};
     const bool has_got_space = std::exchange(attempts.was_full, peer.is_full) && !peer.is_full;
-    if (attempts.count > 0 && !has_got_space && now < written_at_ + pause(attempts)) return false;
+    // The earlier files may not have fitted here.
+    const bool has_more_room = free_bytes - free_bytes / 8 > attempts.most_free_bytes;
+    const bool is_due = attempts.count == 0 || now >= written_at_ + pause(attempts);
+    if (!is_due && !has_got_space && !has_more_room) return false;
+    attempts.most_free_bytes = std::max(attempts.most_free_bytes, free_bytes);
     attempts.count = std::min(attempts.count + 1, count_max);
     return true;
   }
@@ -42,6 +48,7 @@ class RetryPace {
     Index match;
     int count = 0;
     bool was_full = false;
+    std::uint64_t most_free_bytes = 0;
   };
 
   /// A full peer reports when it has space, so it is tried only in case the state has shrunk.

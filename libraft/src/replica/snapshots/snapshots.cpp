@@ -279,7 +279,8 @@ void Snapshots::send(const core::SnapshotSend& request) {
 bool Snapshots::may_write_for(NodeId peer) {
   const core::Leader* const leader = core_.leader_state();
   return leader != nullptr && leader->peers.contains(peer) &&
-         retries_.admit(core_, peer, leader->peers.at(peer), context_.ports.driver.now());
+         retries_.admit(core_, peer, leader->peers.at(peer), context_.ports.storage.space().free,
+                        context_.ports.driver.now());
 }
 
 std::string Snapshots::stuck_peers() const {
