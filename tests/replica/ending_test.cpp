@@ -1,5 +1,7 @@
 // The end of a replica: what waits is told, wherever it waits, and nothing new is taken.
+#include <algorithm>
 #include <catch2/catch.hpp>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -169,6 +171,34 @@ TEST_CASE("whichever call of a machine throws, the replica fails and answers",
   REQUIRE(replica.failure());
   CHECK_THAT(replica.failure()->detail, Catch::Contains(is_memory ? "bad_alloc" : "a hiccup"));
   CHECK(told->value().code() == Errc::machine_failed);
+}
+
+// A failed replica sends nothing, and a capture may fail it within the request.
+TEST_CASE("a replica answers a healing peer before it captures for it", "[replica][healing]") {
+  struct Throwing final : MemoryMachine {
+    Bytes apply(const AppliedEntry&) override { return {}; }
+    Bytes save() const override {
+      on_save();
+      throw std::runtime_error("a hiccup");
+    }
+    void load(const Bytes&) override {}
+    bool may_block() const override { return false; }
+    std::function<void()> on_save;
+  };
+  HandGroup group(2, {}, [](NodeId) { return std::make_unique<Throwing>(); });
+  group.connect();
+  HandNode& node = group.node(group.leader());
+  const auto answers = [&] {
+    return std::ranges::count_if(node.outbox.services, [](const ServiceMessage& message) {
+      return std::holds_alternative<HealReply>(message.body);
+    });
+  };
+  std::ptrdiff_t answers_before = 0;
+  static_cast<Throwing&>(*node.machine).on_save = [&] { answers_before = answers(); };
+  node.replica->receive(ServiceMessage{group.follower(), node.id, HealRequest{}}, {});
+  REQUIRE(node.replica->failure());
+  CHECK(answers_before == 1);
+  CHECK(answers() == 1);
 }
 
 TEST_CASE("a machine that has thrown is not asked for a flush", "[replica][durable]") {

@@ -230,6 +230,36 @@ TEST_CASE("a leader counts the answers that came while it slept", "[replica][sle
   CHECK(leader.core().is_leader());
 }
 
+// The answers would be dropped, and the next read would wait for a heartbeat.
+TEST_CASE("a leader does not fall asleep during a read round", "[replica][sleep]") {
+  test::HandGroup group(3);
+  group.connect();
+  group.run_for(3 * Timing{}.election_timeout);
+  test::HandNode& node = group.node(group.leader());
+  const bool reads = GENERATE(false, true);
+  if (reads) {
+    const auto ticket =
+        node.replica->read(ReadLevel::linearizable, replica::never, {}, [](const Result<void>&) {});
+    node.replica->pump();
+    node.replica->cancel(ticket);
+    node.replica->run_completions();
+  }
+  node.driver.lets_sleep = true;
+  node.replica->pump();
+  CHECK(node.replica->is_asleep() == !reads);
+}
+
+TEST_CASE("a leader that is cut off confirms no change, not even an empty one", "[replica]") {
+  test::HandGroup group(3);
+  group.connect();
+  const NodeId leader = group.leader();
+  group.isolate(leader);
+  const auto told = test::HandGroup::nobody();
+  group.replica(leader).change_membership({}, test::HandGroup::tell(told));
+  group.settle();
+  CHECK_FALSE(told->has_value());
+}
+
 TEST_CASE("probes wake a replica only if they bring news", "[replica][sleep]") {
   HandGroup group(3);
   group.connect();

@@ -166,6 +166,31 @@ TEST_CASE("the wait for a former leader that hangs is bounded", "[slow]") {
   CHECK(sent == 1);
 }
 
+// The follower sees no other leader in between, and would keep its caller until the deadline.
+TEST_CASE("a leader of a later term counts as another one, although it is the same node",
+          "[slow]") {
+  Texts t(true, {});
+  t.group.loses = [](const ServiceMessage& message) {
+    return std::holds_alternative<ProposeRequest>(message.body);
+  };
+  const auto told = HandGroup::nobody();
+  t.group.replica(t.follower)
+      .propose({{}, 0, "once"}, replica::never, [told](const Result<Applied>& result) {
+        *told = result ? Result<void>() : result.error();
+      });
+  t.group.settle();
+  t.group.isolate(t.follower);
+  for (const auto& [from, to] : {std::pair(t.leader, t.third), std::pair(t.third, t.leader)}) {
+    const auto transferred = HandGroup::nobody();
+    t.group.replica(from).transfer_leadership(to, HandGroup::tell(transferred));
+    REQUIRE(t.await(transferred));
+  }
+  REQUIRE(t.group.replica(t.follower).core().leader() == t.leader);
+  t.group.heal();
+  REQUIRE(t.group.run_until([&] { return told->has_value(); }, 3s));
+  CHECK(t.await(told).code() == Errc::unknown_outcome);
+}
+
 // Would answer every command with `busy` while the former leader hangs.
 TEST_CASE("commands that wait for a former leader leave their room to new ones", "[slow]") {
   Texts t(true, {});

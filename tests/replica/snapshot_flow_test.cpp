@@ -399,6 +399,21 @@ TEST_CASE("a leader replaces a snapshot that has become corrupt", "[replica][sna
   CHECK(storage::verify_snapshot(files, files.names().at(0)));
 }
 
+// A leader otherwise verifies its file at most once a minute.
+TEST_CASE("a leader replaces a corrupt snapshot promptly, also the second time",
+          "[replica][snapshot][rot]") {
+  Behind nodes(short_log());
+  sim::SimulatedFiles& files = nodes.group.node(nodes.leader).disk.files();
+  for (int times = 0; times < 2; ++times) {
+    for (const std::string& name : files.names()) files.rot(name, 4 * files.look_at(name)->size());
+    nodes.group.reconnect();
+    REQUIRE(nodes.group.run_until([&] { return nodes.is_caught_up(); }, seconds(20)));
+    nodes.group.isolate(nodes.behind);
+    nodes.propose(20);
+    nodes.group.run_for(seconds(1));
+  }
+}
+
 TEST_CASE("a leader replaces corrupt old entries by a snapshot", "[replica][snapshot][rot]") {
   NoWitness witness;
   std::map<NodeId, RegisterStore> stores;

@@ -344,13 +344,15 @@ TEST_CASE("healing passes over a source that cannot catch up, at its pace", "[he
   const NodeId wrong = t.leader == NodeId{5} ? NodeId{4} : NodeId{5};
   t.take_down(behind);
   t.fill();
-  t.group.node(behind).disk.faults().set_free_bytes(1 << 20);
+  // A source without room refuses at once. One whose transfer is stuck lets the healer wait.
+  const bool lacks_room = GENERATE(true, false);
+  if (lacks_room) t.group.node(behind).disk.faults().set_free_bytes(1 << 20);
   t.group.heal();
   t.restart(behind);
   int questions = 0;
   t.group.loses = [&](const ServiceMessage& message) {
     if (std::holds_alternative<HealRequest>(message.body)) ++questions;
-    return false;
+    return message.from == behind && std::holds_alternative<ChunkRequest>(message.body);
   };
   t.text[wrong].content[3] = '?';
   t.group.replica(t.leader).compare([](const Result<void>&) {});
