@@ -232,21 +232,27 @@ TEST_CASE("a leader counts the answers that came while it slept", "[replica][sle
 
 // The answers would be dropped, and the next read would wait for a heartbeat.
 TEST_CASE("a leader does not fall asleep during a read round", "[replica][sleep]") {
-  test::HandGroup group(3);
+  GroupOptions options;
+  options.lease_reads = true;  // The rounds that renew a lease need no request.
+  NoWitness witness;
+  HandGroup group(3, options, [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
+  });
   group.connect();
-  group.run_for(3 * Timing{}.election_timeout);
-  test::HandNode& node = group.node(group.leader());
-  const bool reads = GENERATE(false, true);
-  if (reads) {
-    const auto ticket =
-        node.replica->read(ReadLevel::linearizable, replica::never, {}, [](const Result<void>&) {});
-    node.replica->pump();
-    node.replica->cancel(ticket);
-    node.replica->run_completions();
+  group.run_for(3 * options.timing.election_timeout);
+  HandNode& node = group.node(group.leader());
+  const core::Leader& leader = *node.replica->core().leader_state();
+  for (int ticks = 0; ticks < 10 && !leader.reads.under_way(); ++ticks) {
+    node.driver.time += options.timing.tick;
+    node.replica->tick();
   }
+  REQUIRE(leader.reads.under_way());
   node.driver.lets_sleep = true;
   node.replica->pump();
-  CHECK(node.replica->is_asleep() == !reads);
+  CHECK_FALSE(node.replica->is_asleep());
+  group.settle();
+  node.replica->pump();
+  CHECK_FALSE(leader.reads.under_way());
 }
 
 TEST_CASE("a leader that is cut off confirms no change, not even an empty one", "[replica]") {
