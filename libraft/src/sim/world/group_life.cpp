@@ -6,6 +6,7 @@
 #include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
+#include "replica/machine/guarded.hpp"
 #include "replica/snapshots/snapshots.hpp"
 #include "sim/world/process.hpp"
 #include "sim/world/world.hpp"
@@ -499,8 +500,16 @@ void GroupLife::flush_if_wanted() {
   if (!flushed_ || !flushed_->take_flush_wanted()) return;
   const Duration delay = std::chrono::milliseconds(world_.jobs().random.between(1, 60));
   later(delay, [this] {
-    if (const auto flushed = flushed_->flush(); !flushed)
-      node_.process->host().failed(id_, flushed.error());
+    // The flush captures the user's machine, which may throw.
+    const auto flushed = replica::guarded(Errc::machine_failed, detail::phrase::state_machine, [&] {
+      try {
+        return flushed_->flush();
+      } catch (const std::exception& error) {
+        world_.transcript(id_).throwing_calls[error.what()] = "request_durable()";
+        throw;
+      }
+    });
+    if (!flushed) node_.process->host().failed(id_, flushed.error());
   });
 }
 
