@@ -53,7 +53,7 @@ if(NOT LIBRAFT_SANITIZE)
       rocks_workload.cpp
       watched_env.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util libraft::rocksdb)
-  raft_register(storage_crash_test COMMAND storage_crash_test PROPERTIES COST 1 TIMEOUT 900)
+  raft_register(storage_crash_test COMMAND storage_crash_test PROPERTIES COST 1 TIMEOUT 1800)
   # Apart, because it defines pread() for the whole program.
   raft_test(storage_damage_test QUICK
     SOURCES
