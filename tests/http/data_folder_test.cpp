@@ -48,6 +48,7 @@ TEST_CASE("files on a disk of their own are moved aside on that disk", "[http][d
   const fs::path disk = (*temporary)->path() + "/disk";
   const std::string linked = GENERATE("log", "snapshots", "kv");
   fs::create_directories(disk / "lost+found");
+  std::ofstream(disk / "reserve") << "a copy would keep this room from the next node";
   fs::create_directory(data);
   fs::create_directory_symlink(disk, data / linked);
   for (const std::string kept : {"replaced-1", "replaced-2"}) {
@@ -66,6 +67,7 @@ TEST_CASE("files on a disk of their own are moved aside on that disk", "[http][d
       CHECK_FALSE(fs::exists(data / name));
     }
     CHECK(fs::exists(disk / "lost+found"));
+    CHECK_FALSE(fs::exists(disk / kept / "reserve"));
     fs::remove(data / "LOCK");
     fs::remove_all(data / kept);
   }
