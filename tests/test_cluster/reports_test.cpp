@@ -98,10 +98,11 @@ TEST_CASE("the story and the trace name faults, callers, commands and sessions",
   const std::string story = cluster.story();
   CHECK_THROWS_WITH(cluster.finish(), Catch::EndsWith(story));
   const std::string call = "propose: unknown_outcome, by task 1 (a client), session till #1: down";
-  CHECK_THAT(story, Contains("by 0.200 s, by the test") && Contains("kill") && Contains(call) &&
-                        Contains("read: stopped, by task 1 (a client) (and 39 like it before)") &&
-                        Contains("up -> 50; the test sent it to node 1") &&
-                        Contains("down -> 49; task 1 (a client) sent it"));
+  CHECK_THAT(story,
+             Contains("by 0.200 s, by the test") && Contains("kill") && Contains(call) &&
+                 Contains("read: stopped, by task 1 (a client) (the last of 40 such calls)") &&
+                 Contains("up -> 50; the test sent it to node 1") &&
+                 Contains("down -> 49; task 1 (a client) sent it"));
   CHECK(std::ranges::count(story, '\n') == 28);
   CHECK_THAT(trace.str(), Contains(call) && Contains("propose: ok, by the test, no session: up"));
 }

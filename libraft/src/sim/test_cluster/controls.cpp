@@ -98,7 +98,7 @@ void Controls::take_snapshot(NodeId id, std::function<void(const Result<void>&)>
 
 void Controls::cut(Cut cut, Cause cause) {
   const NodeId only = cut.side.size() == 1 ? *cut.side.begin() : NodeId{};
-  tell(only, cause, (cut.is_one_way ? "cut " : "partition ") + sides_of(cut));
+  tell(only, cause, (cut.is_one_way ? "one-way cut from " : "partition ") + sides_of(cut));
   cuts_.emplace(cause, std::move(cut));
   update_links();
 }

@@ -24,7 +24,8 @@ std::string state_of_node(World& world, const Controls& controls, NodeId id) {
   if (status.leader != id) {
     text += status.leader ? ", follows " + node_name(status.leader) : ", knows no leader";
   }
-  text += ", has applied " + to_string(status.applied) + " of " + to_string(status.last_index);
+  text += ", has applied index " + to_string(status.applied) + " of " +
+          to_string(status.last_index) + " in its log";
   std::set<NodeId> unreached;
   for (const NodeId other : world.ids()) {
     if (controls.is_cut(id, other)) unreached.insert(other);

@@ -118,8 +118,9 @@ Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
     if (is_seen) story_.failed_call(id_, what + std::string(outcome), line(outcome));
     return result;
   } catch (...) {
-    trace("its caller ends");
-    if (kind == Kind::write) story_.failed_call(id_, what, line("its caller ends"));
+    constexpr const char* outcome = "no answer before the task ends";
+    trace(outcome);
+    if (kind == Kind::write) story_.failed_call(id_, what, line(outcome));
     throw;
   }
 }

@@ -100,7 +100,9 @@ std::string Story::text(std::size_t lines_max) const {
     for (std::size_t at = list.lines.size() - list.shown; at < list.lines.size(); ++at) {
       const Line& line = list.lines[at];
       text += "  " + seconds_of(line.at) + "  " + line.text;
-      if (line.earlier > 0) text += " (and " + std::to_string(line.earlier) + " like it before)";
+      if (line.earlier > 0) {
+        text += " (the last of " + std::to_string(line.earlier + 1) + " such calls)";
+      }
       text += '\n';
     }
   }
