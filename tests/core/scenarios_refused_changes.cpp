@@ -144,12 +144,30 @@ TEST_CASE("the last member with a sound state is not removed", "[membership]") {
   afflict(cluster, n2, healing);
   SECTION("alone") {
     afflict(cluster, n3, healing);
-    check_refused(cluster, removing({n1}), "sound state would remain: node 2 is healing, node 3");
+    check_refused(cluster, removing({n1}),
+                  "member with a sound state would remain: node 2 is healing, node 3");
   }
   SECTION("together with a sound learner") {
-    check_refused(cluster, removing({n1, n3}), "sound state would remain: node 2 is healing");
+    check_refused(cluster, removing({n1, n3}),
+                  "member with a sound state would remain: node 2 is healing");
   }
-  SECTION("but a sound learner is enough") { CHECK(cluster.change(n1, removing({n1}))); }
+}
+
+TEST_CASE("the last voter with a sound state stays a voter", "[membership]") {
+  Setup setup;
+  setup.voters = {n1, n2};
+  setup.learners = {n3};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  afflict(cluster, n2, healing);
+  const std::string why = "no voter with a sound state would remain: node 2 is healing";
+  SECTION("a removal") { check_refused(cluster, removing({n1}), why); }
+  SECTION("a demotion") { check_refused(cluster, demoting({n1}), why); }
+  SECTION("unless a sound learner takes its place") {
+    MembershipChange change = removing({n1});
+    change.promote = {n3};
+    CHECK(cluster.change(n1, change));
+  }
 }
 
 TEST_CASE("a learner without room is promoted only when it has some", "[membership]") {

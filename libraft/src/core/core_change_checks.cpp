@@ -126,7 +126,8 @@ std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space s
   return std::nullopt;
 }
 
-/// A healing member gets its state from another one, so one member must keep a usable state.
+/// A healing member gets its state from another one, so one member must keep a usable state. So
+/// must one voter, since a healing leader serves no requests.
 std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
   const auto trouble_of = [&](NodeId id) {
     if (const char* const absence = why_absent(id)) return absence;
@@ -136,13 +137,17 @@ std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
     return restores ? "is restoring its state" : why_stateless(id);
   };
   const auto is_sound = [&](NodeId id) { return trouble_of(id) == nullptr; };
-  const std::vector<NodeId> remaining = ids_of(leave(next));
-  if (std::ranges::any_of(remaining, is_sound) ||
-      std::ranges::none_of(ids_of(*membership().membership), is_sound)) {
-    return std::nullopt;
-  }
-  return Error{Errc::conflict, "no member with a sound state would remain: " +
-                                   list_troubles(remaining, trouble_of)};
+  const auto why_none = [&](const std::string& kind, const std::vector<NodeId>& present,
+                            const std::vector<NodeId>& remaining) -> std::optional<Error> {
+    if (std::ranges::any_of(remaining, is_sound) || std::ranges::none_of(present, is_sound)) {
+      return std::nullopt;
+    }
+    return Error{Errc::conflict, "no " + kind + " with a sound state would remain: " +
+                                     list_troubles(remaining, trouble_of)};
+  };
+  const Membership& present = *membership().membership;
+  const std::optional<Error> objection = why_none("member", ids_of(present), ids_of(leave(next)));
+  return objection ? objection : why_none("voter", present.voters(), next.voters());
 }
 
 }  // namespace raft::core
