@@ -168,6 +168,20 @@ TEST_CASE("an instance that was named later than the host knows is welcome",
   CHECK_FALSE(members.judge(host, hello));
 }
 
+// It may have the longest log, so that the group can elect no other node.
+TEST_CASE("a new instance that is catching up is welcome with a newer log",
+          "[replica][gatekeeper]") {
+  Members members;
+  const NodeId host = members.host(false);
+  Hello hello = members.hello(members.guest(host));
+  hello.instance.low += 100;
+  hello.standings.front().named_at = Index{};
+  hello.standings.front().durable = members.membership(host);
+  CHECK(members.judge(host, hello) == Refusal::id_taken);
+  hello.standings.front().durable = members.membership(host).next();
+  CHECK_FALSE(members.judge(host, hello));
+}
+
 // A hello has room for the lowest groups only. A follower that was away must not lock out, for what
 // it is not shown, the very node that would tell it.
 TEST_CASE("a follower does not judge by a group that the hello has no room for",

@@ -18,6 +18,11 @@ const Standing* standing_in(const Hello& hello, GroupId group) {
   return found == hello.standings.end() ? nullptr : &*found;
 }
 
+/// A replica that is catching up does not say which entry names it, but it may campaign already.
+Index named_at_most(const Standing& standing) {
+  return standing.named_at > Index{} ? standing.named_at : standing.durable;
+}
+
 /// Whether the group needs the connection: the peer is a member, or runs the group because it is
 /// about to become one.
 bool shares(const Hello& hello, const Replica& group) {
@@ -108,7 +113,7 @@ bool may_be_member(const Hello& hello, const Replica& group) {
   const Standing* standing = standing_in(hello, group.group());
   // Unless this node leads, its membership may be older than the entry that named the peer.
   const bool is_named_later =
-      !core.is_leader() && standing != nullptr && standing->named_at > reliable.index;
+      !core.is_leader() && standing != nullptr && named_at_most(*standing) > reliable.index;
   return reliable.membership->names(hello.node, hello.instance) ||
          core.membership().membership->names(hello.node, hello.instance) || is_named_later ||
          cannot_judge(hello, group);
