@@ -69,6 +69,40 @@ TEST_CASE("a replaced node that founds a lost group again cannot add its members
   CHECK(nodes.failures(1).empty());
 }
 
+TEST_CASE("a removed node that founds a lost group again cannot add a member without a leader",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  found_two_groups(nodes);
+  replace_disk(nodes, 3);
+  rejoin(nodes, 3, 1, {1, 2, 3});
+  nodes.remove(1, 2, 3);
+  nodes.run_until_voters(1, 2, {1, 2});
+  nodes.stop_group(2, 2);
+  nodes.run_until([&] { return !nodes.group(1, 2).status().leader; });
+  nodes.start(3, 2, bootstrap());
+  nodes.propose(3, 2, "another history");
+  CHECK_THAT(nodes.add(3, 2, 1), Contains("node 1 runs another group of this id"));
+}
+
+TEST_CASE("a replica that has missed its removal is added by a member that it does not know",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
+  found(nodes, 1, {1, 2, 3});
+  nodes.stop(3);
+  nodes.remove(1, 1, 3);
+  nodes.start(4, 1, join(nodes.address(1)));
+  nodes.run_until_voters(4, 1, {1, 2, 4});
+  for (const std::uint64_t id : {1u, 2u}) nodes.remove(4, 1, id);
+  nodes.run_until_voters(4, 1, {4});
+  for (const std::uint64_t id : {1u, 2u}) nodes.stop(id);
+  nodes.propose(4, 1, "second");
+  nodes.open(3);
+  nodes.start(3, 1);
+  CHECK(nodes.add(4, 1, 3) == "");
+  CHECK(nodes.read(3, 1) == 2);
+}
+
 TEST_CASE("a replaced disk that returns does not stop a group whose id was used before",
           "[node][replacement]") {
   GroupNodes nodes;

@@ -127,7 +127,7 @@ struct FoundingRequest {
 /// Since version 2.
 struct AdmissionRequest {
   RequestId id;
-  InstanceId asker{};  ///< Not sent: the receiver takes it from the hello.
+  Hello asker{};  ///< Not sent: the receiver takes it from the connection.
 
   bool operator==(const AdmissionRequest&) const = default;
 };

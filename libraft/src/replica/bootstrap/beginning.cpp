@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <libraft/detail/phrases.hpp>
+#include "replica/host/gatekeeper.hpp"
 #include "replica/requests/callers.hpp"
 #include "storage/boot_mark.hpp"
 
@@ -583,8 +584,7 @@ void Beginning::receive(ServiceMessage message, Replica::Reply reply, Replica* r
                    std::move(facts));
   }
   if (const auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
-    return respond(reply, message, admission->id, own,
-                   admit(message.from, admission->asker, replica));
+    return respond(reply, message, admission->id, own, admit(admission->asker, replica));
   }
   const auto* join = std::get_if<JoinRequest>(&message.body);
   if (join != nullptr && replica == nullptr) {
@@ -667,19 +667,20 @@ bool Beginning::awaits_first_data() const {
 }
 
 /// Whether a member may add this node to the group; the error says why not.
-Result<void> Beginning::admit(NodeId by, InstanceId directory, const Replica* replica) const {
+Result<void> Beginning::admit(const Hello& by, const Replica* replica) const {
   const std::string own = "node " + to_string(self().id);
   if (const std::optional<Error> failure = replica != nullptr ? replica->failure() : failure_) {
     return Error{Errc::conflict, "the replica on " + own + " has failed: " + failure->detail};
   }
   if (replica == nullptr) return {};
   const core::Core& core = replica->core();
-  if (!core.was_named() || is_member(core, by, directory)) return {};
+  if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
   // This replica may have the only copy of a group that the asker has lost and founded again.
-  if (const Member* const member = core.membership().membership->find(by)) {
+  if (const Member* const member = core.membership().membership->find(by.node)) {
     return Error{Errc::conflict, own + " runs a group of this id in which " + id_is_taken(*member)};
   }
-  if (!core.leader()) return {};
+  // A replica that has missed its removal does not know the members that were added later.
+  if (!core.leader() && may_be_member(by, *replica)) return {};
   return Error{Errc::conflict, own + " runs another group of this id, with the members " +
                                    to_string(*core.membership().membership) + ": erase that first"};
 }

@@ -123,7 +123,7 @@ class Beginning {
   Result<void> answer(const FoundingRequest& request, NodeId from, const Replica* replica);
   Result<void> answer_founder(const FoundingRequest& request, NodeId founder);
   bool awaits_first_data() const;
-  Result<void> admit(NodeId by, InstanceId directory, const Replica* replica) const;
+  Result<void> admit(const Hello& by, const Replica* replica) const;
   void take_in(ServiceMessage message, Replica::Reply reply, Replica& replica);
 
   template <class Answered>

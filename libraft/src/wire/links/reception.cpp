@@ -137,7 +137,7 @@ void Reception::received(Connection& connection, GroupId group, ServiceMessage&&
   }
   newcomer->has_asked = true;
   if (auto* admission = std::get_if<AdmissionRequest>(&message.body)) {
-    admission->asker = connection.peer()->instance;
+    admission->asker = *connection.peer();
   }
   environment_.handler().received(group, std::move(message), connection.make_reply());
 }
