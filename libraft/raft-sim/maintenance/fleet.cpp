@@ -139,9 +139,7 @@ void Fleet::start_group(Directory& directory, GroupId group) {
   GroupOptions options = options_;
   options.group = group;
   options.founding = own.founding;
-  // Its range overlaps that of the others. Else, without pre-votes, a stale log on the eager host
-  // would restart their timers for ever.
-  if (directory.node.id == eager_) options.timing.election_timeout = 6 * options.timing.heartbeat;
+  if (directory.node.id == eager_) options.timing.election_timeout = eager_timeout_;
   const Result<void> started = directory.node.start_group(options);
   if (started || !own.lineage->is_rightful) return;
   world_.violated({}, "O3",
@@ -257,7 +255,24 @@ bool Fleet::is_calm() const {
   });
 }
 
+/// Without pre-votes, even a hopeless campaign restarts the timers of the other voters. So a stale
+/// log on the eager host can prevent elections, until the operator gives it the common timeout.
+void Fleet::end_disruption() {
+  if (options_.pre_vote || eager_timeout_ == options_.timing.election_timeout) return;
+  Directory& own = directory(eager_);
+  const auto disrupts = [&](const auto& item) {
+    constexpr std::uint64_t lost_elections_max = 20;
+    const replica::Replica* const replica = own.working(item.first);
+    return replica != nullptr && replica->core().term().value >
+                                     replica->core().log().last().term.value + lost_elections_max;
+  };
+  if (std::ranges::none_of(own.replicas, disrupts)) return;
+  eager_timeout_ = options_.timing.election_timeout;
+  restart(own);
+}
+
 void Fleet::step() {
+  end_disruption();
   if (isolated_until_ && world_.now() >= *isolated_until_) {
     isolated_until_.reset();
     world_.network().heal_all();

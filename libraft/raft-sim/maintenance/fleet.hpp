@@ -107,6 +107,7 @@ class Fleet {
   void stop(Directory& directory);
   void members_changed(const Lineage& lineage);
   void elected(const Lineage& lineage, Directory& winner);
+  void end_disruption();
   bool strikes(const Lineage& lineage);
   Duration draw_length();
 
@@ -115,6 +116,7 @@ class Fleet {
   GroupOptions options_;
   std::map<NodeId, Host> hosts_;
   NodeId eager_;
+  Duration eager_timeout_ = 6 * options_.timing.heartbeat;
   const Lineage* target_ = nullptr;
   std::uint64_t faults_left_ = 0;
   std::optional<Duration> isolated_until_;

@@ -155,17 +155,23 @@ bool LastingFaults::is_well(NodeId id) const {
 
 bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
-  return found != struck_.end() && found->second.kind <= Kind::full;
+  if (found == struck_.end()) return false;
+  // Such a node cannot dial a leader that was added since it last heard of the members.
+  if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
+  return found->second.kind <= Kind::full;
+}
+
+bool LastingFaults::is_connected_with_leader(NodeId id) const {
+  const NodeId leader = stage_.leader();
+  return leader && (id == leader || world_.node(leader).process->host().connected().contains(id));
 }
 
 bool LastingFaults::are_noticeable() const {
-  const NodeId leader = stage_.leader();
-  if (!leader || world_.now() < shortage_noticeable_at_) return false;
+  if (!stage_.leader() || world_.now() < shortage_noticeable_at_) return false;
   return std::ranges::all_of(struck_, [&](const auto& item) {
     const NodeId id = item.first;
     const Struck& struck = item.second;
-    if (struck.kind == Kind::down)
-      return !world_.node(leader).process->host().connected().contains(id);
+    if (struck.kind == Kind::down) return !is_connected_with_leader(id);
     const Damage damage = world_.node(id).damage_of({});
     if (damage.is_unreadable && !damage.is_healing) return false;
     return world_.now() >= struck.noticeable_at.value_or(Duration::max());

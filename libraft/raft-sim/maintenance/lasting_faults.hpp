@@ -57,6 +57,7 @@ class LastingFaults {
   void leave_behind(NodeId id);
   bool damage(NodeId id);
   Duration time_to_notice() const;
+  bool is_connected_with_leader(NodeId id) const;
 
   Stage& stage_;
   World& world_;
