@@ -60,6 +60,8 @@ class Lint(unittest.TestCase):
             "kvserver/alone.hpp": (half("in_new_header"), "bugprone-integer-division"),
             "tests/null.cpp": ("int f() { int* p = nullptr; return *p; }\n", "NullDereference"),
             "tests/copy.cpp": ("struct S { S(S&&); };\nS::S(S&&) {}\n", "performance-noexcept"),
+            "tests/name.cpp": ("int __count;\n", "reserved-identifier"),
+            "tests/macro.cpp": ("#define _COUNT 1\n", "reserved-macro-identifier"),
             "tests/broken.cpp": ("int f() { return missing; }\n", "undeclared identifier"),
             "tests/long.py": (f"# {'x ' * 50}x\n", "E501"),
             "kvserver/untyped.py": ("def f(x):\n    return x\n", "no-untyped-def"),
