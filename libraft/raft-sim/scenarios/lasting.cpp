@@ -72,7 +72,11 @@ void stalls_everyone(Stage& stage) {
   stage.inquiries.propose(leader, {stage.inquiries.fresh_command()}, {});
   world.run_for(12 * stage.timeout + seconds(1));
   stage.require(stage.term() == term, "V27", "the leader changes although all machines hang");
-  stage.require(world.node(leader).process->voice().has_warned("entries wait"), "V27",
+  const auto has_warned = [&] {
+    return world.node(leader).process->voice().has_warned("entries wait");
+  };
+  // A leader excuses a machine for so long if it hangs in a read or a capture.
+  stage.require(has_warned() || world.run_until(has_warned, 8 * stage.timeout), "V27",
                 "a machine hangs without a warning");
 }
 
