@@ -206,6 +206,17 @@ bool Operator::can_lose(NodeId id, GroupId group) {
   });
 }
 
+bool Operator::can_lose_while_running(NodeId id) {
+  const auto bears_promotion = [&](GroupId group) {
+    const MembershipPtr members = committed(group);
+    const std::vector<NodeId> voters = members->voters();
+    const auto stays = [&](NodeId voter) { return has_data(*members, voter, group); };
+    return members->is_voter(id) ||
+           std::ranges::count_if(voters, stays) * 2 > std::ssize(voters) + 1;
+  };
+  return can_lose(id) && std::ranges::all_of(world_.groups(), bears_promotion);
+}
+
 void Operator::join_new() {
   if (world_.ids().size() >= nodes_max) return;
   const NodeId id = world_.add();

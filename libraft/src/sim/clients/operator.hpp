@@ -56,6 +56,8 @@ class Operator {
 
   /// Whether the cluster can lose this node's data, whatever the outcome of pending changes.
   bool can_lose(NodeId id);
+  /// The same for a node that goes on running, which a leader may still promote by itself.
+  bool can_lose_while_running(NodeId id);
 
   /// Starts nodes that are down, and lets those with a lost disk and removed ones join again. To be
   /// called now and then.

@@ -193,7 +193,9 @@ void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
     case ActionKind::burst:
       return clients_.at(group.value).flood(node, action.amount);
     case ActionKind::rot_running:
-      if (!world_.node(node).is_lost && operator_.can_lose(node)) world_.rot_running(node);
+      if (!world_.node(node).is_lost && operator_.can_lose_while_running(node)) {
+        world_.rot_running(node);
+      }
       return;
     case ActionKind::fail_allocation:
       return world_.node(node).process->fail_allocation_after(action.amount);
