@@ -238,7 +238,9 @@ class MemberChanger {
     }
     const NodeId id = founding.join.empty() ? NodeId{} : newcomer(founding);
     if (!id) return;
-    const bool must_succeed = !is_excused && faults_.is_well(id) && !faults_.has(Kind::undialable);
+    // The only voter takes writes even while it is cut off.
+    const bool must_succeed = !is_excused && faults_.is_well(id) &&
+                              !faults_.has(Kind::undialable) && !faults_.is_silent(stage_.leader());
     const auto is_member = [&] { return stage_.members().find(id) != nullptr; };
     if (!world_.run_until(is_member, must_succeed ? limit() : stage_.patience())) {
       stage_.require(!must_succeed, "V38", node_name(id) + " cannot join" + faults_.describe());
