@@ -1,9 +1,20 @@
-raft_test(test_cluster_test QUICK
-  SOURCES actions_test.cpp applications_test.cpp failures_test.cpp faults_test.cpp
-    reports_test.cpp tasks_test.cpp
-  USES libraft::sim)
+set(cases actions_test.cpp applications_test.cpp failures_test.cpp faults_test.cpp
+  reports_test.cpp tasks_test.cpp)
+raft_test(test_cluster_test QUICK SOURCES ${cases} USES libraft::sim)
 
 if(NOT LIBRAFT_SANITIZE)
+  # As in a user's tests, ThreadSanitizer sees the tasks, and the simulator is built without it. The
+  # exception is the file that passes control between the tasks' threads.
+  add_executable(test_cluster_threads_test EXCLUDE_FROM_ALL ${cases}
+    ${PROJECT_SOURCE_DIR}/libraft/src/sandbox/coroutine.cpp)
+  set_target_properties(test_cluster_threads_test PROPERTIES UNITY_BUILD ON)
+  target_include_directories(test_cluster_threads_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
+  target_compile_options(test_cluster_threads_test PRIVATE -fsanitize=thread -g1)
+  target_link_options(test_cluster_threads_test PRIVATE -fsanitize=thread)
+  target_link_libraries(test_cluster_threads_test PRIVATE
+    libraft::sim catch_main libraft_flags test_flags)
+  raft_register(tsan.test_cluster_test COMMAND test_cluster_threads_test)
+
   raft_test(test_cluster_real_test SOURCES real_test.cpp USES libraft::sim libraft::raft)
 
   # The test runs without arguments, and the bench with the argument "bench".
