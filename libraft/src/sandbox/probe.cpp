@@ -51,7 +51,10 @@ std::optional<std::uint64_t> Probe::ask() {
   });
   wait_until([&] { return asking.has_ended || (asking.id != 0 && is_asleep(asking.id)); },
              answer_patience);
-  return asking.has_ended ? asking.answer : std::nullopt;
+  if (!asking.has_ended) return std::nullopt;
+  // A user's ThreadSanitizer sees the join, but not the atomic of a library built without it.
+  asking.thread.join();
+  return asking.answer;
 }
 
 }  // namespace raft::sandbox
