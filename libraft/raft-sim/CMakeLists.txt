@@ -25,8 +25,5 @@ add_executable(raft-sim
   summary_text.cpp)
 set_target_properties(raft-sim PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_compile_options(raft-sim PRIVATE ${LIBRAFT_LESS_OPTIMISED})
-if(LIBRAFT_SANITIZE)  # These files only start the runs.
-  target_compile_options(raft-sim PRIVATE -O0)
-endif()
 target_compile_definitions(raft-sim PRIVATE RAFT_SIM_VERSION="${PROJECT_VERSION}")
 target_link_libraries(raft-sim PRIVATE raft_scenarios libraft_flags Boost::program_options)
