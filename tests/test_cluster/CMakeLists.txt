@@ -5,8 +5,9 @@ raft_test(test_cluster_test QUICK SOURCES ${cases} USES libraft::sim)
 if(NOT LIBRAFT_SANITIZE)
   # As in a user's tests, ThreadSanitizer sees the tasks, and the simulator is built without it. The
   # exception is the file that passes control between the tasks' threads.
-  add_executable(test_cluster_threads_test EXCLUDE_FROM_ALL ${cases}
-    ${PROJECT_SOURCE_DIR}/libraft/src/sandbox/coroutine.cpp)
+  set(coroutine ${PROJECT_SOURCE_DIR}/libraft/src/sandbox/coroutine.cpp)
+  add_executable(test_cluster_threads_test EXCLUDE_FROM_ALL ${cases} ${coroutine})
+  set_source_files_properties(${coroutine} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   set_target_properties(test_cluster_threads_test PROPERTIES UNITY_BUILD ON)
   target_include_directories(test_cluster_threads_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
   target_compile_options(test_cluster_threads_test PRIVATE -fsanitize=thread -g1)
