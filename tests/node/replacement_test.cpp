@@ -59,8 +59,8 @@ TEST_CASE("a replaced node that founds a lost group again cannot add its members
   rejoin(nodes, 3, 1, {1, 2, 3});
   nodes.start(3, 2, bootstrap());
   nodes.propose(3, 2, "another history");
-  const std::string refusal = "node 3 is a member with another data directory";
-  CHECK_THAT(nodes.add(3, 2, 2), Contains(refusal));
+  const std::string refusal = "node 3 has another data directory: if the replica on node ";
+  CHECK_THAT(nodes.add(3, 2, 2), Contains(refusal + "2 is out of date, erase it first"));
   CHECK(nodes.read(2, 2) == 1);
   // The last replica has no leader.
   nodes.stop_group(2, 2);

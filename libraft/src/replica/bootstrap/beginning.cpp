@@ -676,8 +676,11 @@ Result<void> Beginning::admit(const Hello& by, const Replica* replica) const {
   const core::Core& core = replica->core();
   if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
   // This replica may have the only copy of a group that the asker has lost and founded again.
-  if (const Member* const member = core.membership().membership->find(by.node)) {
-    return Error{Errc::conflict, own + " runs a group of this id in which " + id_is_taken(*member)};
+  if (core.membership().membership->find(by.node) != nullptr) {
+    return Error{Errc::conflict, own + " runs a group of this id in which node " +
+                                     to_string(by.node) +
+                                     " has another data directory: if the replica on " + own +
+                                     " is out of date, erase it first"};
   }
   // A replica that has missed its removal does not know the members that were added later.
   if (!core.leader() && may_be_member(by, *replica)) return {};
