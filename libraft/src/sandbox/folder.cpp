@@ -118,6 +118,7 @@ class Folder::File {
     if (::pipe2(pipe.data(), O_CLOEXEC) != 0) fail("open a pipe");
     Bytes copy(marker.size(), '\0');
     const bool is_read =
+        // NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): the bytes are in the pipe.
         ::write(pipe[1], mark_, copy.size()) > 0 && ::read(pipe[0], copy.data(), copy.size()) > 0;
     for (const int end : pipe) ::close(end);
     return is_read && copy == marker;
@@ -145,12 +146,13 @@ Folder::Folder(const Image& image, bool loses, std::uint64_t seed, bool tears)
     name.file->sync();
     if (const auto& synced = image.items.at(path).synced) name.file->set_synced(*synced);
   }
+  const int own = ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (own < 0) fail("open " + path_);
   {
     const std::lock_guard lock(registry().mutex);
     registry().folders.push_back(this);
   }
   // A program with its own fsync() hides ours. All data would then look unsynced.
-  const int own = ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   ::fsync(own);
   ::close(own);
   const std::lock_guard lock(registry().mutex);
