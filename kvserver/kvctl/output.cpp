@@ -27,7 +27,8 @@ Character take_character(std::string_view& text) {
   const char* end = text.data();
   const std::uint32_t code = utf::utf_traits<char>::decode(end, text.data() + text.size());
   Character character{text.substr(0, 1), std::nullopt};
-  if (code != utf::illegal && code != utf::incomplete) character = {{text.data(), end}, code};
+  const std::string_view bytes = text.substr(0, static_cast<std::size_t>(end - text.data()));
+  if (code != utf::illegal && code != utf::incomplete) character = {bytes, code};
   text.remove_prefix(character.bytes.size());
   return character;
 }

@@ -80,7 +80,7 @@ TEST_CASE("the memory of data that shrinks is returned in small steps", "[kv][me
 TEST_CASE("memory that cannot be returned is not worked on for ever", "[kv][memory]") {
   Bounded cache(false, 0);
   cache.fill(0, 1000);
-  const Bytes elsewhere(data_bytes, 'x');
+  [[maybe_unused]] const Bytes elsewhere(data_bytes, 'x');
   SpareMemory spare(cache.driver.store(), data_bytes / 2);
   CHECK(reclaim(spare) > 0);
   CHECK(reclaim(spare) == 0);

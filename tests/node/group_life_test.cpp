@@ -100,7 +100,7 @@ TEST_CASE("the stop of a group waits for its machine, and answers what is pendin
   nodes.start(1, 2, test::bootstrap(), true);
   nodes.machine(1, 2).before_apply = gate.pass();
   std::optional<error_code> proposed;
-  nodes.group(1, 2).async_propose("held", [&](error_code error, auto) { proposed = error; });
+  nodes.group(1, 2).async_propose("held", [&](error_code error, auto&&) { proposed = error; });
   nodes.run_until([&] { return gate.arrived() == 1; });
   std::optional<error_code> stopped;
   nodes.node(1).async_stop_group({2}, {}, [&](error_code error) { stopped = error; });

@@ -66,7 +66,7 @@ struct Counters {
   template <class Start>
   error_code outcome(Start start) {
     std::optional<error_code> told;
-    start([&](error_code error, auto...) { told = error; });
+    start([&](error_code error, auto&&...) { told = error; });
     while (!told) context.run_one();
     return *told;
   }

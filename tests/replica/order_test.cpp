@@ -77,7 +77,7 @@ TEST_CASE("commands keep their order through transfers and partitions", "[order]
     writer.send();
     const std::uint64_t draw = random.between(0, 16);
     if (draw == 0) t.group.isolate(any_node());
-    if (draw == 1) t.group.replica(any_node()).transfer_leadership(any_node(), [](auto) {});
+    if (draw == 1) t.group.replica(any_node()).transfer_leadership(any_node(), [](auto&&) {});
     if (draw == 2) t.group.run_for(700ms);
     if (draw == 3 || draw == 4) t.group.reconnect();
     if (draw > 10) t.group.run_for(10ms);

@@ -200,7 +200,7 @@ TEST_CASE("commands that wait for a former leader leave their room to new ones",
   };
   const Bytes large(replica::unlogged_bytes_max / 8, 'x');
   for (int times = 0; times < 8; ++times) {
-    t.group.replica(t.follower).propose({{}, 0, large}, replica::never, [](auto) {});
+    t.group.replica(t.follower).propose({{}, 0, large}, replica::never, [](auto&&) {});
   }
   REQUIRE(t.write_through(t.follower, "small").code() == Errc::busy);
   REQUIRE(transfer(t, t.third));

@@ -9,6 +9,7 @@
 #include <fstream>
 #include <mutex>
 #include <set>
+#include <stdexcept>
 #include <thread>
 
 #include "sandbox/date.hpp"
@@ -28,8 +29,14 @@ void append(const std::string& path, const std::string& text) {
   std::ofstream(path, std::ios::app) << text;
 }
 
-void sync_file(const std::string& path) {
+int opened(const std::string& path) {
   const int descriptor = ::open(path.c_str(), O_RDONLY);
+  if (descriptor < 0) throw std::runtime_error("cannot open " + path);
+  return descriptor;
+}
+
+void sync_file(const std::string& path) {
+  const int descriptor = opened(path);
   ::fdatasync(descriptor);
   ::close(descriptor);
 }
@@ -187,7 +194,7 @@ TEST_CASE("a power cut within a call falls before each of its steps", "[sandbox]
     Folder folder({{{"a", {Kind::file, ""}}}}, false, seed);
     const auto image = folder.after_power_cut_in([&] {
       if (is_relative) {
-        const int base = ::open(folder.path().c_str(), O_RDONLY);
+        const int base = opened(folder.path());
         ::renameat(base, "a", base, "b");
         ::close(base);
       } else {

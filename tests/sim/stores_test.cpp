@@ -225,6 +225,7 @@ class Journal : public DurableStateMachine {
   }
   static void sync(const std::string& file) {
     const int descriptor = ::open(file.c_str(), O_RDONLY);
+    if (descriptor < 0) return;
     ::fsync(descriptor);
     ::close(descriptor);
   }

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <catch2/catch.hpp>
+#include <stdexcept>
 
 #include "system/binaries.hpp"
 #include "system/cluster.hpp"
@@ -157,6 +158,7 @@ TEST_CASE("a founder reports its start before the others are up", "[system][memb
   address.sun_family = AF_UNIX;
   (folder.path() / "notify").native().copy(address.sun_path, sizeof address.sun_path - 1);
   const int systemd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (systemd < 0) throw std::runtime_error("cannot open a socket");
   REQUIRE(::bind(systemd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0);
   const Listed cluster;
   Command command;

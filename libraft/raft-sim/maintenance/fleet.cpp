@@ -110,6 +110,7 @@ Fleet::Fleet(World& world, core::Random& random) : world_(world), random_(random
 
 std::vector<NodeId> Fleet::ids() const {
   std::vector<NodeId> ids;
+  ids.reserve(hosts_.size());
   for (const auto& [id, host] : hosts_) ids.push_back(id);
   return ids;
 }

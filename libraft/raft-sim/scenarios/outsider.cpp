@@ -41,6 +41,7 @@ class HollowMachine final : public DurableStateMachine {
   }
   Result<std::vector<MetaRecord>> load_meta() override {
     std::vector<MetaRecord> records;
+    records.reserve(store_.meta.size());
     for (const auto& [key, value] : store_.meta) records.push_back({key, value});
     return records;
   }

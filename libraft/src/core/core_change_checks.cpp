@@ -13,6 +13,7 @@ namespace {
 
 std::vector<NodeId> ids_of(const Membership& membership) {
   std::vector<NodeId> ids;
+  ids.reserve(membership.members.size());
   for (const Member& member : membership.members) ids.push_back(member.id);
   return ids;
 }

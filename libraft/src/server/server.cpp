@@ -49,7 +49,7 @@ class Server::Impl {
   template <class Attempt>
   auto call(Duration deadline, Attempt attempt);
   template <class Value>
-  Value value_of(Result<Value> result) {
+  Value value_of(Result<Value>&& result) {
     if (!result) throw explained(without_cancellation(result.error()));
     return std::move(result).value();
   }

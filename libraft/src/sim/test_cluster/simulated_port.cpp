@@ -70,7 +70,7 @@ class SimulatedPort final : public detail::ServerPort {
   /// For the requests without a deadline: `start` returns the ticket, which is cancelled at
   /// `until`.
   template <class Value, class Request>
-  Result<Value> cancellable(const char* what, Kind kind, Time until, Request start,
+  Result<Value> cancellable(const char* what, Kind kind, Time until, const Request& start,
                             const std::function<std::string()>& details = {});
   std::optional<Error> await_replica(Time until);
   Result<Introduction> introduce(const std::string& address, Time until);
@@ -156,7 +156,8 @@ void SimulatedPort::at(Time until, GroupLife& life, std::function<void()> functi
 }
 
 template <class Value, class Request>
-Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until, Request start,
+Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until,
+                                         const Request& start,
                                          const std::function<std::string()>& details) {
   const auto begin = [=, this](GroupLife& life, const Answer<Value>& answer) {
     const replica::Ticket ticket = start(*life.replica(), answer);
@@ -235,7 +236,7 @@ Result<LogPage> SimulatedPort::read_log(Index from, std::size_t bytes_max, Time 
   const auto start = [=](replica::Replica& replica, const Answer<LogPage>& answer) {
     const auto page = std::make_shared<LogPage>();
     return replica.read_log(from, bytes_max, page, [page, answer](const Result<void>& result) {
-      answer(result ? Result<LogPage>(std::move(*page)) : result.error());
+      answer(result ? Result<LogPage>(*page) : result.error());
     });
   };
   return cancellable<LogPage>("read_log", Kind::read, until, start,

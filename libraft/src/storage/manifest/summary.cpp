@@ -139,7 +139,8 @@ class LiveFields {
         const auto file = blob_files_.find(first);
         if (file == blob_files_.end() || file->second.numbers[1] < second) return false;
         file->second.bytes += field.bytes;
-        if ((file->second.numbers[1] -= second) == 0) blob_files_.erase(file);
+        file->second.numbers[1] -= second;
+        if (file->second.numbers[1] == 0) blob_files_.erase(file);
         return true;
       }
       case added_wal:
