@@ -677,10 +677,11 @@ Result<void> Beginning::admit(const Hello& by, const Replica* replica) const {
   if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
   // This replica may have the only copy of a group that the asker has lost and founded again.
   if (core.membership().membership->find(by.node) != nullptr) {
-    return Error{Errc::conflict, own + " runs a group of this id in which node " +
-                                     to_string(by.node) +
+    const std::string asker = "node " + to_string(by.node);
+    return Error{Errc::conflict, own + " runs a group of this id in which " + asker +
                                      " has another data directory: if the replica on " + own +
-                                     " is out of date, erase it first"};
+                                     " is out of date, erase it first; if " + asker +
+                                     " founded the group again, erase it there instead"};
   }
   // A replica that has missed its removal does not know the members that were added later.
   if (!core.leader() && may_be_member(by, *replica)) return {};
