@@ -46,6 +46,7 @@ TEST_CASE("any server changes the members and the leader, and its status shows i
   servers[2].remove_member(3);
   CHECK(servers.members(2) == "1 2");
   CHECK_THAT(failure_of([&] { servers.count(3); }), StartsWith("removed: "));
+  servers.count(1);  // A change that went to the removed leader would end with an unknown outcome.
   raft::MembershipChange change;
   change.demote.push_back({1});
   servers[1].change_membership(change);
