@@ -17,7 +17,7 @@ using Strings = std::vector<std::string>;
 
 namespace {
 
-const raft::Founding waiting{.wait_to_be_added = true};
+const raft::Founding to_be_added{.wait_to_be_added = true};
 
 /// Groups 1 and 2 on the nodes 1 to 3, each with the word "first".
 void form_shards(GroupNodes& nodes) {
@@ -207,7 +207,7 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   nodes.options.limits.append_bytes_max = 1;
   form_shards(nodes);
   nodes.open(4);
-  nodes.start(4, 2, waiting);
+  nodes.start(4, 2, to_be_added);
   REQUIRE(nodes.add(1, 2, 4).empty());
   nodes.run_until_voters(1, 2, {1, 2, 3, 4});
   const bool hears_of_removal = GENERATE(true, false);
@@ -219,7 +219,7 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   nodes.propose(4, 2, "away");
 
   if (GENERATE(true, false)) {
-    nodes.start(3, 2, waiting);
+    nodes.start(3, 2, to_be_added);
     REQUIRE(nodes.add(1, 2, 3).empty());
   } else {
     nodes.start(3, 2, test::join(nodes.address(1)));
@@ -269,7 +269,7 @@ TEST_CASE("a wiped node serves the group that has replaced it, and no other",
   std::filesystem::remove_all(nodes.directory(2));
   nodes.remove(1, 1, 2);
   nodes.open(2);
-  nodes.start(2, 2, waiting);
+  nodes.start(2, 2, to_be_added);
   nodes.start(2, 1, test::join(nodes.address(1)));
   nodes.run_until_voters(2, 1, {1, 2, 3});
   nodes.propose(1, 2, "without the replacement");
@@ -315,7 +315,7 @@ TEST_CASE("a member that erases its replica is filled again", "[node][group-life
     nodes.start(id, 1);
   }
   nodes.run_until([&] { return nodes.group(leader, 2).status().is_asleep; });
-  nodes.start(id, 2, waiting);
+  nodes.start(id, 2, to_be_added);
   nodes.run_until([&] { return nodes.words(id, 2) == Strings{"first"}; });
   CHECK(nodes.read(id, 1) == 1);
   CHECK(nodes.failures(id).empty());
@@ -354,7 +354,7 @@ TEST_CASE("a member that has erased its replica does not bootstrap a second hist
 TEST_CASE("a volatile machine has no store to found a group on", "[node][group-life]") {
   GroupNodes nodes;
   test::Words words;
-  raft::Founding how = GENERATE(test::bootstrap(), waiting);
+  raft::Founding how = GENERATE(test::bootstrap(), to_be_added);
   how.from_store = true;
   const auto started = nodes.open(1).start_group({.group = {1}, .founding = how}, words);
   REQUIRE_FALSE(started);

@@ -63,7 +63,7 @@ class Cluster {
 
   Cluster() {
     start(1, ::test::bootstrap());
-    for (const std::uint64_t id : {2, 3}) {
+    for (const std::uint64_t id : {2U, 3U}) {
       start(id, ::test::join(nodes.address(1)));
       std::set<std::uint64_t> voters;
       for (std::uint64_t each = 1; each <= id; ++each) voters.insert(each);
@@ -102,12 +102,12 @@ class Cluster {
   /// Nobody failed, and writes go on.
   void check_alive() {
     nodes.propose(2, group, "after");
-    for (const std::uint64_t id : {1, 2, 3}) CHECK(nodes.failures(id).empty());
+    for (const std::uint64_t id : {1U, 2U, 3U}) CHECK(nodes.failures(id).empty());
   }
   /// Besides, the same leader leads in the same term.
   void check_unharmed() {
     check_alive();
-    for (const std::uint64_t id : {1, 2, 3}) {
+    for (const std::uint64_t id : {1U, 2U, 3U}) {
       CHECK(status(id).term == term_);
       CHECK(status(id).leader == NodeId{1});
     }
@@ -150,7 +150,7 @@ std::vector<Message> lies(const Cluster& cluster, std::uint64_t as, std::uint64_
 // of.
 TEST_CASE("each lie of a stranger costs its connection and nothing else", "[node][liars]") {
   Cluster cluster;
-  for (const std::uint64_t to : {1, 2, 3}) {
+  for (const std::uint64_t to : {1U, 2U, 3U}) {
     for (const Message& lie : lies(cluster, 9, to)) {
       INFO(name_of(lie.body) << " to node " << to);
       Liar liar(cluster.nodes, to, cluster.hello(9));
@@ -195,8 +195,8 @@ TEST_CASE("a stranger's requests are not served", "[node][liars]") {
 // from it, by whoever repeats what that member says of itself.
 TEST_CASE("nobody gets in under the name of a living member", "[node][liars]") {
   Cluster cluster;
-  for (const std::uint64_t to : {1, 2, 3}) {
-    for (const std::uint64_t as : {1, 2, 3}) {
+  for (const std::uint64_t to : {1U, 2U, 3U}) {
+    for (const std::uint64_t as : {1U, 2U, 3U}) {
       if (as == to) continue;
       for (const std::uint64_t boots_ahead : {std::uint64_t{0}, std::uint64_t{1} << 60}) {
         Liar same(cluster.nodes, to, cluster.hello(as, boots_ahead));
@@ -218,7 +218,7 @@ TEST_CASE("a member comes back after others have spoken in its name", "[node][li
   Cluster cluster;
   cluster.nodes.stop(3);
   std::vector<std::unique_ptr<Liar>> liars;
-  for (const std::uint64_t to : {1, 2}) {
+  for (const std::uint64_t to : {1U, 2U}) {
     for (const Message& lie : lies(cluster, 3, to)) {
       liars.push_back(
           std::make_unique<Liar>(cluster.nodes, to, cluster.hello(3, std::uint64_t{1} << 60)));

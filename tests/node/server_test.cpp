@@ -108,7 +108,7 @@ TEST_CASE("threads on three servers execute each command once, while the leader 
   std::vector<std::thread> threads;
   for (auto& [id, share] : shares) {
     if (id == leader) continue;
-    for (int thread = 0; thread < threads_per_server; ++thread) {
+    for (std::uint64_t thread = 0; thread < threads_per_server; ++thread) {
       threads.emplace_back([&server = *share.server, name = std::to_string(id * 10 + thread)] {
         for (int i = 0; i < commands; ++i) server.execute(name + "-" + std::to_string(i));
       });

@@ -37,13 +37,13 @@ TEST_CASE("when the leader goes the others elect another and go on", "[node][clu
   REQUIRE_FALSE(nodes.propose(2, "before").first);
   const auto told = [&](std::uint64_t id) { return nodes[id].leaders.back(); };
   const raft::Term before = nodes[2].group->status().term;
-  for (const std::uint64_t id : {1, 2, 3}) CHECK(told(id) == std::pair(raft::NodeId{1}, before));
+  for (const std::uint64_t id : {1U, 2U, 3U}) CHECK(told(id) == std::pair(raft::NodeId{1}, before));
   nodes.stop(1);
   nodes.run_until([&] { return nodes.leader() != 0; });
   REQUIRE_FALSE(nodes.propose(2, "after").first);
   REQUIRE_FALSE(nodes.propose(3, "after too").first);
   const raft::NodeId leader{nodes.leader()};
-  for (const std::uint64_t id : {2, 3}) {
+  for (const std::uint64_t id : {2U, 3U}) {
     nodes.run_until([&] { return told(id).first == leader; });
     CHECK(told(id).second > before);
   }
