@@ -49,7 +49,7 @@ endif()
 target_compile_definitions(libraft_flags INTERFACE _GLIBCXX_ASSERTIONS)
 if(LIBRAFT_SANITIZE)
   target_compile_options(libraft_flags INTERFACE -fsanitize=${LIBRAFT_SANITIZE}
-                         -fno-omit-frame-pointer -g1)
+                         -fno-omit-frame-pointer $<$<NOT:$<CONFIG:Debug>>:-g1>)
   target_link_options(libraft_flags INTERFACE -fsanitize=${LIBRAFT_SANITIZE})
   if(LIBRAFT_SANITIZE MATCHES undefined)
     target_compile_options(libraft_flags INTERFACE -fno-sanitize-recover=undefined)

@@ -90,6 +90,9 @@ raft_test_program(storage_memory_map_test
     memory_map_test.cpp
   USES raft_storage raft_protocol raft_util Threads::Threads)
 if(LIBRAFT_SANITIZE MATCHES thread)
-  set(cases "~[every-size]")  # That case has one thread, and copies gigabytes.
+  set(cases "[threads]")
+  # Only as a C compiler does clang leave out the sanitizer's operator new.
+  target_link_libraries(storage_memory_map_test PRIVATE
+    "$<$<CXX_COMPILER_ID:Clang>:--driver-mode=gcc;stdc++;m>")
 endif()
 raft_register(storage_memory_map_test QUICK COMMAND storage_memory_map_test ${cases})

@@ -236,7 +236,7 @@ TEST_CASE("random writes, reads and views agree with std::map", "[storage][map]"
 }
 
 // Would catch a size that overflows its field, or a page that is too small for its cells.
-TEST_CASE("keys of every permitted size are kept", "[storage][map][every-size]") {
+TEST_CASE("keys of every permitted size are kept", "[storage][map]") {
   const Bytes text = "m" + Random(1).bytes(key_bytes_max - 1);
   const auto map = make_memory_map();
   put(*map, "a", "before");
@@ -274,7 +274,7 @@ TEST_CASE("a new key may be a value of the map", "[storage][map]") {
   CHECK(holds(*map, expected));
 }
 
-TEST_CASE("a replacement does not wait for a visitor", "[storage][map]") {
+TEST_CASE("a replacement does not wait for a visitor", "[storage][map][threads]") {
   const auto map = make_memory_map();
   for (const char* key : {"a", "b"}) put(*map, key, "old");
   Model seen;
@@ -305,7 +305,7 @@ TEST_CASE("a walk sees its own moment while its visitor writes", "[storage][map]
 // For ThreadSanitizer: nothing but the reference counts orders a reader before the writer, which
 // changes in place what the reader has released.
 TEST_CASE("views are read and dropped on other threads while the writer goes on",
-          "[storage][map]") {
+          "[storage][map][threads]") {
   Pair pair(GENERATE(Shape::few_letters, Shape::ascending, Shape::shared_prefixes), 3);
   std::deque<std::future<bool>> readers;
   for (std::size_t step = 0; step < 2 * pair.writes(); ++step) {
@@ -324,7 +324,7 @@ TEST_CASE("views are read and dropped on other threads while the writer goes on"
   for (auto& reader : readers) CHECK(reader.get());
 }
 
-TEST_CASE("reads beside replacements see one content as a whole", "[storage][map]") {
+TEST_CASE("reads beside replacements see one content as a whole", "[storage][map][threads]") {
   const auto map = make_memory_map();
   const auto replace_with = [&](int round) {
     const auto replacement = map->replace();
