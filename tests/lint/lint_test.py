@@ -58,7 +58,7 @@ class Lint(unittest.TestCase):
     def test_each_linter_reports_new_files_only(self):
         expected = {
             "kvserver/alone.hpp": (half("in_new_header"), "bugprone-integer-division"),
-            "tests/null.cpp": ("int f() { int* p = nullptr; return *p; }\n", "NullDereference"),
+            "libraft/null.cpp": ("int f() { int* p = nullptr; return *p; }\n", "NullDereference"),
             "tests/copy.cpp": ("struct S { S(S&&); };\nS::S(S&&) {}\n", "performance-noexcept"),
             "tests/name.cpp": ("int __count;\n", "reserved-identifier"),
             "tests/macro.cpp": ("#define _COUNT 1\n", "reserved-macro-identifier"),

@@ -400,7 +400,6 @@ TEST_CASE("the log continues after a change of manifest has found no space",
   Disk disk([&, failing = failing, part = part](Call call, const std::string& path) {
     const bool fails = call == failing && path.find(part) != path.npos && is_armed.exchange(false);
     return fails ? IOStatus::NoSpace("full") : IOStatus::OK();
-    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the status owns its message.
   });
   auto engine = value_of(disk.open_log(folder.path()));
   is_armed = true;
@@ -478,7 +477,6 @@ TEST_CASE("a map keeps its manifest when the change to a new one fails", "[stora
   const Disk disk([&](Call call, const std::string& path) {
     const bool fails = call == Call::create && path.ends_with(".dbtmp") && is_armed.exchange(false);
     return fails ? IOStatus::NoSpace("full") : IOStatus::OK();
-    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the status owns its message.
   });
   auto database = value_of(storage::MapDatabase::open(folder.path(), {}, disk.files));
   flush_key(*database, "a");

@@ -109,7 +109,6 @@ class FailingOnce final : public rocksdb::FileSystemWrapper {
     if (number == 0) return IOStatus::OK();
     const std::string message = std::generic_category().message(number);
     return number == ENOSPC ? IOStatus::NoSpace(path, message) : IOStatus::IOError(path, message);
-    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the wrapper owns its function.
   }
 
   mutable std::mutex mutex_;
