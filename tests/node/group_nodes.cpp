@@ -136,6 +136,8 @@ void GroupNodes::run_until_voters(std::uint64_t seen_by, std::uint64_t group,
                                   const std::set<std::uint64_t>& ids) {
   run_until([&] {
     const raft::Status status = this->group(seen_by, group).status();
+    // A replacement first reads the entries in which its predecessor votes.
+    if (ids.contains(seen_by) && !status.is_member) return false;
     const auto& membership = status.membership.membership;
     std::set<std::uint64_t> voters;
     for (const raft::NodeId voter : membership->voters()) voters.insert(voter.value);

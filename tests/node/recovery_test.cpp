@@ -64,6 +64,8 @@ TEST_CASE("the survivor with the highest last term has the acknowledged commands
   for (const std::uint64_t id : others) nodes.start(id, 1);
   const std::uint64_t fresh = *others.begin();
   nodes.propose(fresh, 1, "acknowledged");
+  // The other three are a majority without it.
+  nodes.run_until([&] { return nodes.words(fresh, 1).size() == 2; });
   others.erase(fresh);
   for (const std::uint64_t id : others) nodes.stop(id);
   nodes.run_until([&] { return status(fresh).role != raft::RoleNow::leader; });
