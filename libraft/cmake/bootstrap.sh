@@ -80,6 +80,8 @@ install_packages() {
 configure_tree() {
   mkdir -p "$1"
   cmake -G Ninja -S . -B "$@" >"$1/configure.log" 2>&1 || die "$(cat "$1/configure.log")"
+  # When a tree gets another compiler, CMake deletes its cache and forgets the other arguments.
+  if grep -q 'require your cache to be deleted' "$1/configure.log"; then configure_tree "$@" --fresh; fi
 }
 
 # build_tree FOLDER "TARGET ..." [CMAKE ARGUMENT...]: configures and builds; does only what has changed.
