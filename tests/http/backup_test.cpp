@@ -2,9 +2,9 @@
 #include <atomic>
 #include <catch2/catch.hpp>
 #include <chrono>
-#include <thread>
 
 #include "http/server_fixture.hpp"
+#include "support/wait_until.hpp"
 
 namespace http_test::backup_cases {
 namespace {
@@ -37,9 +37,8 @@ class Hanging final : public raft::SnapshotReader {
 
   raft::Result<raft::Bytes> read(std::size_t) override {
     disk_.is_asked = true;
-    const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-    while (!disk_.goes_on && std::chrono::steady_clock::now() < until) std::this_thread::yield();
-    disk_.was_waited_for = !disk_.goes_on;
+    disk_.was_waited_for =
+        !test_support::holds_within(std::chrono::seconds(10), [&] { return disk_.goes_on.load(); });
     return raft::Bytes();
   }
 

@@ -2,6 +2,7 @@
 #include <array>
 
 #include "support.hpp"
+#include "support/wait_until.hpp"
 
 namespace kv::kv_machine_cases {
 namespace {
@@ -365,7 +366,7 @@ TEST_CASE("entries that the machine does not see leave its clock running", "[kv]
   driver.apply(with_ttl(Kind::put, "lock", "me", std::chrono::milliseconds(50)), {1}, second);
   driver.commit({1});
   const Store& store = driver.store();
-  while (!next_tick(store.state(), store.now(), 0)) std::this_thread::yield();
+  test_support::wait_until([&] { return next_tick(store.state(), store.now(), 0); });
   driver.commit({2});
   CHECK(next_tick(store.state(), store.now(), 0));
 }

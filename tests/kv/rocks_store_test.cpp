@@ -11,6 +11,7 @@
 #include "storage/crash_copy.hpp"
 #include "support.hpp"
 #include "support/no_descriptors.hpp"
+#include "support/wait_until.hpp"
 
 namespace kv::rocks_store_cases {
 namespace {
@@ -189,10 +190,8 @@ TEST_CASE("a flush that finds no descriptor is made up for", "[kv][rocks][O01]")
   {
     const test_support::NoDescriptors none;
     driver.durable().request_durable({1});
-    const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    while (!is_short && std::chrono::steady_clock::now() < until) std::this_thread::yield();
+    test_support::wait_until([&] { return is_short.load(); });
   }
-  REQUIRE(is_short.load());
   driver.apply(put_command("b", "2"), {2});
   driver.commit({2});
   test::await_durable(driver.durable(), {2});

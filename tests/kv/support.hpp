@@ -22,6 +22,7 @@
 #include "kvserver/kv/store.hpp"
 #include "storage/random.hpp"
 #include "storage/temporary_folder.hpp"
+#include "support/wait_until.hpp"
 
 namespace kv::test {
 
@@ -386,7 +387,7 @@ inline std::unique_ptr<Store> open_store(const std::string& folder,
 /// The flush runs on a thread of RocksDB; there is nothing but its end to wait for.
 inline void await_durable(raft::DurableStateMachine& machine, Index index) {
   machine.request_durable(index);
-  while (machine.durable_index() < index) std::this_thread::yield();
+  test_support::wait_until([&] { return machine.durable_index() >= index; });
 }
 
 }  // namespace kv::test

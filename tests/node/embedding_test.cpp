@@ -21,6 +21,7 @@
 #include <libraft/node.hpp>
 #include "node/services.hpp"
 #include "support/certificates.hpp"
+#include "support/wait_until.hpp"
 
 namespace embedding_cases {
 /// A token that starts nothing, and returns what asio::cancel_after makes its timer on.
@@ -113,7 +114,7 @@ TEST_CASE("a request that waits for the bootstrap is told what is missing", "[em
   const std::string closed = SharedPort().address();
   servers.options.node = {.advertise = own.address()};
   raft::Server& one = servers.start(1, raft::bootstrap_with({{1, own.address()}, {2, closed}}));
-  while (one.status().waiting_for.empty()) std::this_thread::yield();
+  test_support::wait_until([&] { return !one.status().waiting_for.empty(); });
   const raft::Duration soon = std::chrono::milliseconds(50);
   CHECK_THAT(text_of(one.group().async_propose("one", soon, as_result(asio::use_future)).get()),
              StartsWith("no_leader: waiting for node 2 at " + closed));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "node/services.hpp"
+#include "support/wait_until.hpp"
 
 namespace service_cases {
 namespace {
@@ -107,7 +108,7 @@ TEST_CASE("without a majority each call ends at its deadline, and stale reads go
   raft::Server& one = servers[1];
   const raft::Index last = one.propose("one").id.index;
   servers.stop(2);
-  while (one.status().leader) std::this_thread::yield();
+  test_support::wait_until([&] { return !one.status().leader; });
 
   const auto began = std::chrono::steady_clock::now();
   const auto too_late = Catch::Matches("timed_out: .*within the deadline.*");
@@ -212,7 +213,7 @@ TEST_CASE("a logged command has the version that was in force for it", "[service
   servers.stop(1);
   servers.options.group.machine_version = 2;
   raft::Server& one = servers.start(1, raft::bootstrap_alone());
-  while (one.status().version.machine < 2) std::this_thread::yield();
+  test_support::wait_until([&] { return one.status().version.machine >= 2; });
   const raft::Index young = one.propose("new").id.index;
   const raft::LogPage page = one.read_log(old);
   REQUIRE(page.commands.size() == 2);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "node/nodes.hpp"
+#include "support/wait_until.hpp"
 
 using boost::system::error_code;
 using raft::Errc;
@@ -350,8 +351,7 @@ TEST_CASE("callers on other threads while the node stops are all answered", "[no
   CHECK_THROWS(second.get());
   is_over = true;
   caller.join();
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  while (answered < asked && std::chrono::steady_clock::now() < give_up) std::this_thread::yield();
+  CHECK(test_support::holds_within(std::chrono::seconds(20), [&] { return answered >= asked; }));
   work.reset();
   for (std::thread& runner : runners) runner.join();
   CHECK(asked == answered);

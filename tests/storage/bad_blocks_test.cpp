@@ -7,12 +7,12 @@
 #include <cerrno>
 #include <filesystem>
 #include <limits>
-#include <thread>
 
 #include <libraft/ordered_map.hpp>
 #include "crash_copy.hpp"
 #include "real_log.hpp"
 #include "storage/posix_files.hpp"
+#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::bad_blocks_cases {
@@ -176,12 +176,14 @@ TEST_CASE("a map whose files vanish while it is open is damaged, and can begin a
   fs::rename(folder / "map", folder / "gone");
   fs::remove_all(folder / "gone");
   if (GENERATE(false, true)) fs::create_directory(folder / "map");
-  for (std::uint64_t index = 2; !map->damage(); ++index) {
-    const Result<void> committed = commit_keys(*map, index);
+  std::uint64_t index = 1;
+  test_support::wait_until([&] {
+    if (map->damage()) return true;
+    const Result<void> committed = commit_keys(*map, ++index);
     REQUIRE((committed || committed.code() == Errc::corrupt));
     REQUIRE(map->durable_index() == Index{1});
-    std::this_thread::yield();
-  }
+    return false;
+  });
   check_done(map->quarantine());
   check_done(map->replace()->finish({1'000'000}, {}));
   CHECK_FALSE(map->damage());

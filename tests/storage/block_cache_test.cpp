@@ -2,10 +2,9 @@
 #include <rocksdb/perf_context.h>
 #include <rocksdb/perf_level.h>
 
-#include <thread>
-
 #include <libraft/ordered_map.hpp>
 #include "log_samples.hpp"
+#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::block_cache_cases {
@@ -19,7 +18,7 @@ TEST_CASE("walks keep their blocks in the cache, and scans do not", "[storage][r
   map->put(Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v'));
   check_done(map->commit({1}, {}));
   map->request_durable({1});
-  while (map->durable_index() < Index{1}) std::this_thread::yield();
+  test_support::wait_until([&] { return map->durable_index() >= Index{1}; });
   map.reset();
   map = value_of(open_disk_map(folder / "map"));
   const OrderedMap::Visitor visit = [](BytesView, BytesView) { return true; };

@@ -6,7 +6,6 @@
 #include <functional>
 #include <mutex>
 #include <set>
-#include <thread>
 
 #include "counted_heap.hpp"
 #include "fault_file_system.hpp"
@@ -16,6 +15,7 @@
 #include "storage/posix_files.hpp"
 #include "storage/synced_ends.hpp"
 #include "storage/wal_tail.hpp"
+#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
 #include "watched_env.hpp"
 
@@ -432,7 +432,7 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
     const bool is_wal = path.ends_with(".log");
     if (call == Call::create && is_wal) awaits_flush = is_armed && !has_changed;
     if (call == Call::sync && path.find("/MANIFEST") != path.npos) awaits_flush = false;
-    while (call == Call::sync && is_wal && awaits_flush) std::this_thread::yield();
+    if (call == Call::sync && is_wal) test_support::wait_until([&] { return !awaits_flush; });
     return IOStatus::OK();
   });
   auto engine = value_of(disk.open_log(folder.path()));
@@ -455,7 +455,7 @@ TEST_CASE("a log is refused without an older write-ahead log that was not flushe
   std::atomic<bool> is_written = false;
   Disk disk([&](Call call, const std::string& path) {
     if (call != Call::create || !path.ends_with(".sst")) return IOStatus::OK();
-    while (!is_written) std::this_thread::yield();
+    test_support::wait_until([&] { return is_written.load(); });
     return IOStatus::NoSpace("full");
   });
   auto engine = value_of(disk.open_log(folder.path()));

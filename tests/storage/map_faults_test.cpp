@@ -2,12 +2,12 @@
 #include <atomic>
 #include <functional>
 #include <future>
-#include <thread>
 
 #include "fault_file_system.hpp"
 #include "log_samples.hpp"
 #include "rocks_workload.hpp"
 #include "storage/map_database.hpp"
+#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::map_faults_cases {
@@ -31,7 +31,7 @@ Result<void> commit_and_flush(DurableMap& map, std::uint64_t index) {
 
 void make_durable(DurableMap& map, std::uint64_t index) {
   check_done(commit_and_flush(map, index));
-  while (map.durable_index() < Index{index}) std::this_thread::yield();
+  test_support::wait_until([&] { return map.durable_index() >= Index{index}; });
 }
 
 std::uint64_t count_keys(const DurableMap& map) {
@@ -129,13 +129,13 @@ TEST_CASE("a flush that fails while another one waits is repeated", "[storage][r
   };
   auto map = open_over(files, folder / "map", options);
   check_done(commit_and_flush(*map, 1));
-  while (files->tables() == 0) std::this_thread::yield();
+  test_support::wait_until([&] { return files->tables() > 0; });
   check_done(commit_and_flush(*map, 2));
   // The pool's other thread gets to this after the second flush, if that has been started.
   rocksdb::Env::Default()->Schedule(
       [](void* promise) { static_cast<std::promise<void>*>(promise)->set_value(); }, &may_fail,
       rocksdb::Env::Priority::HIGH);
-  while (map->durable_index() < Index{2} && !lost_a_table) std::this_thread::yield();
+  test_support::wait_until([&] { return map->durable_index() >= Index{2} || lost_a_table; });
   CHECK_FALSE(lost_a_table);
   map.reset();
   CHECK(count_keys(*value_of(open_disk_map(folder / "map"))) == 2);
@@ -147,7 +147,7 @@ TEST_CASE("a map closes while a flush waits to be repeated", "[storage][rocks][e
   const auto files = std::make_shared<ShortOfDescriptors>(0, 1'000);
   auto map = open_over(files, folder / "map");
   check_done(commit_and_flush(*map, 1));
-  while (files->tables() < 2) std::this_thread::yield();
+  test_support::wait_until([&] { return files->tables() >= 2; });
   // By the end of this, the first retry has failed too, and RocksDB pauses before the next one.
   make_durable(*value_of(open_disk_map(folder / "other")), 1);
   map.reset();

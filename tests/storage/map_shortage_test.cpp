@@ -5,10 +5,10 @@
 #include <list>
 #include <mutex>
 #include <system_error>
-#include <thread>
 
 #include "log_samples.hpp"
 #include "storage/map_database.hpp"
+#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::map_shortage_cases {
@@ -126,11 +126,11 @@ struct Disk {
   void commit(std::uint64_t index) const {
     map->select("key");
     map->put(Bytes(10'000, 'x'));
-    Result<void> committed = map->commit({index}, {});
-    while (!committed && committed.code() == Errc::storage_full) {
-      std::this_thread::yield();
+    Result<void> committed;
+    test_support::wait_until([&] {
       committed = map->commit({index}, {});
-    }
+      return committed || committed.code() != Errc::storage_full;
+    });
     check_done(committed);
   }
   void begin_failing_flush(const Fault& fault) const {
@@ -139,7 +139,7 @@ struct Disk {
     map->request_durable({1});
   }
   void await_recovery() const {
-    while (map->durable_index() < Index{1}) std::this_thread::yield();
+    test_support::wait_until([&] { return map->durable_index() >= Index{1}; });
     CHECK_FALSE(files->is_armed());
     commit(2);
   }
@@ -190,9 +190,9 @@ TEST_CASE("a map waits for its flushes after a full disk", "[storage][rocks][sho
   CHECK((!flushed && flushed.code() == Errc::storage_failed));
 
   compacted.map->request_compaction();
-  while (compacted.map->durable_index() < Index{2} || compacted.database->tables().size() > 1) {
-    std::this_thread::yield();
-  }
+  test_support::wait_until([&] {
+    return compacted.map->durable_index() >= Index{2} && compacted.database->tables().size() <= 1;
+  });
 }
 
 // Would catch errors that RocksDB takes for fatal while the map reports a pause.
@@ -232,7 +232,7 @@ TEST_CASE("a map continues after a merge has met a quota or a lack of memory",
   for (const Disk& disk : disks) {
     disk.commit(3);
     disk.map->request_durable({3});
-    while (disk.map->durable_index() < Index{3}) std::this_thread::yield();
+    test_support::wait_until([&] { return disk.map->durable_index() >= Index{3}; });
   }
 }
 

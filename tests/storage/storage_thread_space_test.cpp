@@ -2,9 +2,9 @@
 #include <atomic>
 #include <cstdlib>
 #include <filesystem>
-#include <thread>
 
 #include "storage_thread_world.hpp"
+#include "support/wait_until.hpp"
 
 namespace raft {
 
@@ -111,11 +111,8 @@ TEST_CASE("a full store has the reserve given up", "[storage][thread][space][res
   const std::string link = world.folder / "link";
   std::filesystem::create_hard_link(world.folder / "reserve", link);
   world.thread().store_is_full();
-  const auto until = std::chrono::steady_clock::now() + patience;
-  while (std::filesystem::hard_link_count(link) > 1) {
-    REQUIRE(std::chrono::steady_clock::now() < until);
-    std::this_thread::yield();
-  }
+  REQUIRE(test_support::holds_within(patience,
+                                     [&] { return std::filesystem::hard_link_count(link) <= 1; }));
 }
 
 TEST_CASE("a store has its own reserve only on another disk", "[storage][thread][space][reserve]") {

@@ -54,6 +54,7 @@ TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]")
   auto files = with_extension(files_below("tests"), {".cpp", ".hpp"});
   std::erase_if(files, [](const fs::path& file) {
     return is_below(file, "tests/system") || is_below(file, "tests/bench") ||
+           file == "tests/support/wait_until.hpp" ||
            is_below(file, "tests/compat/examples");  // Copies of programs that are no tests.
   });
   expect_nowhere(files,
@@ -63,6 +64,14 @@ TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]")
                             "leep|nano"
                             "sleep)\\b"),
                  "sleeps");
+}
+
+// A wait that spins takes a core from the thread that it waits for, and often has no deadline.
+TEST_CASE("no test spins in a wait", "[tidy][text]") {
+  expect_nowhere(with_extension(files_below("tests"), {".cpp", ".hpp"}),
+                 std::regex("while \\(.*this_thread::"
+                            "yield"),
+                 "spins; use test_support::wait_until");
 }
 
 // The formatting changes from one version of clang-format to the next; ours is 14.
