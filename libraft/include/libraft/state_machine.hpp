@@ -40,6 +40,8 @@ std::unique_ptr<SnapshotReader> snapshot_of(Bytes state);
 /// Reads the whole snapshot, for restore().
 Result<Bytes> read_all(SnapshotReader& snapshot);
 
+class DurableStateMachine;
+
 /// A deterministic machine: the same entries in the same order give the same state and replies on
 /// every node, so apply() must not look at clocks, randomness, addresses or other state.
 ///
@@ -106,6 +108,10 @@ class StateMachine {
     static_cast<void>(remembered);
     return false;
   }
+
+  /// This machine if it is durable, else null. Do not override it: libraft calls it in place of
+  /// dynamic_cast, which crashes on a machine that is compiled with -fno-rtti.
+  virtual DurableStateMachine* as_durable_machine() { return nullptr; }
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing
@@ -182,6 +188,8 @@ class DurableStateMachine : public StateMachine {
   /// block. storage_full: the call is repeated; any other error stops the replica. By default
   /// nothing is kept, and restore() overwrites the state.
   virtual Result<void> quarantine_state() { return {}; }
+
+  DurableStateMachine* as_durable_machine() final { return this; }
 };
 
 }  // namespace raft

@@ -39,7 +39,7 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
     return Error{Errc::invalid_argument,
                  "founding.from_store and founding.backup exclude each other"};
   }
-  const auto* const durable = dynamic_cast<const DurableStateMachine*>(&machine);
+  const auto* const durable = machine.as_durable_machine();
   if (durable == nullptr && founding.from_store) {
     return Error{Errc::invalid_argument, "founding.from_store needs a DurableStateMachine"};
   }

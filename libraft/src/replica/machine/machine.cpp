@@ -60,9 +60,7 @@ auto guarded_machine(Call call) -> decltype(call()) {
 }  // namespace
 
 Machine::Machine(StateMachine& machine)
-    : machine_(machine),
-      durable_(dynamic_cast<DurableStateMachine*>(&machine)),
-      sessions_(durable_ != nullptr) {
+    : machine_(machine), durable_(machine.as_durable_machine()), sessions_(durable_ != nullptr) {
   applied_.membership.membership = no_membership();
 }
 
