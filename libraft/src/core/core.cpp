@@ -34,12 +34,11 @@ Core::Core(const Options& options, Recovered recovered, Instant now)
       hard_(recovered.log.hard_state),
       log_(recovered.log),
       timeout_min_(options.timing.election_timeout),
-      applied_(recovered.applied),
-      handed_out_(recovered.applied) {
+      applies_(recovered.applied, options.limits.apply_bytes_max) {
   RAFT_ASSERT(!options.lease_reads || options.check_quorum, "lease reads need check-quorum");
-  RAFT_ASSERT(applied_ >= log_.base().last.index && applied_ <= log_.last_index());
+  RAFT_ASSERT(applied_index() >= log_.base().last.index && applied_index() <= log_.last_index());
   // All that was applied was committed, even if the commit index did not reach the disk.
-  hard_.commit = std::max({hard_.commit, log_.base().last.index, applied_});
+  hard_.commit = std::max({hard_.commit, log_.base().last.index, applied_index()});
   written_hard_ = durable_hard_ = hard_;
   last_leader_contact_ = now - options_.timing.election_timeout;
   // A lease promised in an earlier life may still run.
@@ -207,38 +206,19 @@ void Core::applied(Index upto, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
   RAFT_ASSERT(upto <= hard_.commit);
-  if (restoring_) {
-    if (upto < *restoring_) return;
-    restoring_.reset();
-  }
-  applied_ = std::max(applied_, upto);
-  const std::optional<Instant> since = applying_since();
-  const std::size_t before = unapplied_.size();
-  while (!unapplied_.empty() && unapplied_.front().index <= upto) {
-    unapplied_bytes_ -= unapplied_.front().bytes;
-    unapplied_.pop_front();
-  }
-  if (!since) return;
-  fitness_.applies.ended(std::min(*since, now_), now_, options_.timing.election_timeout,
-                         before - unapplied_.size());
+  applies_.applied(upto, now_, options_.timing.election_timeout);
 }
 
 void Core::compacted(const SnapshotMeta& base) {
   dirty_ = true;
-  RAFT_ASSERT(base.last.index <= applied_);
+  RAFT_ASSERT(base.last.index <= applied_index());
   log_.compact(base);
 }
 
 void Core::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
-  if (!fetch.peer) {
-    if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot takes their place.
-    RAFT_ASSERT(!entries.empty(), "L3: a committed entry is nowhere: " + to_string(fetch.first));
-    fetching_to_apply_ = false;
-    for (EntryPtr& entry : entries) hand_out(std::move(entry));
-    return;
-  }
+  if (!fetch.peer) return applies_.fetched(fetch, std::move(entries), now_, ready_);
   // The entries are of no use after a new term, a new session or a rejection.
   Leader* leader = leading();
   if (leader == nullptr || fetch.term != hard_.term) return;
@@ -299,7 +279,7 @@ void Core::stood_still(Duration duration) {
   last_leader_contact_ += duration;
   if (leader_heard_.clock != Duration{0}) leader_heard_.clock += duration;
   for (Staged& batch : staged_) batch.taken += duration;
-  for (Unapplied& entry : unapplied_) entry.since += duration;
+  applies_.stood_still(duration);
   if (Leader* leader = leading()) {
     for (auto& [id, peer] : leader->peers) {
       peer.last_heard += duration;
@@ -322,7 +302,7 @@ Ready Core::take_ready(Instant now) {
     send_appends();
   }
   if (hard_.erased) return_if_caught_up();
-  hand_out_entries();
+  applies_.hand_out_entries(log_, hard_, now_, ready_);
   stage_batch(stages);
   shrink_log();
   const SoftState soft{role(), leader_at_hand(), removed()};
@@ -337,7 +317,7 @@ void Core::shrink_log() {
   // Of entries that neither the machine nor a peer waits for, only the newest stay, in case this
   // node becomes leader. New entries then get memory that is still in the processor's cache.
   constexpr std::size_t delivered_bytes_max = std::size_t{512} << 10;
-  Index delivered = std::min(safe, handed_out_);
+  Index delivered = std::min(safe, handed_out());
   if (const Leader* leader = leader_state()) {
     for (const auto& [id, peer] : leader->peers) delivered = std::min(delivered, peer.match);
   }
@@ -418,33 +398,6 @@ void Core::check_batch(const PersistWork& work) const {
       "D4: the vote on disk changes within a term");
   RAFT_ASSERT(!work.base || hard_.commit >= work.base->last.index,
               "D4: commit on disk is below the base");
-}
-
-// Entries are applied once they are committed and on this node's disk. Otherwise a power cut could
-// leave a machine ahead of its log.
-void Core::hand_out_entries() {
-  if (restoring_ || fetching_to_apply_) return;
-  const Index end = std::min(hard_.commit, log_.stable());
-  while (handed_out_ < end && unapplied_bytes_ < options_.limits.apply_bytes_max) {
-    const std::size_t room = options_.limits.apply_bytes_max - unapplied_bytes_;
-    const Index first = handed_out_.next();
-    if (first < log_.memory_first()) {
-      // One half is read while the other one is applied. Never 0 bytes.
-      const std::size_t bytes = std::min(room, options_.limits.apply_bytes_max / 2 + 1);
-      ready_.fetch.push_back({NodeId{}, first, std::min(end, log_.memory_first().prev()), bytes,
-                              hard_.term, PeerSession{}});
-      fetching_to_apply_ = true;
-      return;
-    }
-    for (EntryPtr& entry : log_.slice(first, end, room)) hand_out(std::move(entry));
-  }
-}
-
-void Core::hand_out(EntryPtr entry) {
-  handed_out_ = entry->index;
-  unapplied_.push_back({entry->index, size_of(*entry), now_});
-  unapplied_bytes_ += size_of(*entry);
-  ready_.apply.push_back(std::move(entry));
 }
 
 void Core::note(NoteKind kind, NodeId peer, Index index) {

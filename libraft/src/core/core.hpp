@@ -13,6 +13,7 @@
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
 #include <libraft/options.hpp>
+#include "core/apply_queue.hpp"
 #include "core/group_commit.hpp"
 #include "core/lease.hpp"
 #include "core/log.hpp"
@@ -203,11 +204,11 @@ class Core {
   Instant now() const { return now_; }
   Term term() const { return hard_.term; }
   Index commit() const { return hard_.commit; }
-  Index applied_index() const { return applied_; }
-  Index handed_out() const { return handed_out_; }
-  bool is_restoring() const { return restoring_.has_value(); }
+  Index applied_index() const { return applies_.applied_index(); }
+  Index handed_out() const { return applies_.handed_out(); }
+  bool is_restoring() const { return applies_.is_restoring(); }
   /// The machine is lost, and no restore is under way.
-  bool lacks_machine() const { return restoring_ == no_restore_yet; }
+  bool lacks_machine() const { return applies_.lacks_machine(); }
   const Log& log() const { return log_; }
   /// In force: the newest in the log, committed or not.
   const LoggedMembership& membership() const { return log_.membership(); }
@@ -234,13 +235,11 @@ class Core {
   /// How well this replica keeps up.
   Health health() const;
   /// When the machine was given the oldest entry that it has not applied.
-  std::optional<Instant> applying_since() const;
+  std::optional<Instant> applying_since() const { return applies_.applying_since(); }
   /// How many reads were granted by the lease, without a read round.
   std::uint64_t lease_reads() const { return lease_reads_; }
 
  private:
-  static constexpr Index no_restore_yet{~std::uint64_t{0}};
-
   // core.cpp
   void shrink_log();
   void claim(NodeId to, MessageBody body);
@@ -253,8 +252,6 @@ class Core {
   void answer_stale_term(const Message& message);
   void stage_batch(bool with_entries);
   void check_batch(const PersistWork& work) const;
-  void hand_out_entries();
-  void hand_out(EntryPtr entry);
 
   // core_election.cpp: follower, candidates, votes
   void become_follower(Term term, NodeId leader);
@@ -364,7 +361,6 @@ class Core {
   void on(const Message& message, const SnapshotOffer& offer);
   void on(const Message& message, const SnapshotDeclined& declined);
   void install(const SnapshotMeta& meta);
-  void await_restore(Index upto);
 
   // core_trust.cpp
   bool has_leader_now() const;
@@ -393,17 +389,9 @@ class Core {
     Instant taken;
   };
 
-  /// An entry that the machine was given.
-  struct Unapplied {
-    Index index;
-    std::size_t bytes;
-    Instant since;
-  };
-
   /// What this node tells of itself in its Health.
   struct Fitness {
     Pace syncs;
-    Pace applies;
     bool declines = false;
   };
 
@@ -446,12 +434,7 @@ class Core {
   std::uint64_t next_ticket_ = 1;  ///< For reads.
   std::uint64_t lease_reads_ = 0;  ///< Of this life.
 
-  Index applied_;     ///< What the machine has.
-  Index handed_out_;  ///< What it was given.
-  std::deque<Unapplied> unapplied_;
-  std::size_t unapplied_bytes_ = 0;
-  bool fetching_to_apply_ = false;
-  std::optional<Index> restoring_;      ///< The machine is to be restored up to here first.
+  ApplyQueue applies_;
   bool has_refused_stale_log_ = false;  ///< Of a candidate, since a leader was heard.
 
   std::optional<SnapshotWanted> receiving_;

@@ -98,7 +98,7 @@ void Core::election_timeout() {
   const bool is_last_resort =
       lacks_machine() &&
       (is_only_voter() || now_ - last_leader_contact_ >= 10 * options_.timing.election_timeout);
-  if (restoring_ && !has_refused_stale_log_ && !is_last_resort) return forget_leader();
+  if (is_restoring() && !has_refused_stale_log_ && !is_last_resort) return forget_leader();
   const bool defers = options_.campaign_delay > Duration{0} && !has_refused_stale_log_ &&
                       !is_only_voter() && !has_just_founded();
   if (defers && now_ < last_leader_contact_ + options_.campaign_delay) return forget_leader();

@@ -32,7 +32,7 @@ Index oldest_snapshot_to_send(const Log& log, Index commit) {
 
 void Core::request_snapshot(NodeId id, Progress& peer) {
   const Index minimum = oldest_snapshot_to_send(log_, hard_.commit);
-  const bool is_early = minimum > std::max(applied_, log_.base().last.index);
+  const bool is_early = minimum > std::max(applied_index(), log_.base().last.index);
   if (is_early || (peer.no_snapshot_before && now_ < *peer.no_snapshot_before)) {
     // The next answer to a heartbeat tries again.
     peer.paused = true;
@@ -103,7 +103,7 @@ void Core::on(const Message& message, const SnapshotDeclined& declined) {
 }
 
 Index Core::compaction_limit() const {
-  Index limit = applied_;
+  Index limit = applied_index();
   for (const NodeId holder : compaction_holders()) {
     limit = std::min(limit, *leader_state()->peers.at(holder).kept_behind);
   }
@@ -191,30 +191,18 @@ void Core::install(const SnapshotMeta& meta) {
   if (!std::holds_alternative<Follower>(role_)) become_follower(hard_.term, NodeId{});
   log_.reset(meta);
   hard_.commit = meta.last.index;
-  handed_out_ = meta.last.index;
-  await_restore(meta.last.index);
+  applies_.await_restore(meta.last.index, ready_);
   membership_in_force_changed();
   membership_committed(meta.membership);
 }
 
-void Core::await_restore(Index upto) {
-  unapplied_.clear();
-  unapplied_bytes_ = 0;
-  fetching_to_apply_ = false;
-  ready_.apply.clear();
-  restoring_ = upto;
-}
-
 // --- a machine that is replaced while the log stays ---
 
-void Core::lose_machine() {
-  if (!restoring_) await_restore(no_restore_yet);
-}
+void Core::lose_machine() { applies_.lose_machine(ready_); }
 
 void Core::replace_machine(Index upto) {
-  RAFT_ASSERT(lacks_machine() && upto >= handed_out_);
-  handed_out_ = upto;
-  await_restore(upto);
+  RAFT_ASSERT(lacks_machine() && upto >= handed_out());
+  applies_.await_restore(upto, ready_);
 }
 
 }  // namespace raft::core

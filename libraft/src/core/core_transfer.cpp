@@ -76,7 +76,7 @@ void Core::abort_transfer() {
 }
 
 void Core::on(const Message& message, const TimeoutNow&) {
-  if (is_leader() || restoring_ || !may_campaign() || message.from != leader_) return;
+  if (is_leader() || is_restoring() || !may_campaign() || message.from != leader_) return;
   campaign(true);
 }
 
@@ -97,27 +97,22 @@ bool Core::has_space() const {
 
 Health Core::health() const {
   using State = Health::State;
-  const bool declines = fitness_.declines && applied_ != Index{};
-  const State state = lacks_machine() ? State::healing
-                      : restoring_    ? State::restoring
-                      : declines      ? State::unknown
-                                      : State::serving;
+  const bool declines = fitness_.declines && applied_index() != Index{};
+  const State state = lacks_machine()  ? State::healing
+                      : is_restoring() ? State::restoring
+                      : declines       ? State::unknown
+                                       : State::serving;
   const Duration timeout = options_.timing.election_timeout;
-  return {state, applied_, fitness_.syncs.at(now_, writing_since(), timeout),
-          fitness_.applies.at(now_, applying_since(), timeout)};
+  return {state, applied_index(), fitness_.syncs.at(now_, writing_since(), timeout),
+          applies_.pace().at(now_, applying_since(), timeout)};
 }
 
 std::optional<Instant> Core::writing_since() const {
   return staged_.empty() ? std::nullopt : std::optional(staged_.front().taken);
 }
 
-std::optional<Instant> Core::applying_since() const {
-  return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
-}
-
 void Core::excuse_machine(Instant now) {
-  if (!is_leader()) return;
-  for (Unapplied& entry : unapplied_) entry.since = now;
+  if (is_leader()) applies_.excuse_machine(now);
 }
 
 Outlook Core::outlook() const {

@@ -1,0 +1,57 @@
+// Committed entries on their way to the state machine.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "core/log.hpp"
+#include "core/pace.hpp"
+#include "core/ready.hpp"
+
+namespace raft::core {
+
+/// Methods that Core has too are documented there.
+class ApplyQueue {
+ public:
+  ApplyQueue(Index applied, std::size_t bytes_max)
+      : bytes_max_(bytes_max), applied_(applied), handed_out_(applied) {}
+
+  void hand_out_entries(const Log& log, const HardState& hard, Instant now, Ready& ready);
+  void fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant now, Ready& ready);
+  void applied(Index upto, Instant now, Duration election_timeout);
+  void lose_machine(Ready& ready);
+  /// Drops the waiting entries, and hands out no more until applied() reports `upto`.
+  void await_restore(Index upto, Ready& ready);
+  void excuse_machine(Instant now);
+  void stood_still(Duration duration);
+
+  Index applied_index() const { return applied_; }
+  Index handed_out() const { return handed_out_; }
+  bool is_restoring() const { return restoring_.has_value(); }
+  bool lacks_machine() const { return restoring_ == no_restore_yet; }
+  std::optional<Instant> applying_since() const;
+  const Pace& pace() const { return pace_; }
+
+ private:
+  static constexpr Index no_restore_yet{~std::uint64_t{0}};
+
+  struct Unapplied {
+    Index index;
+    std::size_t bytes;
+    Instant since;
+  };
+
+  void hand_out(EntryPtr entry, Instant now, Ready& ready);
+
+  std::size_t bytes_max_;
+  Index applied_;                    ///< The last entry that the state machine has applied.
+  Index handed_out_;                 ///< The last entry that the state machine was given.
+  std::deque<Unapplied> unapplied_;  ///< The entries between these two.
+  std::size_t unapplied_bytes_ = 0;
+  bool fetching_to_apply_ = false;  ///< The driver is reading the next entries from disk.
+  std::optional<Index> restoring_;  ///< The state machine must first be restored up to this index.
+  Pace pace_;
+};
+
+}  // namespace raft::core
