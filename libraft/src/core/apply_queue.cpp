@@ -71,16 +71,4 @@ void ApplyQueue::await_restore(Index upto, Ready& ready) {
   restoring_ = upto;
 }
 
-void ApplyQueue::excuse_machine(Instant now) {
-  for (Unapplied& entry : unapplied_) entry.since = now;
-}
-
-void ApplyQueue::stood_still(Duration duration) {
-  for (Unapplied& entry : unapplied_) entry.since += duration;
-}
-
-std::optional<Instant> ApplyQueue::applying_since() const {
-  return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
-}
-
 }  // namespace raft::core

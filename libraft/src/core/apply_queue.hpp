@@ -23,14 +23,20 @@ class ApplyQueue {
   void lose_machine(Ready& ready);
   /// Drops the waiting entries, and hands out no more until applied() reports `upto`.
   void await_restore(Index upto, Ready& ready);
-  void excuse_machine(Instant now);
-  void stood_still(Duration duration);
+  void excuse_machine(Instant now) {
+    for (Unapplied& entry : unapplied_) entry.since = now;
+  }
+  void stood_still(Duration duration) {
+    for (Unapplied& entry : unapplied_) entry.since += duration;
+  }
 
   Index applied_index() const { return applied_; }
   Index handed_out() const { return handed_out_; }
   bool is_restoring() const { return restoring_.has_value(); }
   bool lacks_machine() const { return restoring_ == no_restore_yet; }
-  std::optional<Instant> applying_since() const;
+  std::optional<Instant> applying_since() const {
+    return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
+  }
   const Pace& pace() const { return pace_; }
 
  private:

@@ -184,6 +184,16 @@ Result<EntryId> Core::propose(Command command, Instant now) {
   return log_.last();
 }
 
+void Core::record_time(Instant now) {
+  now_ = std::max(now_, now);
+  if (is_leader() && !leading()->transfer) append_as_leader(Noop{});
+}
+
+void Core::begin_comparison(Instant now, NodeId trusted) {
+  now_ = std::max(now_, now);
+  if (is_leader() && !leading()->transfer) append_as_leader(Compare{trusted});
+}
+
 void Core::persisted(std::uint64_t number, Instant now) {
   now_ = std::max(now_, now);
   dirty_ = true;
@@ -191,7 +201,7 @@ void Core::persisted(std::uint64_t number, Instant now) {
   RAFT_ASSERT(number <= staged_.back().number, "confirmed before it was handed out");
   while (!staged_.empty() && staged_.front().number <= number) {
     const Staged& batch = staged_.front();
-    fitness_.syncs.ended(std::min(batch.taken, now_), now_, options_.timing.election_timeout);
+    syncs_.ended(std::min(batch.taken, now_), now_, options_.timing.election_timeout);
     durable_hard_ = batch.hard_state;
     if (batch.base) ready_.restore = batch.base;
     log_.confirm(batch.number, batch.last);

@@ -130,7 +130,7 @@ class Core {
   /// When the core chooses a successor, it takes these voters last.
   void avoid_as_successors(std::vector<NodeId> voters) { avoided_ = std::move(voters); }
   /// This node is not to be chosen as a successor. If it leads, it hands over.
-  void decline_leadership(bool declines) { fitness_.declines = declines; }
+  void decline_leadership(bool declines) { declines_ = declines; }
   /// Replaces Options::campaign_delay.
   void set_campaign_delay(Duration delay) { options_.campaign_delay = delay; }
   /// Leader only. 0: the voter that would serve best. This node: a pending transfer ends.
@@ -260,7 +260,6 @@ class Core {
   void reset_election_timer();
   void campaign_soon();
   void forget_leader();
-  void ask_whether_removed();
   void election_timeout();
   void campaign_for_pre_votes();
   void campaign(bool forced);
@@ -281,7 +280,6 @@ class Core {
   void withhold_vote(NodeId candidate);
   void count_pre_votes();
   void count_votes();
-  void tell_if_removed(NodeId sender);
   void check_quorum();
 
   // core_replication.cpp: appends, heartbeats, commit
@@ -340,6 +338,8 @@ class Core {
   void release_departing();
   Progress& add_peer(NodeId id);
   PeerSession fresh_session() { return {next_session_++}; }
+  void ask_whether_removed();
+  void tell_if_removed(NodeId sender);
   void on(const Message& message, const Removed& removed);
 
   // core_change_checks.cpp
@@ -369,9 +369,11 @@ class Core {
   bool is_possible(const PeerMark& mark, Index match) const;
   bool denies(const Message& message, const LeaderMark& mark, EntryId entry);
 
+  // core_health.cpp
+  std::optional<Instant> writing_since() const;
+
   // core_transfer.cpp
   void on(const Message& message, const TimeoutNow& request);
-  std::optional<Instant> writing_since() const;
   Outlook outlook() const;
   void send_timeout_now_if_ready();
   void abort_transfer();
@@ -387,12 +389,6 @@ class Core {
     std::optional<SnapshotMeta> base;  ///< An installed snapshot.
     Index last;                        ///< The last entry on disk after it.
     Instant taken;
-  };
-
-  /// What this node tells of itself in its Health.
-  struct Fitness {
-    Pace syncs;
-    bool declines = false;
   };
 
   /// The last message of the leader.
@@ -439,7 +435,8 @@ class Core {
 
   std::optional<SnapshotWanted> receiving_;
   std::vector<NodeId> avoided_;
-  Fitness fitness_;
+  Pace syncs_;             ///< How long the writes of the log take.
+  bool declines_ = false;  ///< See decline_leadership().
   Succession succession_;
 
   bool dirty_ = false;

@@ -190,4 +190,47 @@ void Core::release_departing() {
   });
 }
 
+/// A node that never campaigns hears of its removal only where it asks: for the vote of no
+/// directory.
+void Core::ask_whether_removed() {
+  if (!named_by_ || removed() || membership().membership->is_voter(options_.id)) return;
+  for (const Member& member : membership().membership->members) {
+    if (member.id == options_.id) continue;
+    claim(member.id, PreVoteRequest{hard_.term.next(), log_.last(), InstanceId{}});
+  }
+}
+
+// A removed node may not know that it was removed (thesis 4.2.3). It is told when it campaigns, and
+// when it connects, for a removed learner never campaigns. New members ignore the message.
+void Core::tell_if_removed(NodeId sender) {
+  const LoggedMembership& current = membership();
+  if (current.index > hard_.commit || current.membership->members.empty()) return;
+  if (current.membership->find(sender) != nullptr) return;
+  claim(sender, Removed{current.index});
+}
+
+void Core::on(const Message& message, const Removed& news) {
+  const LoggedMembership& own = membership();
+  // A node that no committed membership has named yet cannot have been removed: the entry that
+  // added it was replaced, and it may be joining again.
+  if (!named_by_ || removed()) return;
+  // This node's log may already hold a later membership that adds it again.
+  if (news.membership < own.index) return;
+  // At the same index this log has either the entry of the removal or one that will be replaced by
+  // it. Only a committed membership that names this node disproves the removal.
+  const bool is_named = own.membership->names(options_.id, options_.instance);
+  if (news.membership == own.index && own.index <= hard_.commit && is_named) return;
+  note(NoteKind::removed, message.from, news.membership);
+  removed_by_ = news.membership;
+  become_follower(hard_.term, NodeId{});
+}
+
+// A removed node that is added again with its data serves again. This is read from the log, so that
+// it is rolled back when the log is truncated.
+bool Core::removed() const {
+  const LoggedMembership& own = membership();
+  return removed_by_ &&
+         (own.index <= *removed_by_ || !own.membership->names(options_.id, options_.instance));
+}
+
 }  // namespace raft::core

@@ -2,20 +2,8 @@
 #include <algorithm>
 
 #include "core/core.hpp"
-#include "core/quorum.hpp"
-#include "util/assert.hpp"
 
 namespace raft::core {
-
-void Core::record_time(Instant now) {
-  now_ = std::max(now_, now);
-  if (is_leader() && !leading()->transfer) append_as_leader(Noop{});
-}
-
-void Core::begin_comparison(Instant now, NodeId trusted) {
-  now_ = std::max(now_, now);
-  if (is_leader() && !leading()->transfer) append_as_leader(Compare{trusted});
-}
 
 Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   now_ = std::max(now_, now);
@@ -78,41 +66,6 @@ void Core::abort_transfer() {
 void Core::on(const Message& message, const TimeoutNow&) {
   if (is_leader() || is_restoring() || !may_campaign() || message.from != leader_) return;
   campaign(true);
-}
-
-void Core::disk_is_full(bool is_full, Instant now) {
-  now_ = std::max(now_, now);
-  if (is_full == full_since_.has_value()) return;
-  full_since_ = is_full ? std::optional(now_) : std::nullopt;
-}
-
-bool Core::has_space() const {
-  const Leader* leader = leader_state();
-  return leader == nullptr || has_quorum(*membership().membership, [&](NodeId id) {
-           if (id == options_.id) return !full_since_;
-           const auto peer = leader->peers.find(id);
-           return peer == leader->peers.end() || !peer->second.is_full;
-         });
-}
-
-Health Core::health() const {
-  using State = Health::State;
-  const bool declines = fitness_.declines && applied_index() != Index{};
-  const State state = lacks_machine()  ? State::healing
-                      : is_restoring() ? State::restoring
-                      : declines       ? State::unknown
-                                       : State::serving;
-  const Duration timeout = options_.timing.election_timeout;
-  return {state, applied_index(), fitness_.syncs.at(now_, writing_since(), timeout),
-          applies_.pace().at(now_, applying_since(), timeout)};
-}
-
-std::optional<Instant> Core::writing_since() const {
-  return staged_.empty() ? std::nullopt : std::optional(staged_.front().taken);
-}
-
-void Core::excuse_machine(Instant now) {
-  if (is_leader()) applies_.excuse_machine(now);
 }
 
 Outlook Core::outlook() const {

@@ -1,0 +1,44 @@
+// Whether this node and its group have disk space, and how well this node keeps up.
+#include <algorithm>
+
+#include "core/core.hpp"
+#include "core/quorum.hpp"
+
+namespace raft::core {
+
+void Core::disk_is_full(bool is_full, Instant now) {
+  now_ = std::max(now_, now);
+  if (is_full == full_since_.has_value()) return;
+  full_since_ = is_full ? std::optional(now_) : std::nullopt;
+}
+
+bool Core::has_space() const {
+  const Leader* leader = leader_state();
+  return leader == nullptr || has_quorum(*membership().membership, [&](NodeId id) {
+           if (id == options_.id) return !full_since_;
+           const auto peer = leader->peers.find(id);
+           return peer == leader->peers.end() || !peer->second.is_full;
+         });
+}
+
+Health Core::health() const {
+  using State = Health::State;
+  const bool declines = declines_ && applied_index() != Index{};
+  const State state = lacks_machine()  ? State::healing
+                      : is_restoring() ? State::restoring
+                      : declines       ? State::unknown
+                                       : State::serving;
+  const Duration timeout = options_.timing.election_timeout;
+  return {state, applied_index(), syncs_.at(now_, writing_since(), timeout),
+          applies_.pace().at(now_, applying_since(), timeout)};
+}
+
+std::optional<Instant> Core::writing_since() const {
+  return staged_.empty() ? std::nullopt : std::optional(staged_.front().taken);
+}
+
+void Core::excuse_machine(Instant now) {
+  if (is_leader()) applies_.excuse_machine(now);
+}
+
+}  // namespace raft::core
