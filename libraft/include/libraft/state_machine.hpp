@@ -41,6 +41,7 @@ std::unique_ptr<SnapshotReader> snapshot_of(Bytes state);
 Result<Bytes> read_all(SnapshotReader& snapshot);
 
 class DurableStateMachine;
+class MemoryMachine;
 
 /// A deterministic machine: the same entries in the same order give the same state and replies on
 /// every node, so apply() must not look at clocks, randomness, addresses or other state.
@@ -109,9 +110,10 @@ class StateMachine {
     return false;
   }
 
-  /// This machine if it is durable, else null. Do not override it: libraft calls it in place of
-  /// dynamic_cast, which crashes on a machine that is compiled with -fno-rtti.
+  /// This machine if it has that base class, else null. Do not override these: libraft calls them
+  /// in place of dynamic_cast, which crashes on a machine that is compiled with -fno-rtti.
   virtual DurableStateMachine* as_durable_machine() { return nullptr; }
+  virtual MemoryMachine* as_memory_machine() { return nullptr; }
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing
@@ -126,6 +128,7 @@ class MemoryMachine : public StateMachine {
 
   std::unique_ptr<SnapshotReader> capture() final { return snapshot_of(save()); }
   Result<void> restore(SnapshotReader& snapshot) final;
+  MemoryMachine* as_memory_machine() final { return this; }
 };
 
 /// One piece of libraft's own state (applied index, membership, sessions) that a durable machine

@@ -117,7 +117,7 @@ class FreshMachine {
     result_.machine = name_;
     result_.call = call;
   }
-  bool is_memory_machine() const { return dynamic_cast<MemoryMachine*>(machine_.get()) != nullptr; }
+  bool is_memory_machine() const { return machine_->as_memory_machine() != nullptr; }
 
   const char name_;
   const bool is_earlier_;

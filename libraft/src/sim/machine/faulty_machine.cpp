@@ -190,7 +190,7 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
 
 FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, GroupId group)
     : world_(world), node_(node), group_(group) {
-  if (auto* const durable = dynamic_cast<DurableStateMachine*>(&inner)) {
+  if (auto* const durable = inner.as_durable_machine()) {
     port_ = std::make_unique<DurablePort>(*durable, *this);
   } else {
     port_ = std::make_unique<VolatilePort>(inner, *this);

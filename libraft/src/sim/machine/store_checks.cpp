@@ -133,7 +133,7 @@ std::optional<Breach> StoreChecks::check_image(const sandbox::Image& image, Cras
   const auto opened = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<Opened> {
     const auto machine = open_(folder.path());
     if (!machine) return machine.error();
-    return check_opened(dynamic_cast<DurableStateMachine&>(**machine), crash);
+    return check_opened(*(*machine)->as_durable_machine(), crash);
   });
   if (opened) return opened->breach;
   return Breach{"recovery", "does not open after " + crash.when + ": " + opened.error().detail,

@@ -56,7 +56,7 @@ class StoredMachine::Capture final : public SnapshotReader {
 
 StoredMachine::StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open)
     : observed_(observed),
-      machine_(dynamic_cast<DurableStateMachine&>(observed.inner())),
+      machine_(*observed.inner().as_durable_machine()),
       store_(store),
       checks_(observed, store, std::move(open)) {}
 
@@ -251,7 +251,7 @@ std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t
   sandbox::Folder folder(trial.before, store_.loses, seed, store_.tears);
   const auto made = checks_.open(folder.path());
   if (!made) return std::nullopt;
-  Second second{dynamic_cast<DurableStateMachine&>(**made), folder, {}, {}};
+  Second second{*(*made)->as_durable_machine(), folder, {}, {}};
   std::optional<Breach> breach;
   const auto tried = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<void> {
     const auto opened = checks_.check_opened(second.machine, {"a kill"});

@@ -141,7 +141,7 @@ Result<std::unique_ptr<StateMachine>> GroupLife::make_machine(const std::string&
   const bool is_old = node_.old_since.has_value();
   if (!subject.durable_machine) {
     auto made = is_old && subject.earlier_machine ? subject.earlier_machine() : subject.machine();
-    if (dynamic_cast<DurableStateMachine*>(made.get()) == nullptr) return made;
+    if (!made || made->as_durable_machine() == nullptr) return made;
     return Error{Errc::machine_failed,
                  "Subject::machine makes a DurableStateMachine; give it as "
                  "Subject::durable_machine, which gets a folder for its files"};
