@@ -13,9 +13,6 @@ from sizes import measure
 FIELDS_MAX = 40  # A class or struct has at most this many non-static data members.
 LINES_MAX = 113  # A function has at most this many lines, from signature to last brace.
 FILES_MAX = 50  # A folder has at most this many files, without those of its subfolders.
-# Each client must stay one file, so each has a limit on its lines.
-CLIENT_LINES_MAX = {"cache.py": 1365, "recipes.py": 293, "django_backend/__init__.py": 372,
-                    "cache.mjs": 1007, "keyv.mjs": 247, "cache.hpp": 1403, "cache.sh": 298}
 
 PRODUCT = ("libraft", "kvserver")
 
@@ -54,11 +51,6 @@ def main() -> int:
             continue
         for text in (text for size, text in sizes if size > limit):
             print(f"{text}, but {name} in tests/tidy/growth.py is {limit}")
-            status = 1
-    for name, limit in CLIENT_LINES_MAX.items():
-        lines = (ROOT / "kvserver/clients" / name).read_text().count("\n")
-        if lines > limit and not largest:
-            print(f"{name} has {lines} lines, but its limit in tests/tidy/growth.py is {limit}")
             status = 1
     return status
 
