@@ -22,7 +22,9 @@
 // The bytes alone cannot distinguish damage in the last record, in its length or to zeros, nor a
 // file that was cut short. These are taken for torn unless synced_ends.hpp knows of their sync.
 //
-// A manifest has the same framing and follows the same rules, but its records have no mark.
+// A manifest has the same framing and is checked by the same rules, but its records have no mark.
+// RocksDB may sync several of them at once. If a power cut tears one and spares a later one, the
+// manifest counts as damaged, since a looser rule would hide real damage.
 #include "storage/wal_tail.hpp"
 
 #include <algorithm>
