@@ -108,6 +108,7 @@ spec:
             # Service.
             - --members=1=kvserver-1.kvserver-peers.$(NAMESPACE).svc:7000,2=kvserver-2.kvserver-peers.$(NAMESPACE).svc:7000,3=kvserver-3.kvserver-peers.$(NAMESPACE).svc:7000
             - --join=kvserver.$(NAMESPACE).svc:6000
+            # These listen on IPv4 only. If pods have IPv6 addresses, write [::] for 0.0.0.0.
             - --http=0.0.0.0:6000
             - --raft=0.0.0.0:7000
             # A recreated pod gets a new IP address, but keeps its DNS name.
