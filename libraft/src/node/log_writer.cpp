@@ -11,10 +11,10 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
-#include <boost/date_time/posix_time/posix_time.hpp>
 #include <cerrno>
 #include <chrono>
 #include <cstdlib>
+#include <ctime>
 #include <iomanip>
 #include <sstream>
 #include <thread>
@@ -37,9 +37,14 @@ bool is_among(std::string_view name, std::span<const std::string_view> names) {
   return std::ranges::find(names, name) != names.end();
 }
 
+// Uses no stream, which would group the digits as the program's global locale does.
 std::string present_time() {
-  using namespace boost::posix_time;
-  return to_iso_extended_string(microsec_clock::universal_time()) + "Z";
+  std::timespec now{};
+  std::timespec_get(&now, TIME_UTC);
+  std::tm parts{};
+  std::array<char, 32> seconds{};
+  std::strftime(seconds.data(), seconds.size(), "%FT%T.", ::gmtime_r(&now.tv_sec, &parts));
+  return seconds.data() + std::to_string(1'000'000 + now.tv_nsec / 1000).substr(1) + "Z";
 }
 
 // systemd names the journal's stream by its device and inode. A child process inherits that

@@ -28,6 +28,7 @@ struct Seeds {
 /// "42" or "1..5000".
 std::optional<Seeds> seeds_from(const std::string& text) {
   std::istringstream words(text);
+  words.imbue(std::locale::classic());
   Seeds seeds;
   if (!(words >> seeds.first)) return std::nullopt;
   seeds.last = seeds.first;
@@ -155,7 +156,7 @@ int simulate(const Subject& subject, int argc, char** argv, Options options) {
     print_success(all);
   } else {
     std::cout << "To replay the run with all its commands and faults:\n"
-              << argv[0] << ' ' << last << '\n';
+              << argv[0] << ' ' << std::to_string(last) << '\n';
   }
   std::cout.flush();
   if (!timeline.empty() && !draw_timeline(timeline, last, options, subject)) return exit_usage;

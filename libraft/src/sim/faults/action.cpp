@@ -43,6 +43,7 @@ std::string to_string(const Action& action) {
 
 Result<Action> action_from(std::string_view line) {
   std::istringstream in{std::string(line)};
+  in.imbue(std::locale::classic());
   std::uint64_t seconds = 0;
   std::string fraction;
   std::string kind;

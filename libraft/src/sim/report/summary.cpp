@@ -7,9 +7,12 @@
 namespace raft::sim {
 namespace {
 
-template <class Value>
-void row(std::ostream& out, const std::string& name, const Value& value) {
+void row(std::ostream& out, const std::string& name, const std::string& value) {
   out << "  " << std::left << std::setw(24) << name << std::right << std::setw(14) << value << '\n';
+}
+
+void row(std::ostream& out, const std::string& name, std::uint64_t count) {
+  row(out, name, std::to_string(count));
 }
 
 /// "12:03:59".

@@ -4,7 +4,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
-#include <ostream>
+#include <sstream>
 #include <utility>
 
 namespace raft::sim {
@@ -204,17 +204,19 @@ void Timeline::command(Duration now, GroupId group, std::string text) {
 }
 
 void Timeline::draw(std::ostream& out, const Picture& picture) const {
+  std::ostringstream svg;
+  svg.imbue(std::locale::classic());  // Another locale may group the digits of coordinates.
   const Pixels bottom = lanes_top + static_cast<Pixels>(lanes_.size()) * lane_height;
   const auto commands = commands_.find(picture.group);
   const std::size_t listed =
       commands == commands_.end() ? 0 : std::min(commands->second.size(), listed_commands_max);
   const Pixels height =
       bottom + 48 + (listed == 0 ? 0 : static_cast<Pixels>(listed + 2) * command_height);
-  out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << picture_width << "' height='"
+  svg << "<svg xmlns='http://www.w3.org/2000/svg' width='" << picture_width << "' height='"
       << height << "' viewBox='0 0 " << picture_width << ' ' << height
       << "' font-family='sans-serif' font-size='10' fill='#222222'>\n";
   const Duration shown = picture.violation ? shown_before_violation : picture.end;
-  Canvas canvas(out, std::max(picture.end - shown, Duration{0}), picture.end);
+  Canvas canvas(svg, std::max(picture.end - shown, Duration{0}), picture.end);
   canvas.box(0, 0, picture_width, height, "white");
   canvas.text(lanes_left, 24, picture.title, "font-size='15' font-weight='bold'");
   canvas.axis(bottom);
@@ -236,7 +238,7 @@ void Timeline::draw(std::ostream& out, const Picture& picture) const {
   }
   if (listed > 0) canvas.commands(bottom + 22, commands->second, listed);
   canvas.legend(height - 12);
-  out << "</svg>\n";
+  out << svg.str() << "</svg>\n";
 }
 
 }  // namespace raft::sim

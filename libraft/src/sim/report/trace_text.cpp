@@ -42,15 +42,15 @@ void print_event(std::ostream& out, const World& world, NodeId node, const std::
                  bool shows_packets) {
   if (!shows_packets && !is_for_author(text)) return;
   const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(world.now()).count();
-  out << std::setw(10) << micros << " n" << to_string(node) << ' ';
+  out << std::setw(10) << std::to_string(micros) << " n" << to_string(node) << ' ';
   const replica::Replica* replica = world.replica(node);
   if (replica == nullptr) {
     out << "-    -     -/-    ";
   } else {
     const core::Core& core = replica->core();
-    out << letter_of(core.role()) << std::setw(5) << core.term().value << std::setw(6)
-        << core.commit().value << '/' << std::left << std::setw(6) << core.applied_index().value
-        << std::right;
+    out << letter_of(core.role()) << std::setw(5) << std::to_string(core.term().value)
+        << std::setw(6) << std::to_string(core.commit().value) << '/' << std::left << std::setw(6)
+        << std::to_string(core.applied_index().value) << std::right;
   }
   out << ' ' << text << '\n';
   // The user's code runs next, and may end the process.

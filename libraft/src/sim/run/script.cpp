@@ -38,6 +38,7 @@ Result<void> read_line(const std::string& line, Script& script) {
     return Error{Errc::invalid_argument, "a line ends in CR alone; end the lines with LF"};
   }
   std::istringstream words(line);
+  words.imbue(std::locale::classic());
   std::string first;
   words >> first;
   if (first.empty() || first.front() == '#' || first == "violates") return {};
