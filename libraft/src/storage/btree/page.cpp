@@ -6,9 +6,10 @@
 // so each ends where the one of the slot before begins, and to append a key moves nothing.
 #include "storage/btree/page.hpp"
 
+#include <endian.h>
+
 #include <algorithm>
 #include <array>
-#include <boost/endian/conversion.hpp>
 #include <cstring>
 #include <new>
 
@@ -62,8 +63,7 @@ std::uint32_t head_of(BytesView suffix) {
   std::array<char, sizeof(std::uint32_t)> padded{};
   const bool is_short = suffix.size() < padded.size();
   if (is_short) std::ranges::copy(suffix, padded.begin());
-  return boost::endian::big_to_native(
-      load<std::uint32_t>(is_short ? padded.data() : suffix.data()));
+  return be32toh(load<std::uint32_t>(is_short ? padded.data() : suffix.data()));
 }
 
 BytesView common_prefix(std::span<const Cell> cells) {
