@@ -99,6 +99,24 @@ build_tree() {
   say "built $folder in $((SECONDS - start)) s"
 }
 
+# The demo and the quick tests share this tree, so that they compile the server only once.
+shared_tree=build/release
+
+# build_shared_tree "TARGET ..." [CMAKE ARGUMENT...]: waits while another script builds there.
+build_shared_tree() {
+  local first=()
+  mkdir -p "$shared_tree"
+  {
+    flock --nonblock 9 || { say "waiting for another build in $shared_tree" && flock 9; }
+    # A ccache that is installed later would change each command, and Ninja would run all again.
+    [ -f "$shared_tree/build.ninja" ] || first+=("-DLIBRAFT_CCACHE=$(command -v ccache || echo OFF)")
+    [ -f "$shared_tree/CTestTestfile.cmake" ] || first+=(-DLIBRAFT_BUILD_TESTS=OFF)
+    # -O2, with which the server is shipped, takes half as long again to compile.
+    build_tree "$shared_tree" "$1" -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O1 \
+      -DLIBRAFT_PRECOMPILE=ON "-DLIBRAFT_WERROR=${LIBRAFT_WERROR:-OFF}" "${first[@]}" "${@:2}"
+  } 9>"$shared_tree/lock"
+}
+
 # lend_server KVSERVER FOLDER: puts a copy of that program in the place of the build tree's own
 # server. The copy gets an old date, so that the tree's next build replaces it.
 lend_server() {

@@ -31,7 +31,7 @@ class Demo {
     write_all(folder_.path() / "kvserver" / "demo", script);
     write_all(folder_.path() / "libraft" / "cmake" / "bootstrap.sh",
               "say() { printf '== %s\\n' \"$*\"; }\ninstall_packages() { :; }\n"
-              "build_tree() { :; }\n");
+              "build_shared_tree() { :; }\nshared_tree=build/release\n");
     fs::create_directories(folder_.path() / "build" / "release" / "kvserver");
     fs::create_symlink(kvserver_program(),
                        folder_.path() / "build" / "release" / "kvserver" / "kvserver");

@@ -18,6 +18,7 @@ raft_register(tidy_reference QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_D
 raft_register(tidy_sizes_test QUICK COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/sizes_test.py)
 raft_register(tidy_development_tree
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/development_tree.py)
+raft_register(tidy_shared_tree COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/shared_tree.sh)
 raft_register(tidy_project_files
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/project_files_test.py $<TARGET_FILE:tidy_test>)
 raft_register(tidy_format COMMAND tidy_test "[format]")
