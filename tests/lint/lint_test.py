@@ -71,7 +71,7 @@ class Lint(unittest.TestCase):
             self.write(name, text)
         for stray in ("own.sh", "kvserver/clients/build/copy.sh"):
             self.write(stray, "echo $1\n")
-        output = self.lint(1)
+        output = self.lint(1, "--analyser")
         reports = dict(part.split("\n", 1) for part in ("\n" + output).split("\n== ")[1:])
         self.assertEqual(reports.keys(), expected.keys())
         for name, (_, finding) in expected.items():
@@ -82,11 +82,16 @@ class Lint(unittest.TestCase):
         self.write("kvserver/other.hpp", half("in_new_header"))
         self.write("kvserver/other.cpp",
                    '#include "other.hpp"\nint f() { int* p = nullptr; return *p; }\n')
-        output = self.lint(1)
+        output = self.lint(1, "--analyser")
         self.assertIn("== kvserver/new.cpp kvserver/other.cpp\n", output)
         self.assertRegex(output, "other.cpp:2:.*NullDereference")
         self.assertRegex(output, "other.hpp:1:.*bugprone-integer-division")
         self.assertIn("3 files checked, 1 checks with findings", output)
+
+    def test_the_analyser_reads_a_test_that_was_clean_without_it(self):
+        self.write("tests/null.cpp", "int f() { int* p = nullptr; return *p; }\n")
+        self.lint(0)
+        self.assertIn("NullDereference", self.lint(1, "--analyser"))
 
     def test_a_mistyped_name_is_an_error(self):
         self.lint(2, "kvserver/nwe.cpp")
