@@ -12,7 +12,9 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/epoll.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
@@ -25,6 +27,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <random>
 #include <string>
 
 namespace {
@@ -44,7 +47,18 @@ void die_if_asked_to() {
   if (std::ifstream(path_of("die")) >> last && present == last) kill(getpid(), SIGKILL);
 }
 
+// If SYNC_SHIM_DELAYS holds a seed, one call in `rarity` is late by up to 20 ms. The threads of all
+// processes then meet in unusual orders, which exposes the races of a test.
+void delay_at_random(unsigned rarity) {
+  static const char* const seed = std::getenv("SYNC_SHIM_DELAYS");
+  if (seed == nullptr) return;
+  static std::atomic<unsigned long> threads{0};
+  thread_local std::mt19937 random(std::strtoul(seed, nullptr, 10) * 1000 + ++threads);
+  if (random() % rarity == 0) usleep(static_cast<useconds_t>(random() % 20'000));
+}
+
 int sync_through(const char* function, int file) {
+  delay_at_random(16);
   die_if_asked_to();
   if (is_switched_on("fail")) {
     errno = EIO;
@@ -178,6 +192,19 @@ extern "C" void clear_batch(void* batch) __asm__(CLEAR_BATCH);
 void clear_batch(void* batch) {
   if (is_switched_on("drag")) usleep(200'000);
   reinterpret_cast<void (*)(void*)>(dlsym(RTLD_NEXT, CLEAR_BATCH))(batch);
+}
+
+extern "C" int epoll_wait(int file, epoll_event* events, int count, int timeout) {
+  static const auto next = reinterpret_cast<decltype(&epoll_wait)>(dlsym(RTLD_NEXT, "epoll_wait"));
+  delay_at_random(64);
+  return next(file, events, count, timeout);
+}
+// The C library's header may define poll() inline, so this definition has another name in C++.
+extern "C" int delayed_poll(pollfd* files, nfds_t count, int timeout) __asm__("poll");
+int delayed_poll(pollfd* files, nfds_t count, int timeout) {
+  static const auto next = reinterpret_cast<decltype(&delayed_poll)>(dlsym(RTLD_NEXT, "poll"));
+  delay_at_random(64);
+  return next(files, count, timeout);
 }
 
 extern "C" int fsync(int file) { return sync_through("fsync", file); }
