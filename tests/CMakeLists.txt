@@ -24,6 +24,8 @@ if(LIBRAFT_SANITIZE MATCHES undefined)
   target_compile_options(test_flags INTERFACE -fno-sanitize=undefined)
 endif()
 
+include(${CMAKE_CURRENT_SOURCE_DIR}/support/link_order.cmake)
+
 # Catch's main is compiled once, and so is its header, which takes longer to read than most tests.
 add_library(catch_main STATIC support/catch_main.cpp support/catch_header.cpp)
 target_include_directories(catch_main PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
@@ -61,15 +63,25 @@ function(raft_test_program name)
   add_dependencies(raft_tests ${name})
 endfunction()
 
+# The tests with these names get the label `release`, and CI leaves them out.
+set(release_tests
+  "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
+  "^compat[.]converts[.]previous$"
+  "^package[.]parent$"
+  "^lint[.]analyser$"
+  "^storage_memory_map_test[.]one_thread$")
+list(JOIN release_tests "|" release_tests)
+
 # raft_register(NAME [QUICK] [OTHER_TREES] COMMAND ... [PROPERTIES ...]) tells ctest to run a command
 # as a test, and has its tier build the targets that the command names. OTHER_TREES: it uses what
 # another tree has built. The tests of the sanitizers' trees get the same label, and are never quick.
 function(raft_register name)
   cmake_parse_arguments(TEST "QUICK;OTHER_TREES" "" "COMMAND;PROPERTIES" ${ARGN})
-  add_test(NAME ${test_prefix}${name} COMMAND ${TEST_COMMAND})
   set(label long)
   set(tier raft_tests)
-  if(TEST_OTHER_TREES OR LIBRAFT_SANITIZE)
+  if(name MATCHES "${release_tests}")
+    set(label release)
+  elseif(TEST_OTHER_TREES OR LIBRAFT_SANITIZE)
     set(label other-trees)
   elseif(TEST_QUICK)
     set(label quick)
@@ -81,13 +93,25 @@ function(raft_register name)
       add_dependencies(${tier} ${word})
     endif()
   endforeach()
-  set(suppressions ${PROJECT_SOURCE_DIR}/tests/support)
-  # Only a test that hangs may reach the limit: on a busy machine some take minutes. Catch2 ends with
-  # 0 when a name or tag matches no test.
-  set_tests_properties(${test_prefix}${name} PROPERTIES LABELS ${label} TIMEOUT 900
+  # Only a test that hangs may reach the limit: on a busy machine some take minutes.
+  set(seconds 900)
+  if(TEST_PROPERTIES MATCHES "TIMEOUT;([0-9]+)")
+    set(seconds ${CMAKE_MATCH_1})
+  endif()
+  list(POP_FRONT TEST_COMMAND program)
+  if(TARGET "${program}")
+    set(program $<TARGET_FILE:${program}>)
+  endif()
+  set(support ${PROJECT_SOURCE_DIR}/tests/support)
+  add_test(NAME ${test_prefix}${name}
+    COMMAND ${support}/run_test ${seconds} ${program} ${TEST_COMMAND})
+  # ctest's own limit comes later, because it kills the test without a report.
+  math(EXPR seconds "${seconds} + 30")
+  # Catch2 ends with 0 when a name or tag matches no test.
+  set_tests_properties(${test_prefix}${name} PROPERTIES LABELS ${label}
     SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "No tests ran;No test cases matched"
-    ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;TSAN_OPTIONS=halt_on_error=1 suppressions='${suppressions}/tsan.supp'"
-    ${TEST_PROPERTIES})
+    ENVIRONMENT "UBSAN_OPTIONS=print_stacktrace=1;TSAN_OPTIONS=halt_on_error=1 suppressions='${support}/tsan.supp'"
+    ${TEST_PROPERTIES} TIMEOUT ${seconds})
 endfunction()
 
 # raft_test(NAME [QUICK] SOURCES ... USES ...) makes a test program and registers it with ctest.

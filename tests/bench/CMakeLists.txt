@@ -1,3 +1,6 @@
+# The benchmarks are linked as a user's program is.
+set(LIBRAFT_LINKS_PRODUCT_FIRST OFF)
+
 add_executable(cache-bench EXCLUDE_FROM_ALL cache_bench.cpp)
 target_link_libraries(cache-bench PRIVATE kvserver_store libraft::rocksdb libraft::raft libraft_flags)
 

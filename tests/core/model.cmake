@@ -6,3 +6,4 @@ add_library(core_model STATIC EXCLUDE_FROM_ALL
 set_target_properties(core_model PROPERTIES UNITY_BUILD ON)
 target_include_directories(core_model PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(core_model PUBLIC raft_checkers raft_core PRIVATE libraft_flags)
+link_first(core_model raft_util raft_protocol raft_core core_model)

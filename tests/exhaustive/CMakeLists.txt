@@ -16,6 +16,7 @@ add_library(raft_exhaustive STATIC EXCLUDE_FROM_ALL
 set_target_properties(raft_exhaustive PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 12)
 set_source_files_properties(reduction.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(raft_exhaustive PUBLIC core_model Boost::headers PRIVATE raft_wire libraft_flags)
+link_first(raft_exhaustive raft_exhaustive)
 
 add_executable(raft-explore EXCLUDE_FROM_ALL explore.cpp)
 target_link_libraries(raft-explore PRIVATE raft_exhaustive libraft_flags)

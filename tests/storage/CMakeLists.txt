@@ -91,6 +91,7 @@ raft_test_program(storage_memory_map_test
   USES raft_storage raft_protocol raft_util Threads::Threads)
 if(LIBRAFT_SANITIZE MATCHES thread)
   set(cases "[threads]")
+  raft_register(storage_memory_map_test.one_thread COMMAND storage_memory_map_test "~[threads]")
   # Only as a C compiler does clang leave out the sanitizer's operator new.
   target_link_libraries(storage_memory_map_test PRIVATE
     "$<$<CXX_COMPILER_ID:Clang>:--driver-mode=gcc;stdc++;m>")

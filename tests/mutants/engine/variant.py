@@ -47,6 +47,7 @@ class Unit(NamedTuple):
     """One call of the compiler."""
     compiler: list[str]  # With its launcher and flags, without input and outputs.
     files: list[Path]  # Relative to SOURCES.
+    output: str
 
 
 class Program(NamedTuple):
@@ -68,7 +69,8 @@ def read_program(build: Path, name: str) -> Program:
         files = [Path(file).resolve() for file in names]
         if all(file.is_relative_to(SOURCES) for file in files):
             units.append(Unit(words[:words.index("-MD")],
-                              [file.relative_to(SOURCES) for file in files]))
+                              [file.relative_to(SOURCES) for file in files],
+                              words[words.index("-o") + 1]))
     link = next(part for part in commands[-1].split(" && ") if " -o " in part)
     return Program(units, shlex.split(link))
 
@@ -105,9 +107,10 @@ class Variant:
                     includes = "".join(f'#include "{paths[file]}"\n' for file in unit.files)
                     steps[target] = self.compile_step(target, unit.compiler, includes)
                     objects.append(target)
-            # The new objects come before the archives, so the linker takes only the rest there.
-            at = link.index("-o")
-            link[at:at + 2] = ["-o", str(self.work / name), *(str(self.work / o) for o in objects)]
+                    link = [word for word in link if word != unit.output]
+            # The new objects come first, so the linker takes only the rest from the archives.
+            link[link.index("-o") + 1] = str(self.work / name)
+            link[1:1] = [str(self.work / each) for each in objects]
             inputs = [str(self.build / word) for word in program.link if word[-2:] in (".o", ".a")]
             steps[name] = self.step(name, objects + inputs, link)
         write_if_changed(self.work / "build.ninja", "rule run\n  command = $line\n"
