@@ -1,6 +1,12 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+# ports_RELEASE names the first release whose stored clusters have the same ports.
+foreach(release ${releases})
+  set(ports_${release} ${release})
+endforeach()
+set(ports_8d9fa19 8814f5e)
+set(ports_c28e5aa c03c8b7)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -36,7 +42,8 @@ add_dependencies(raft_tests compat_programs)
 
 raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
-          interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp)
+          interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp
+          interface_c28e5aa_test.cpp examples/c28e5aa/frameworks/with_catch2.cpp)
 raft_test(compat_core_test USES libraft::core
   SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
 
@@ -73,17 +80,28 @@ compat_program(8d9fa19_partition examples/8d9fa19/tutorial/partition.cpp libraft
 target_include_directories(8d9fa19_partition PRIVATE examples/8814f5e/tutorial)
 compat_program(8d9fa19_test_ledger examples/8d9fa19/ledger/test.cpp c03c8b7_json libraft::sim)
 target_include_directories(8d9fa19_test_ledger PRIVATE examples/c03c8b7/ledger)
+compat_program(c28e5aa_readme examples/c28e5aa/readme.cpp libraft::sim)
+compat_program(c28e5aa_partition examples/c28e5aa/tutorial/partition.cpp libraft::sim)
+compat_program(c28e5aa_test_ledger examples/c28e5aa/ledger/test.cpp c03c8b7_json libraft::sim)
+target_include_directories(c28e5aa_test_ledger PRIVATE
+  examples/8d9fa19/ledger examples/c03c8b7/ledger)
+find_package(GTest CONFIG QUIET)
+if(GTest_FOUND)  # Otherwise tests/test_cluster reports a skipped test.
+  compat_program(c28e5aa_with_googletest examples/c28e5aa/frameworks/with_googletest.cpp
+    libraft::sim GTest::gtest_main)
+  raft_register(compat.googletest.c28e5aa COMMAND c28e5aa_with_googletest)
+endif()
 foreach(release ${releases})
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
-  compat_test(library.${release} library.${release}
+  compat_test(library.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
-foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19)
-  compat_test(groups.${release} library.${release}
+foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+  compat_test(groups.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
 endforeach()
-foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19)
-  compat_test(marks.${release} library.${release}
+foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+  compat_test(marks.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks)
 endforeach()
 
@@ -103,13 +121,12 @@ add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
 foreach(release ${releases})
-  string(REPLACE 8d9fa19 8814f5e ports stored.${release})  # These two have the same ports.
-  compat_test(opens.${release} ${ports} opens.py QUICK ${server} ${release})
+  compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of 8d9fa19 include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of c28e5aa include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.8d9fa19 stored.b8cf9d4 surface.py ${server} 8d9fa19)
-compat_test(kvctl.8d9fa19 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.c28e5aa stored.b8cf9d4 surface.py ${server} c28e5aa)
+compat_test(kvctl.c28e5aa own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -158,11 +175,11 @@ endfunction()
 compat_rolling(c412ef1 rocksdb)
 compat_rolling(b8cf9d4 memory)
 compat_rolling(9ee54bd memory rocksdb)
-compat_rolling(8d9fa19 memory rocksdb)
+compat_rolling(c28e5aa memory rocksdb)
 foreach(store memory rocksdb)
-  compat_test(mixed.8d9fa19.${store} own
-    mixed.py ${server} 8d9fa19 ${CMAKE_CURRENT_BINARY_DIR}/8d9fa19/kvserver ${store})
-  set_property(TEST ${test_prefix}compat.mixed.8d9fa19.${store} PROPERTY FIXTURES_REQUIRED 8d9fa19)
+  compat_test(mixed.c28e5aa.${store} own
+    mixed.py ${server} c28e5aa ${CMAKE_CURRENT_BINARY_DIR}/c28e5aa/kvserver ${store})
+  set_property(TEST ${test_prefix}compat.mixed.c28e5aa.${store} PROPERTY FIXTURES_REQUIRED c28e5aa)
 endforeach()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)

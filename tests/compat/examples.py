@@ -54,6 +54,7 @@ def main(programs, release, folder):
 
     if release == "8d9fa19":
         check(start("drive_the_core"), "1: ab\n2: ab\n3: ab\n")
+    if release in ("8d9fa19", "c28e5aa"):
         check(start("partition"), "minority: unknown_outcome\nmajority: 1\n")
         check(start("readme"), "")
         check(start("test_ledger"), "")

@@ -1,9 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 8d9fa19 still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release c28e5aa still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
-The checks include those of releases 8814f5e and c03c8b7.
+The checks include those of all releases from 8814f5e on.
 """
 import json
 import os

@@ -30,7 +30,7 @@ from rig.process import scratch
 OLD = ("aa8bf2e",)
 V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
-SINCE_0_5, SINCE_0_6 = since("c03c8b7"), since("8d9fa19")
+SINCE_0_5, SINCE_0_6, SINCE_0_7 = map(since, ("c03c8b7", "8d9fa19", "c28e5aa"))
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -154,6 +154,7 @@ METRICS = {
         "counter": "process_cpu_seconds_total",
     },
     SINCE_0_5: {"gauge": "raft_peer_answered{peer} kv_files_unusable"},
+    SINCE_0_7: {"gauge": "raft_peer_snapshot_failed{peer} kv_disk_free_bytes"},
 }
 
 # route: fields of its JSON on the leader; a.b is b in a, or in each of a.
