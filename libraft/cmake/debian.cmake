@@ -40,7 +40,9 @@ if(TARGET kvserver)
   endforeach()
   install(FILES ${ops}/alerts.yaml ${ops}/dashboard.json DESTINATION share/kvserver ${in_package})
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs/ ${PROJECT_SOURCE_DIR}/kvserver/clients
-    DESTINATION share/doc/kvserver ${in_package} PATTERN __pycache__ EXCLUDE)
+    DESTINATION share/doc/kvserver ${in_package} PATTERN __pycache__ EXCLUDE
+    # pip and npm leave these in the clients' folder.
+    PATTERN build EXCLUDE PATTERN *.egg-info EXCLUDE PATTERN commonjs EXCLUDE PATTERN *.tgz EXCLUDE)
 
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_NAME kvserver)
   set(CPACK_DEBIAN_KVSERVER_PACKAGE_SECTION database)

@@ -5,10 +5,13 @@ It packs the finished build tree BUILD, and neither compiles nor downloads anyth
 """
 from __future__ import annotations
 
+import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
+import zipfile
 from typing import NamedTuple
 
 from common import run, same
@@ -68,6 +71,52 @@ class Release(NamedTuple):
         same(run(folder, PYTHON, "user.py", PYTHONPATH="site", **self.settings), "b'works'\n")
 
 
+def used_checkout(folder: pathlib.Path) -> pathlib.Path:
+    """Copies what build-packages reads, and lets pip and npm leave outdated files in the copy."""
+    checkout, clients = folder / "checkout", folder / "checkout/kvserver/clients"
+    for part in ("kvserver/clients", "kvserver/ops", "libraft/cmake"):
+        shutil.copytree(ROOT / part, checkout / part)
+    shutil.copy(ROOT / ".gitignore", checkout)
+    for words in (["init"], ["add", "."]):
+        run(checkout, "git", *words)
+    run(folder, PYTHON, "-m", "pip", "install", "--no-index", "--no-build-isolation",
+        "--target=site", clients)
+    run(folder, "npm", "pack", "--offline", "--pack-destination", clients, clients)
+    for name in ("build/lib/kvserver_client/cache.py", "build/lib/kvserver_client/outdated.py",
+                 "commonjs/outdated.cjs"):
+        (clients / name).write_text("outdated")
+    return checkout
+
+
+def no_package_has_what_pip_and_npm_have_left(release: Release) -> None:
+    folder, clients = release.new_folder("left"), release.files.parent / "checkout/kvserver/clients"
+    with zipfile.ZipFile(*release.files.glob("*.whl")) as wheel:
+        same([name for name in wheel.namelist() if wheel.read(name) == b"outdated"], [])
+    archive = run(folder, "tar", "-tf", *release.files.glob("*.tgz"))
+    expect("outdated" not in archive, f"npm's archive has {archive}")
+    same(run(clients, "git", "ls-files", "--others", "--exclude-standard"), "")
+    # The Debian package comes from the real checkout, so its rule is applied to the copy here.
+    rules = pathlib.Path(sys.argv[2], "cmake_install.cmake").read_text()
+    rule = re.search(r'(file\(INSTALL[^)]*")[^"]*/kvserver/clients("[\s\S]*?)endif', rules)
+    (folder / "rule.cmake").write_text(f"{rule[1]}{clients}{rule[2]}")
+    run(folder, "cmake", f"-DCMAKE_INSTALL_PREFIX={folder}", "-P", "rule.cmake")
+    sources = {name.split("/")[0] for name in run(clients, "git", "ls-files").splitlines()}
+    same(set(os.listdir(folder / "share/doc/kvserver/clients")) - sources, set())
+
+
+def the_npm_line_of_the_manual_works_with_ignore_scripts(release: Release) -> None:
+    folder = release.new_folder("manual")
+    (archive,) = {re.search(r"\./\$\(npm pack .*?\)", (ROOT / "docs/server" / page).read_text())[0]
+                  for page in ("clients.md", "frameworks.md")}
+    shutil.copytree(CLIENTS, folder / "clone/kvserver/clients",
+                    ignore=shutil.ignore_patterns("commonjs"))
+    (folder / "package.json").write_text("{}")
+    (folder / ".npmrc").write_text(
+        "ignore-scripts=true\noffline=true\naudit=false\nupdate-notifier=false\n")
+    run(folder, "bash", "-c", "npm install " + archive.replace("REPO", "./clone"))
+    same(run(folder, "node", "-p", "require('kvserver-client').Cache.name"), "Cache\n")
+
+
 def all_files_have_the_version_and_a_checksum(release: Release) -> None:
     version, machine = release.version, run(release.files, "dpkg", "--print-architecture").strip()
     names = [f"kvserver-client-{version}.tgz", f"kvserver_{version}_{machine}.deb",
@@ -119,6 +168,8 @@ def each_file_works_when_copied_alone(release: Release) -> None:
 
 
 CASES = [all_files_have_the_version_and_a_checksum, a_release_is_never_overwritten,
+         no_package_has_what_pip_and_npm_have_left,
+         the_npm_line_of_the_manual_works_with_ignore_scripts,
          pip_installs_the_wheel_with_its_types, pip_installs_from_git,
          npm_installs_the_archive_with_its_types, each_file_works_when_copied_alone]
 
@@ -128,7 +179,8 @@ def main(kvserver: str, build: str, version: str) -> str | int:
         if not shutil.which(tool):
             return skip(f"{tool} is missing; tests/run --long installs it")
     with scratch() as folder:
-        run(folder, BUILD_PACKAGES, "--pack", pathlib.Path(build).resolve(), "release")
+        run(folder, used_checkout(folder) / "kvserver/ops/build-packages", "--pack",
+            pathlib.Path(build).resolve(), "release")
         (folder / "tokens").touch(0o600)
         (folder / "tokens").write_text(f"admin {TOKEN}\n")
         cluster = Cluster(kvserver, folder, [*tls_flags(folder), "--token-file=tokens"], size=1)
