@@ -857,6 +857,8 @@ export class Cache {
       const now = performance.now();
       const outage = call.failsFast && !call.probe && breaker.outageAt(now, 1000 * this.patience);
       if (outage && now < outage.probeAt && !call.skipsPause) {
+        // A caller's retry loop must not block the event loop, or the probe would never end.
+        await new Promise((resolve) => setImmediate(resolve));
         throw reported ? new CacheError(reported, applied) : unsent(this.nodes[0], outage);
       }
       if (outage) call.probe = new Probe(outage, this.nodes, now);

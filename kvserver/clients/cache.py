@@ -293,6 +293,38 @@ def _usual_reply(received: bytes, sock: socket.socket, method: str) -> Response 
     return Response(int(start[1]), _LazyHeaders(lines), value)
 
 
+class _HeadReader:
+    """Passes the lines of a reply's head to http.client, and remembers the last one."""
+
+    def __init__(self, reader: io.BufferedReader) -> None:
+        self.reader, self.close, self.last_line = reader, reader.close, b""
+
+    def readline(self, limit: int = -1) -> bytes:
+        self.last_line = self.reader.readline(limit)
+        return self.last_line
+
+
+class _CheckedResponse(http.client.HTTPResponse):
+    """Refuses a head without its blank line, which http.client reads as a reply without a body."""
+
+    def begin(self) -> None:
+        head = _HeadReader(self.fp)
+        self.fp = cast(io.BufferedReader, head)
+        try:
+            super().begin()
+        finally:
+            self.fp = self.fp and head.reader  # It is None if http.client has closed the reader.
+        if not head.last_line:
+            raise http.client.IncompleteRead(b"")
+
+
+def _get_response(connection: http.client.HTTPConnection) -> http.client.HTTPResponse:
+    """Checks the reply's head, unless an override of `connect` has its own response class."""
+    if getattr(connection, "response_class", None) is http.client.HTTPResponse:
+        connection.response_class = _CheckedResponse
+    return connection.getresponse()
+
+
 def _skip_interim(response: http.client.HTTPResponse) -> None:
     """Reads on to the final reply. Of the 1xx that a proxy may send, http.client skips only 100."""
     while response.status < 200:
@@ -785,13 +817,14 @@ class Cache:
                 if usual := _usual_reply(received, connection.sock, method):
                     return usual
                 replay = cast(socket.socket, _Replay(received, connection.sock))
-                response = http.client.HTTPResponse(replay, method=method)
-                response.begin()
+                response: http.client.HTTPResponse = _CheckedResponse(replay, method=method)
             else:
                 connection.request(method, url.path + target, body or None, headers)
-                response = connection.getresponse()
-            session.may_be_stale = False
+                response = _get_response(connection)
             with contextlib.closing(response):
+                if head:
+                    response.begin()
+                session.may_be_stale = False
                 _skip_interim(response)
                 value = response.read()
         except BaseException:
@@ -915,6 +948,7 @@ class Cache:
                 outage = call.fails_fast and not probe and breaker.outage_at(begun, self.patience)
                 if outage:
                     if begun < outage.probe_at and not call.skips_pause:
+                        time.sleep(0)  # Under gevent, a caller's retry loop must let the probe run.
                         raise call.failure() if call.reported else self._unsent(outage)
                     probe = _Probe(outage, self.nodes, begun)
                     is_short = probe.is_short
@@ -1040,10 +1074,12 @@ class _Stream:
             self.connection.request("GET", f"{cache._url(node).path}/v1/watch?{query}",
                                     headers=cache._request_headers())
             self.socket = self.connection.sock
-            self.lines = self.connection.getresponse()
+            self.lines = _get_response(self.connection)
             _skip_interim(self.lines)
             refusal = b"" if self.lines.status == 200 else self.lines.read()
         except BaseException:
+            if hasattr(self, "lines"):
+                self.lines.close()
             self.connection.close()
             raise
         self.response = Response(self.lines.status, self.lines.headers, refusal)

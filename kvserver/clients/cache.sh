@@ -143,9 +143,10 @@ cache_read_durations() {
 # cache_attempt [CURL OPTION...] asks `node` once, and sets code, exit_code, output and outcome.
 cache_attempt() {
   local url=${node%/} _target="$key?$query" _asked=$_timeout _margin _silence _connecting sent cause
-  local _body=${cache_input:-}
+  local _body=${cache_input:-} _length
   local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
-  facts+='%header{etag},%header{x-kv-create-index},%header{x-kv-applied},%{errormsg}'
+  facts+='%header{etag},%header{x-kv-create-index},%header{x-kv-applied},'
+  facts+='%header{content-length},%{errormsg}'
   [[ $url == *://* ]] || url=$scheme://$url
   _margin=$((deadline - 10#${_now/./}0))
   _margin=$((_margin < _timeout / 2 ? _timeout / 2 : _margin))
@@ -173,9 +174,18 @@ cache_attempt() {
       -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
       -w "$facts" "$url/v1/kv/$_target"
   ) || exit_code=$?
-  IFS=, read -r code sent cache_size index cache_etag cache_created outcome cause \
+  IFS=, read -r code sent cache_size index cache_etag cache_created outcome _length cause \
     <<<"${output##*$'\n'}"
   output=${output%$'\n'*}
+  # curl reports a reply that is cut within its head as an empty value without a length. A proxy
+  # may send such a value too, so a second request checks that the head ends with its blank line.
+  if [[ $method == GET || $method == POST ]] && [ -z "$_length${cache_checks_head:-}" ] &&
+    [ "$exit_code,$code,$cache_size" = 0,200,0 ]; then
+    (
+      cache_checks_head=yes cache_attempt "$@" --dump-header -
+      [[ $code == 200 && $cache_size == 0 && $output == *$'\r\n\r\n' ]]
+    ) || exit_code=18 cause="the reply ends within its head"
+  fi
   # There was no response, or only a part of one.
   ((exit_code == 0)) || code=000 outcome='' output=${cause:-curl exits with $exit_code}
   case $code in

@@ -23,7 +23,7 @@ import fill_cases
 import retry_cases
 from common import run as run_program
 from common import same
-from driving import ADMIN, SHOP, Case, Client, dead_url, fails, groups, needs
+from driving import ADMIN, SHOP, Case, Client, Failure, dead_url, fails, groups, needs
 from front import Exchange, Front
 from rig.checks import PATIENCE, Wrong, expect
 from rig.cluster import Cluster
@@ -206,6 +206,20 @@ def interim_replies_are_skipped(client: Client) -> None:
         if client.has("watch"):
             index = client("entry", b"b")[1]
             same(client("watch", b"b", index, 1), ["put", index, client.prefix + b"b", b"b"])
+
+
+def a_reply_that_is_cut_is_no_value(client: Client) -> None:
+    start = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\n"
+    whole = start + b"Content-Length: 2\r\n\r\nok"
+    with Front(client.node, lambda exchange: exchange.wfile.write(reply)) as front:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        for reply in (whole[:length] for length in range(len(whole))):
+            answer = client("get", b"key")
+            expect(isinstance(answer, Failure) and answer.status == 0, f"{reply!r} gives {answer}")
+        # A proxy may leave out the length, and close the connection after the body.
+        for value in (b"", b"ok"):
+            reply = start + b"\r\n" + value
+            same(client("get", b"key"), [value])
 
 
 def the_variables_for_proxies_are_ignored(client: Client) -> None:
@@ -445,7 +459,7 @@ CASES: list[Case] = [
     a_watch_resumes_where_it_was_cut, a_watch_reports_a_gap_and_continues,
     settings_come_from_the_environment, the_variables_for_proxies_are_ignored,
     a_list_of_nodes_may_end_in_a_carriage_return, a_token_file_may_be_rewritten,
-    a_wrong_path_is_no_miss, interim_replies_are_skipped,
+    a_wrong_path_is_no_miss, interim_replies_are_skipped, a_reply_that_is_cut_is_no_value,
     bad_settings_are_refused, tls_is_verified, an_intermediate_ca_is_trusted,
     a_proxy_may_have_a_path_and_demand_a_certificate, a_token_may_have_one_prefix,
     a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied,

@@ -2,6 +2,7 @@
 
 All greenlets then have one thread id, and any of them that blocks its thread stops the others.
 """
+import contextlib
 import os
 import subprocess
 import sys
@@ -10,7 +11,9 @@ from gevent import joinall, monkey, sleep, spawn
 
 monkey.patch_all(thread=False)
 
-from kvserver_client import Cache, Lock  # noqa: E402
+from gevent.pywsgi import WSGIServer  # noqa: E402
+from kvserver_client import Cache, Lock, RequestFailed  # noqa: E402
+from kvserver_client.django import DjangoCache  # noqa: E402
 
 # gunicorn --preload makes the Cache first, and then forks a worker, which applies the patches.
 PRELOADED = """
@@ -41,6 +44,31 @@ def count_under_the_lock():
     return count
 
 
+def retry_loops_let_the_probe_run():
+    def serve(request, respond):
+        respond("204 No Content" if is_back else "503 Service Unavailable", [])
+        return []
+
+    def delete_until_done():
+        failures = []  # Another greenlet empties this list whenever it gets to run.
+        while len(failures) < 100:
+            with contextlib.suppress(RequestFailed):
+                return backend.delete("key")
+            failures.append(spawn(failures.clear))
+        return False
+
+    is_back = False
+    server = WSGIServer(("127.0.0.1", 0), serve, log=None)
+    server.start()
+    backend = DjangoCache(f"127.0.0.1:{server.server_port}",
+                          {"OPTIONS": {"patience": 0, "timeout": 240}})
+    with contextlib.suppress(RequestFailed):
+        backend.delete("key")  # This opens the circuit breaker.
+    is_back, backend.client.patience = True, 240
+    assert at_once(2, delete_until_done) == [True, True]
+
+
+retry_loops_let_the_probe_run()
 assert at_once(200, lambda: cache.incr("gevent/sum")) == list(range(1, 201))
 assert at_once(8, count_under_the_lock) == list(range(1, 9))
 subprocess.run([sys.executable, "-W", "ignore", "-c", PRELOADED], check=True)

@@ -7,6 +7,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Cache } from "../../kvserver/clients/cache.mjs";
+import Store from "../../kvserver/clients/keyv.mjs";
 
 const node = process.argv[2];
 const cache = new Cache(node, { patience: 240 });
@@ -306,4 +307,20 @@ test("a blocked event loop does not make a node seem silent", async () => {
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   own.nodes = [`127.0.0.1:${server.address().port}`];
   assert.equal(String(await own.get("key")), "ok");
+});
+
+test("a retry loop that the circuit breaker fails lets the probe run", async (context) => {
+  const front = await proxy(context, (request, response) => {
+    response.writeHead(front.requests.length > 1 ? 204 : 503).end();
+  });
+  const store = new Store(front.cache.nodes, { patience: 0, timeout: 240 });
+  await assert.rejects(store.set("a", ""), { status: 503 });
+  store.cache.patience = 240;
+  await Promise.all(["a", "b"].map(async (key) => {
+    let failuresInTurn = 0;
+    while (!await store.set(key, "").catch(() => false)) {
+      assert.ok(++failuresInTurn < 100, "the event loop is blocked");
+      setImmediate(() => failuresInTurn = 0);
+    }
+  }));
 });

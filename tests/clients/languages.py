@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import contextvars
 import copy
+import http.client
 import io
 import logging
 import multiprocessing
@@ -450,6 +451,19 @@ def unusual_replies_are_read_rightly(node: Node) -> None:
     raised(ValueError, cache.get, "absent")
 
 
+def a_cut_head_fails_each_kind_of_request_and_closes_its_response(node: Node) -> None:
+    cut, response_class = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\n", http.client.HTTPResponse
+    with Front(node, lambda exchange: exchange.wfile.write(reply)) as front, mock.patch.object(
+            response_class, "begin", autospec=True, side_effect=response_class.begin) as begin:
+        cache = Cache(front.url, patience=0, timeout=PATIENCE)
+        for reply in (b"", cut, b"HTTP/1.1 103 Early Hints\r\nConnection: close\r\n\r\n" + cut):
+            # With a header of the caller's, http.client sends the request.
+            for headers, call in [({}, cache.get), ({"A": "b"}, cache.get), ({}, cache.watch)]:
+                cache.headers = headers
+                same(raised(RequestFailed, call, "key").status, 0)
+                expect(begin.call_args.args[0].closed, f"the response {reply!r} stays open")
+
+
 def usual_replies_need_no_parser_and_a_late_one_is_dropped(node: Node) -> None:
     cache, large = Cache(node.http, patience=PATIENCE, timeout=PATIENCE), os.urandom(900_000)
     with mock.patch("http.client.HTTPResponse.begin", side_effect=Wrong("http.client parses it")):
@@ -594,6 +608,7 @@ CASES = [
     a_cluster_change_is_repeated_only_if_that_is_harmless,
     a_prefix_that_is_deleted_in_part_says_so,
     unusual_replies_are_read_rightly,
+    a_cut_head_fails_each_kind_of_request_and_closes_its_response,
     usual_replies_need_no_parser_and_a_late_one_is_dropped,
     an_override_of_connect_keeps_its_effect,
     fill_once_stores_through_an_override_of_set,
