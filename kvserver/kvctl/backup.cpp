@@ -6,12 +6,12 @@
 #include <boost/crc.hpp>
 #include <boost/endian/conversion.hpp>
 #include <climits>
-#include <csignal>
 #include <cstring>
 #include <filesystem>
 #include <iostream>
 
 #include "kvserver/kvctl/commands.hpp"
+#include "kvserver/kvctl/signals.hpp"
 
 namespace kvctl {
 namespace {
@@ -43,8 +43,7 @@ char unfinished_path[PATH_MAX];  // For the signal handler, which may not alloca
 
 void remove_and_end(int number) {
   ::unlink(unfinished_path);
-  std::signal(number, SIG_DFL);
-  std::raise(number);
+  end_by_signal(number);
 }
 
 // A private file beside the target. It is removed unless `commit` has made it the target.
@@ -59,9 +58,7 @@ class UnfinishedFile {
     std::snprintf(unfinished_path, sizeof unfinished_path, "%s.XXXXXX", target_.c_str());
     descriptor_ = ::mkstemp(unfinished_path);
     check(descriptor_ >= 0);
-    for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
-      if (std::signal(number, remove_and_end) == SIG_IGN) std::signal(number, SIG_IGN);
-    }
+    handle_termination(remove_and_end);
   }
   UnfinishedFile(const UnfinishedFile&) = delete;
   UnfinishedFile& operator=(const UnfinishedFile&) = delete;

@@ -2,6 +2,7 @@
 #include "kvserver/kvctl/commands.hpp"
 
 #include "kvserver/input/not_found.hpp"
+#include "kvserver/kvctl/signals.hpp"
 
 namespace kvctl {
 namespace {
@@ -187,6 +188,7 @@ int fail(Exit exit, const std::string& message) {
 
 int main(int count, char** words) {
   using kvctl::Exit;
+  kvctl::handle_termination(kvctl::end_by_signal);
   try {
     return static_cast<int>(kvctl::run({words + 1, words + count}));
   } catch (const kvctl::Failure& failure) {

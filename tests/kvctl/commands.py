@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import pathlib
 import re
 import signal
@@ -231,6 +232,27 @@ def only_a_whole_backup_replaces_the_last(kvctl: Kvctl, cluster: Cluster) -> Non
     kvctl.fails(9, "not a regular file", "backup backups")
 
 
+def sigterm_ends_process_1_of_a_container(kvctl: Kvctl, cluster: Cluster) -> None:
+    def terminate(unshare: subprocess.Popen[bytes]) -> None:
+        child = pathlib.Path(f"/proc/{unshare.pid}/task/{unshare.pid}/children").read_text()
+        os.kill(int(child), signal.SIGTERM)
+        same(unshare.wait(PATIENCE), 128 + signal.SIGTERM)
+
+    launcher = "unshare --map-root-user --pid --kill-child"
+    event = b'{"event":"put","id":1,"index":1,"key":"a","value":"b"}\n'
+    answer = b"HTTP/1.1 200 OK\r\nX-KV-Watch-From: 1\r\nContent-Length: 999\r\n\r\n" + event
+    with fake_node(answer, stalls=True) as flags:
+        watch = kvctl.start(f"watch a {flags}", launcher=launcher)
+        expect(watch.stdout.readline(), "the watch prints no event")
+        terminate(watch)
+    with fake_node(answer, stalls=True) as flags:
+        backup = kvctl.start(f"backup ended {flags}", launcher=launcher)
+        cluster.wait(lambda: any(each.stat().st_size for each in kvctl.folder.glob("ended.*")),
+                     "the download begins")
+        terminate(backup)
+    same(list(kvctl.folder.glob("ended*")), [])
+
+
 def a_healthy_cluster_is_shown_and_led(kvctl: Kvctl, cluster: Cluster) -> None:
     matches(kvctl(HEALTHY),
             r"healthy: 3 members, node \d leads, cluster version \d+\n\n"
@@ -396,7 +418,7 @@ CASES = [
     lists_have_all_keys, tokens_and_certificates_are_checked,
     errors_say_whether_a_write_was_applied, only_a_whole_backup_replaces_the_last,
     a_healthy_cluster_is_shown_and_led, a_watch_and_the_status_follow_a_dead_node,
-    the_status_warns_of_what_stops_a_node_later,
+    the_status_warns_of_what_stops_a_node_later, sigterm_ends_process_1_of_a_container,
     members_come_and_go, a_backup_is_restored_and_a_split_settled,
     without_a_majority_the_reason_is_given, bash_completes_commands_options_and_files,
     the_manual_has_what_was_run]

@@ -31,11 +31,12 @@ class Kvctl:
         self.lines: set[str] = set()
         self.codes: set[int] = set()
 
-    def start(self, line: str, *more: str | bytes, **options: Any) -> subprocess.Popen[bytes]:
+    def start(self, line: str, *more: str | bytes, launcher: str = "",
+              **options: Any) -> subprocess.Popen[bytes]:
         self.lines.add(line)
         patience = [] if "--patience" in line else [f"--patience={PATIENCE}"]
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-        words = [self.program, *line.split(), *patience, *more]
+        words = [*launcher.split(), self.program, *line.split(), *patience, *more]
         options = {**streams, "env": self.variables, **options}
         return Process(self.folder, "kvctl").launch(words, must_run=False, **options).process
 
