@@ -285,6 +285,24 @@ TEST_CASE("a snapshot keeps the entries that the test's retention asks for", "[t
   CHECK(cluster.node({1}).read_log(cluster.node({1}).status().first_index).commands.size() == 3);
 }
 
+TEST_CASE("a snapshot waits for a node that has just started", "[test-cluster]") {
+  TestCluster cluster(GENERATE(counter(), stored_counter()), 1);
+  const raft::Index written = cluster.node({2}).propose("up").id.index;
+  cluster.restart({2});
+  SECTION("until the log is compacted") {
+    for (const NodeId id : {NodeId{2}, cluster.add_node()}) {
+      cluster.take_snapshot(id);
+      CHECK(error_of([&] { cluster.node(id).read_log(written); }) == Errc::compacted);
+    }
+  }
+  SECTION("until the node goes down") {
+    cluster.spawn([&](Task&) { cluster.kill({2}); });
+    cluster.take_snapshot({2});
+    CHECK_FALSE(cluster.is_up({2}));
+  }
+  cluster.finish();
+}
+
 TEST_CASE("a store works under random faults", "[test-cluster]") {
   TestCluster cluster(
       stored_counter(GENERATE(StoredCounter::Syncs::when_asked, StoredCounter::Syncs::always)),

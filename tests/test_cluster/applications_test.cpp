@@ -1,6 +1,7 @@
-// Seven mistakes of applications, outside their state machines. Random faults must find each within
+// Eight mistakes of applications, outside their state machines. Random faults must find each within
 // 200 seeds, and must let its correction pass. The hidden case "[thousand]" tries more seeds.
 #include <catch2/catch.hpp>
+#include <map>
 #include <sstream>
 
 #include "test_cluster/counter.hpp"
@@ -204,6 +205,34 @@ void follow_the_changes(Version version, std::uint64_t seed) {
   cluster.finish();
 }
 
+// --- a change feed that saves its cursor before it has delivered the commands ---
+
+void deliver_the_changes(Version version, std::uint64_t seed) {
+  std::map<NodeId, Feed> feeds;
+  TestCluster cluster(counter(), seed);
+  cluster.spawn_at_each_start([&](Task& task) {
+    for (Feed& saved = feeds[task.node()];; task.sleep(100ms)) {
+      Feed advanced = saved;
+      error_of([&] { advanced.read_on(cluster, task.node(), Version::correct); });
+      if (version == Version::buggy) saved.next = advanced.next;
+      task.sleep(100ms);
+      saved = advanced;
+    }
+  });
+  cluster.spawn([&](Task& task) {
+    for (; cluster.elapsed() < 10s; task.sleep(200ms)) {
+      error_of([&] { cluster.node({cluster.draw(1, 4)}).propose("up", raft::Duration(1s)); });
+    }
+  });
+  run_under_faults(cluster, 10s);
+  for (const NodeId id : cluster.nodes()) {
+    const raft::Applied last = cluster.node(id).propose("up", {{"test", id.value}, 1min});
+    cluster.run_for(2s);
+    expect(cluster, feeds[id].count >= std::stol(last.reply), "the feed has lost a command");
+  }
+  cluster.finish();
+}
+
 // --- a lease without a margin for the drift of clocks ---
 
 void hold_a_lease_to_its_end(Version version, std::uint64_t seed) {
@@ -269,6 +298,7 @@ const std::vector<Case> cases = {
     {"a lease without fencing", share_a_storage, "an increment is lost"},
     {"a leader's job without its term", number_invoices, "the count is negative"},
     {"a feed that skips what is compacted", follow_the_changes, "the feed has another count"},
+    {"a feed that saves its cursor early", deliver_the_changes, "the feed has lost a command"},
     {"a lease without a margin", hold_a_lease_to_its_end, "two nodes hold the lease"},
     {"a new command before the upgrade ends", send_a_new_command, "execute_at_version"}};
 

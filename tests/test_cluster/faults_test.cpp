@@ -147,13 +147,29 @@ TEST_CASE("twenty commands without sleeps meet a random fault in most seeds", "[
   CHECK(struck >= 30);
 }
 
+TEST_CASE("half of the seeds take random snapshots, or all if no other fault is on",
+          "[test-cluster]") {
+  const bool has_pauses = GENERATE(true, false);
+  int with_snapshots = 0;
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    std::ostringstream trace;
+    TestCluster cluster(counter(), seed, {.trace = &trace});
+    cluster.start_faults(
+        {.network = false, .crashes = false, .pauses = has_pauses, .slow_disks = false});
+    cluster.run_for(5s);
+    with_snapshots += trace.str().find("takes a snapshot") == std::string::npos ? 0 : 1;
+  }
+  CHECK(with_snapshots >= (has_pauses ? 5 : 20));
+  CHECK(with_snapshots <= (has_pauses ? 15 : 20));
+}
+
 TEST_CASE("random faults compact logs, and make nodes send and load snapshots", "[test-cluster]") {
   struct Forgetful final : Counter {
     void load(const std::string&) override {}
   };
   int noticed = 0;
   std::uint64_t transfers = 0;
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     TestCluster sound(counter(), seed);
     write_under_faults(sound, 50, 200ms);
     sound.await_agreement();

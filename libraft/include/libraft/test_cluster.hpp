@@ -36,8 +36,9 @@ class WaitTimeout : public TestFailure {
 
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< Their ids begin with 1.
-  /// Of all nodes. The cluster sets `group` and `founding` itself. Unless the test changes
-  /// `retention`, a node keeps no log entries that its snapshot covers.
+  /// The options of every node. The cluster sets `group` and `founding` itself. By default, a node
+  /// keeps no log entries that its snapshot covers. A test that lowers a snapshot limit in
+  /// `retention` must set `trailing_entries = 0` too, or no snapshot is transferred.
   GroupOptions group{};
   /// As ServerOptions::patience.
   Duration patience = ServerOptions{}.patience;
@@ -57,7 +58,9 @@ struct RandomFaults {
   bool crashes = true;  ///< Kills and power cuts, each with a restart.
   bool pauses = true;
   bool slow_disks = true;
-  bool snapshots = true;  ///< As TestCluster::take_snapshot(), on top of the other faults.
+  /// Nodes take snapshots and compact their logs. If any other kind is on, only half of the seeds
+  /// do this. Turn it off in a test that reads the whole log.
+  bool snapshots = true;
 };
 
 class Task;
@@ -152,7 +155,8 @@ class TestCluster {
   /// With TestOptions::starts_earlier: restarts a founder with the new release.
   void upgrade(NodeId id);
   /// Waits until the node has taken a snapshot, or flushed its store, and has compacted its log.
-  /// Returns earlier if the node goes down meanwhile.
+  /// If the node has just started, first waits until it has applied an entry. Returns earlier if
+  /// the node goes down meanwhile.
   void take_snapshot(NodeId id);
   /// From now on the node's clock advances by `rate` seconds in each second, rounded to 0.001. The
   /// rate lies between 0.5 and 1.5, and with GroupOptions::lease_reads between 0.955 and 1.045.

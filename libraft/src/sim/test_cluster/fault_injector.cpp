@@ -19,7 +19,11 @@ void FaultInjector::start(const RandomFaults& kinds) {
   // A test without sleeps may be over after some tens of milliseconds.
   const Duration soon = std::chrono::milliseconds(1 << random_.between(0, 7));
   if (!strikes_.empty()) repeat(&FaultInjector::strike, soon);
-  if (kinds.snapshots) repeat(&FaultInjector::take_snapshots, 8 * soon);
+  // Half of the seeds keep the whole log. After a compaction, a reader of the log copies the state,
+  // and that copy hides the commands that the reader has lost.
+  core::Random coin(world_.profile().seed * 16 + 13);
+  const bool takes_snapshots = kinds.snapshots && (strikes_.empty() || is_heads(coin));
+  if (takes_snapshots) repeat(&FaultInjector::take_snapshots, 8 * soon);
 }
 
 void FaultInjector::stop() {

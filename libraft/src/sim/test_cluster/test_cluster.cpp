@@ -440,16 +440,24 @@ void TestCluster::take_snapshot(NodeId id) {
     impl_->require(!controls.is_by_test(impl_->known(id), down) && !controls.is_by_test(id, paused),
                    node_name(id) + " is down or paused, and so can take no snapshot");
     controls.revive(id);
-    impl_->require(world.works(id) && world.replica(id)->core().applied_index() > Index{},
-                   node_name(id) + " has no state of which to take a snapshot");
+    const std::uint64_t life = world.node(id).lives;
+    const auto has_gone_down = [&] { return !world.is_up(id) || world.node(id).lives != life; };
+    const auto has_state = [&] {
+      return world.works(id) && world.replica(id)->core().applied_index() > Index{};
+    };
+    impl_->require(world.is_up(id), node_name(id) + " cannot start, and so can take no snapshot");
+    if (!has_state()) {  // A node that has just started has yet to apply its log.
+      impl_->await([id] { return node_name(id) + " to have a state of which to take a snapshot"; },
+                   [&] { return has_gone_down() || has_state(); }, default_wait);
+      if (has_gone_down()) return;
+    }
     const Index applied = world.replica(id)->core().applied_index();
     const std::uint64_t trailing = world.profile().group.retention.trailing_entries;
-    const std::uint64_t life = world.node(id).lives;
     const auto is_taken = std::make_shared<bool>(false);
     impl_->story.fault(id, "snapshot and compaction, by the test");
     controls.take_snapshot(id, [is_taken](const Result<void>& taken) { *is_taken = bool{taken}; });
     const auto is_over = [&] {
-      if (!world.works(id) || world.node(id).lives != life) return true;
+      if (has_gone_down() || !world.works(id)) return true;
       const Index base = world.replica(id)->core().log().base().last.index;
       return *is_taken && distance(std::min(base, applied), applied) <= trailing;
     };
