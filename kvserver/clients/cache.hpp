@@ -36,7 +36,7 @@
 #include <boost/asio/ssl/stream.hpp>
 #endif
 
-// Encodings and connections. Programs use only the class Cache, which follows them.
+// Internal encodings and connections. Programs use only the class Cache below.
 namespace cache_detail {
 
 namespace asio = boost::asio;
@@ -47,11 +47,11 @@ using Clock = std::chrono::steady_clock;
 using Duration = std::chrono::milliseconds;
 using Json = boost::property_tree::ptree;  // Boost.JSON would need a library.
 
-// So many calls of one Cache are in flight at most, each with a connection and a name.
+// The limit on the calls of one Cache in flight. Each has a connection and a client name.
 inline constexpr std::size_t calls_max = 64;
-// A larger body may need longer than a short attempt lasts.
+// A call's first attempt has a short timeout, unless its body is larger than this.
 inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
-// For so long after a slow attempt, no attempt is short.
+// After a slow attempt, all attempts get the full timeout for this long.
 inline constexpr std::chrono::minutes slow_for{1};
 inline constexpr const char* not_a_url = " is not a URL such as https://host:6001";  // For kvctl.
 
@@ -126,7 +126,7 @@ inline Duration parse_duration(std::string text) {
   return Duration(static_cast<Duration::rep>(std::min(sum, 600'000.0)));
 }
 
-// A network error. After a failed TLS handshake, `is_refusal`, the node has read no request.
+// A network error. `is_refusal` means that the TLS handshake failed, so the node read no request.
 struct Broken : std::runtime_error {
   explicit Broken(const std::string& why, bool refusal = false)
       : std::runtime_error(why), is_refusal(refusal) {}
@@ -212,7 +212,7 @@ class Connection {
     while (!bytes.empty()) bytes.remove_prefix(write(asio::buffer(bytes.data(), bytes.size())));
   }
 
-  // Shows the response to `goes_on` as it grows, and returns early if that returns false.
+  // Calls `goes_on` whenever more of the response has arrived, and stops if it returns false.
   Response receive(const std::function<bool(Response&)>& goes_on) {
     std::string unparsed;
     while (true) {  // A proxy may send interim responses, such as 103, before the final one.
@@ -432,11 +432,11 @@ struct Shared {
   std::size_t in_flight = 0;
   std::list<Admission*> waiting;
   std::optional<std::string> outage;  // Why the last finished call found no serving node.
-  // Until then, no attempt is short.
+  // Until this time, all attempts get the full timeout.
   std::atomic<Clock::time_point> slow_until{Clock::time_point::min()};
 };
 
-// One call's place among those in flight, or else in the queue for such a place.
+// Holds one of the `calls_max` slots for a call, or queues the call until a slot is free.
 class Admission {
  public:
   explicit Admission(Shared& shared) : shared_(shared) {
@@ -500,7 +500,8 @@ class Cache {
   using Index = std::uint64_t;
   using Duration = std::chrono::milliseconds;
 
-  // A URL, split at the colon before its port: "https://host" and "6001/path", or less of that.
+  // A URL, split at the colon before its port: "https://host" and "6001/path". The scheme, the port
+  // and the path are optional.
   struct Node {
     std::string host;
     std::string port;
@@ -562,8 +563,8 @@ class Cache {
     std::optional<Index> from{};  // By default, after all acknowledged writes.
     bool keys_only = false;
     std::function<bool()> stop{};  // Asked ten times a second; true ends the watch.
-    // How long an outage may last once the watch has begun. Without it, that is Options::patience
-    // if it differs from its default, and else for ever.
+    // How long a running watch retries during an outage. If this is absent, it retries for ever, or
+    // for Options::patience if that differs from its default.
     std::optional<Duration> patience{};
   };
 
@@ -808,8 +809,8 @@ class Cache {
     return exchange(on_key(method, key, query, body), options.patience);
   }
 
-  // Returns a success. A write other than of a key or a batch cannot be made to execute only once,
-  // so it is not retried after an attempt that may have been applied.
+  // Returns a successful response, or throws. The server deduplicates only writes of a key and
+  // batches, so any other write is not retried after an attempt that may have been applied.
   Response request(const Call& call) {
     Response response = exchange(call, options.patience);
     succeeded(response, call.method);
@@ -894,7 +895,8 @@ class Cache {
     void take_line(const Json& json) {
       const bool has_id = json.count("id") != 0;
       const Index index = number_in(json, has_id ? "id" : "index");
-      // The caller hears of a loss once the new watch runs, so that what it reads then is covered.
+      // Report lost events only once the new watch runs, so that a caller who then reads the data
+      // again misses no change.
       if (std::exchange(has_lost_events, false)) waiting.push_back({"overflow", index, "", {}});
       if (const std::string type = text_in(json, "event"); type != "progress") {
         if (type == "overflow") waiting.clear();
@@ -973,7 +975,8 @@ class Cache {
     prepare();
     const Kind kind = kind_of(call);
     patience = std::min(patience, Duration::max() / 2);  // Sums with it must not overflow.
-    // Streams and long polls would hold their places for long, and a stream's receiver may call.
+    // Streams and long polls bypass the limit on calls. They would hold their slots for long, and a
+    // stream's callback may make further calls.
     if (call.receive || kind.wait) return retry(call, kind, patience);
     const auto made = Clock::now();
     const auto unsent = [&](const std::string& why) {
@@ -1034,8 +1037,8 @@ class Cache {
           sleep(pause, call.stop)) {
         continue;
       }
-      // The next write takes a new name if this one may still arrive, or if the cluster has not
-      // learnt the name from a first write.
+      // The next write takes a new client name if this write may still arrive, or if it was the
+      // name's first, so that the cluster may not know the name.
       if (applied != Applied::no || name.sequence == 1) name = {};
       finish(std::move(link), std::move(name),
              is_outage ? std::optional(reported.detail) : std::nullopt);
@@ -1043,7 +1046,7 @@ class Cache {
     }
   }
 
-  // An attempt is short only if `patience` leaves room for another one.
+  // An attempt gets the short timeout only if `patience` leaves time for another attempt.
   Limits limits_of(const Kind& kind, Duration patience, Duration left) const {
     const Duration timeout = kind.timeout.value_or(options.timeout);
     const Duration margin = std::min(Duration(1000), std::max(timeout / 2, left));
@@ -1147,7 +1150,7 @@ class Cache {
     return error.status == 0 || error.status == 500 || (error.status >= 502 && error.status <= 504);
   }
 
-  // Such a failure says nothing against the node, since every node would answer alike.
+  // Whether every node would refuse the request too, so that the client can keep its node.
   static bool is_refusal(const Error& error) {
     return error.status / 100 == 4 || error.code == "memory_full";
   }
@@ -1305,7 +1308,7 @@ class Cache {
 
   static bool writes(Verb method) { return method != Verb::get && method != Verb::head; }
 
-  // A URL with a wrong path gets 404 too, which must pass neither for a miss nor for a write.
+  // A URL with a wrong path gets 404 too, which must not count as a miss or a successful write.
   static bool is_absent(const Call& call, const Response& response) {
     return response.result_int() == 404 && call.method != Verb::put &&
            response.body().find("no such route") == std::string::npos;
@@ -1372,7 +1375,7 @@ class Cache {
     return {method, "/v1/kv/" + percent_encode(key), query, body};
   }
 
-  // A proxy may have made the tag weak.
+  // Reads the index from the ETag, which a proxy may have made weak (W/"7").
   static Index index_of(const Response& response) {
     const std::string tag(response["ETag"]);
     if (tag.find('"') == tag.npos) throw Error("the response has no ETag; is this a kvserver?");

@@ -12,13 +12,13 @@ import { urlToHttpOptions } from "node:url";
 
 const RETRYABLE = [0, 500, 502, 503, 504];  // 0 stands for a network error.
 const PATIENCE = 10;  // The default, in seconds.
-const CALLS_MAX = 64;  // So many calls are in flight at most, each with a connection and a name.
+const CALLS_MAX = 64;  // The limit on calls in flight. Each has a connection and a client name.
 const READ_KEYS_MAX = 127;  // A query has up to 128 parameters, and one is the timeout.
 const READ_QUERY_MAX = 7000;  // A proxy may limit the request line to 8 KiB.
 const BATCH_MAX = 128;
 const BODY_PART = 64 * 1024;  // A larger body may need longer than a short attempt lasts.
 const SHARED_VALUE_MAX = 16 * 1024;  // A larger value costs more in JSON than its own request does.
-const SLOW_FOR = 60_000;  // For so many milliseconds after a slow attempt, no attempt is short.
+const SLOW_FOR = 60_000;  // After a slow attempt, attempts get the full timeout for this many ms.
 const LARGE_BYTES_MAX = 1024 * SHARED_VALUE_MAX;
 // These options are for keyv.mjs alone.
 const FAILS_FAST = Symbol.for("kvserver-client.failsFast");
@@ -52,7 +52,7 @@ function unsent(node, outage) {
   return new CacheError({ node, status: 0, cause }, "no");
 }
 
-// Like the errors of Node's own functions, it has the signal's reason as its cause.
+// As in Node's own functions, the error has the signal's reason as its cause.
 function aborted(node, signal, applied) {
   const error = new CacheError({ node, status: 0, cause: new Error("aborted") }, applied);
   return Object.assign(error, { name: "AbortError", code: "ABORT_ERR", cause: signal.reason });
@@ -164,7 +164,7 @@ function isWrongPath({ status, value }) {
   return status === 404 && value.includes("no such route");
 }
 
-// Such a failure says nothing against the node, since every node would answer alike.
+// Whether every node would refuse the request too, so that the client can keep its node.
 function isRefusal({ status, code }) {
   return (status >= 400 && status < 500) || code === "memory_full";
 }
@@ -221,7 +221,7 @@ class Admission {
   #first = null;
   #last = null;
 
-  // Takes the places if that needs no wait.
+  // Takes `places` of the CALLS_MAX slots, unless the caller would have to wait for them.
   tryEnter(places) {
     if (this.#first || places > this.#free) return false;
     this.#free -= places;
@@ -258,7 +258,7 @@ class Admission {
 class Probe {
   constructor(outage, nodes, now) {
     Object.assign(this, { outage, untried: [...nodes], begun: now, isShort: now < outage.fullAt });
-    // Short attempts never succeed on a slow cluster.
+    // One probe a minute gets the full timeout, since a slow cluster fails all short attempts.
     if (!this.isShort) outage.fullAt = now + SLOW_FOR;
     outage.probeAt = Infinity;
   }
@@ -284,7 +284,7 @@ class Breaker {
     this.answers += 1;
   }
 
-  // One slow call among answered ones is no outage.
+  // Stays closed if another call was answered while the failed call ran.
   open(error, answersBefore, now, patience) {
     if (this.answers !== answersBefore || this.outageAt(now, patience)) return;
     this.outage = { error, probeAt: now, fullAt: now + SLOW_FOR };
@@ -391,12 +391,12 @@ export class Cache {
   #breaker = new Breaker();
   #failsFast;  // Whether calls obey the circuit breaker, as those of an adapter do.
   #fileToken;  // What the token file held when it was last read.
-  #largeBytes = 0;  // Large values add their size, and each read that is not shared uses some up.
+  #largeBytes = 0;  // The bytes of recent large values. #readTurn explains their use.
   #locking = new Map();  // For each key of `fill_once`, the running attempt to take its lock.
   #patience;  // It is undefined until the caller sets it.
   #reads = [];  // The reads of this turn of the event loop.
   #scheme;
-  #slowUntil = -Infinity;  // Until then, no attempt is short.
+  #slowUntil = -Infinity;  // Until this time, all attempts get the full timeout.
   #timeout;  // In milliseconds.
   #token;
   #tokenFile;
@@ -673,8 +673,10 @@ export class Cache {
     return new Promise((resolve, reject) => this.#reads.push({ key, resolve, reject }));
   }
 
-  // Reads singly for as long as the large values of earlier turns outweigh the further requests.
-  // A lone read, such as that of a session, says nothing about the values that are read together.
+  // Sends the reads of one turn of the event loop. They share requests, unless recent values were
+  // so large that JSON costs more than a request for each key. Each such request uses up a part of
+  // #largeBytes. A lone read, such as that of a session, does not count: its size says nothing
+  // about the values that are read together.
   #readTurn(reads) {
     if (reads.length === 1) return this.#readPart(reads, undefined, { isLone: true });
     const cost = Math.min(reads.length * SHARED_VALUE_MAX, LARGE_BYTES_MAX);
@@ -755,8 +757,8 @@ export class Cache {
       { outcome: result.outcome, value: valueOf(result), index: result.change_index ?? 0 }));
   }
 
-  // Resolves to the key's lock, or to null after a wait. Concurrent callers follow the first one,
-  // so that they need one connection together.
+  // Resolves to the key's lock, or to null after a wait. Concurrent callers wait for the first
+  // caller's attempt, so that all of them need only one connection.
   async #contend(key, signal) {
     const id = key.toString("latin1");
     if (this.#locking.has(id)) {

@@ -36,7 +36,7 @@ _BATCH_OPERATIONS_MAX = 128
 _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is the timeout.
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
 _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attempt lasts.
-_SLOW_SECONDS = 60  # For so long after a slow attempt, no attempt is short.
+_SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout for this long.
 _CONNECT_TIMEOUT = 3  # The default of Cache.connect.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
@@ -52,7 +52,7 @@ T = TypeVar("T")
 
 
 class _Default(int):
-    """A default, which can be told from the same number given by the caller."""
+    """Marks a default value, to distinguish it from the same number given by the caller."""
 
 
 class Response(NamedTuple):
@@ -254,7 +254,7 @@ class _LazyHeaders(http.client.HTTPMessage):
         self._lines = lines
 
     def __getattr__(self, name: str) -> list[tuple[str, str]]:
-        """Before Python 3.12, a cached_property has a lock, which a fork could copy while held."""
+        """Replaces cached_property, whose lock a fork could copy while held before Python 3.12."""
         if name != "_headers":
             raise AttributeError(name)
         self._headers = [line.partition(": ")[::2] for line in self._lines.split("\r\n")]
@@ -278,7 +278,7 @@ class _Replay(io.RawIOBase):
 
 
 def _usual_reply(received: bytes, sock: socket.socket, method: str) -> Response | None:
-    """Reads kvserver's usual reply, since http.client takes as long as all the rest of a call."""
+    """Parses kvserver's usual reply, or returns None. http.client would double a call's cost."""
     start, end = _USUAL_REPLY.match(received), received.find(b"\r\n\r\n")
     if not start or end < 0 or not (start[2] or start[1] == b"204"):
         return None
@@ -349,7 +349,7 @@ def _usual_head(method: str, url: SplitResult, target: str, length: int,
 
 class _Limits(NamedTuple):
     """The seconds that one attempt may take."""
-    timeout: float  # The server gives up first, or its reason would never arrive.
+    timeout: float  # The server's deadline. It is shorter than ours, so that its error arrives.
     connecting: float  # The longest silence while the client connects,
     answering: float  # and afterwards.
 
@@ -439,7 +439,7 @@ class _Breaker:
         self.outage, self.answers = None, self.answers + 1
 
     def open(self, error: CacheError, answers_before: int, now: float, patience: float) -> None:
-        """One slow call among answered ones is no outage."""
+        """Stays closed if another call was answered while the failed call ran."""
         if self.answers == answers_before and not self.outage_at(now, patience):
             self.outage = _Outage(error, now, now + _SLOW_SECONDS)
 
@@ -450,7 +450,7 @@ class _Session:
     def __init__(self, pool: _Pool) -> None:
         self.pool = pool
         self.connection: http.client.HTTPConnection | None = None
-        # The connection again, if no override of `connect` can have changed how it sends.
+        # Equals `connection`, unless an override of `connect` made it and may send in its own way.
         self.own_connection: http.client.HTTPConnection | None = None
         self.node = ""  # Where the last attempt went.
         self.limits = _USUAL_LIMITS  # Of the present attempt.
@@ -472,13 +472,14 @@ class _Session:
                 self.disconnect()
 
 
-# Overrides of `attempt` pass no session on. Unlike a thread's id, this tells greenlets apart too.
+# The running call's session, since `attempt` and its overrides have no parameter for it. Unlike a
+# thread-local variable, a context variable is also separate for each greenlet.
 _session_in_use: contextvars.ContextVar[_Session | None]
 _session_in_use = contextvars.ContextVar("session_in_use", default=None)
 
 
 class _Turn:
-    """Its `with` block holds a session, and for a bounded call also a place in the pool's queue."""
+    """Lends a session to a `with` block. A bounded call first waits for one of _CALLS_MAX slots."""
 
     def __init__(self, pool: _Pool, is_bounded: bool) -> None:
         self.pool, self.thread = pool, threading.get_ident()
@@ -536,7 +537,7 @@ class _Pool:
         self.idle: list[_Session] = []
         self.turns: list[_Turn] = []  # The first _CALLS_MAX are in flight.
         self.turns_lock = threading.RLock()  # A signal handler may call during a call.
-        self.slow_until = -math.inf  # Until then, no attempt is short.
+        self.slow_until = -math.inf  # Until this time, all attempts get the full timeout.
         self.breaker = _Breaker()
 
     def in_use(self) -> _Session | None:
@@ -841,7 +842,7 @@ class Cache:
         return http.client.HTTPConnection(url.netloc, timeout=timeout)
 
     def next_idempotency_key(self) -> str:
-        """Keeps a name until it has been idle for a minute, since each one costs the cluster."""
+        """Reuses a client name until it is idle for a minute, since each costs server memory."""
         session = self._pool().current()
         if time.monotonic() >= session.name_expires:
             session.name, session.sequence = uuid.uuid4().hex, 0
@@ -897,7 +898,7 @@ class Cache:
         return value if newer is None else newer
 
     def _release_fill_lock(self, lock: str, taken_at: int) -> None:
-        """Spares a lock that has expired and is another client's. After an error, it expires."""
+        """Deletes the lock unless another client has it by now. If that fails, the lock expires."""
         index = taken_at
         with contextlib.suppress(CacheError):
             while self.send("DELETE", "kv/" + lock, cas=index).status == 412:

@@ -28,7 +28,7 @@ send() {
   cache_read_durations
   [ -z "$value" ] || { echo "$value" >&2 && return 1; }
 
-  # The mark shows that the descriptor has not been given to another file.
+  # The file's first word proves that the script has not reused the descriptor for another file.
   if [ -f "$memory" ] && [ -r "$memory" ]; then read -r mark last <"$memory" || true; fi
   [ "$mark" = kvserver-node ] || last=${cache_node:-}
   for at in "${!order[@]}"; do
@@ -70,7 +70,7 @@ send() {
         *) break 2 ;;
       esac
     done
-    # Waiting mends neither a URL, nor a certificate, nor a missing curl.
+    # Retrying does not help with a bad URL, a bad certificate or a missing curl.
     ((hopeless < ${#order[@]} && 10#${_now/./}0 < deadline)) || break
     sleep 0.1
   done
@@ -119,7 +119,7 @@ cache_read_settings() {
   done
 }
 
-# `_short` is the silence that ends the first attempt, or 0 if that attempt gets the full time.
+# `_short` is the timeout of the first attempt, or 0 if that attempt gets the full time.
 cache_read_durations() {
   local LC_ALL=C _name _exponent
   if ! { printf -v _patience %.0f "${cache_patience:-10}e3" &&

@@ -10,7 +10,7 @@ const BATCH_MAX = 128;
 // With `useKeyPrefix: false`, the store adds the namespace itself, and this mark after it.
 const BARE = "\0";
 
-// The server's `ttl` for Keyv's milliseconds, of which 0 means none. They may be given as digits.
+// Converts Keyv's milliseconds, a number or a string of digits, to a `ttl`. 0 means none.
 function ttlOf(given) {
   const milliseconds = given ? Number(`${given}`) : 0;
   if (Number.isNaN(milliseconds)) throw new TypeError("a time to live is a number of milliseconds");
@@ -42,7 +42,7 @@ export default class Store extends EventEmitter {
   #defaultTtl;
   // Each unfinished `clear` has its `prefix`, its `turn`, and the keys `written` since its call.
   #clears = [];
-  #turns = new Map();  // For each key, the turn of its last write, until that ends.
+  #turns = new Map();  // For each key, its last unfinished write, as #inOrder returns it.
   #namespace;
   #namespaces = new Set();  // Several instances of Keyv may share a store.
 
@@ -107,7 +107,7 @@ export default class Store extends EventEmitter {
     const storedKey = this.#storedKey(key);
     const [id, last] = [String(storedKey), this.#turns.get(String(storedKey))];
     if (!last || last.isSealed) {
-      const clears = this.#clears;  // A key that one of them has yet to delete counts as absent.
+      const clears = this.#clears;  // A key that a running `clear` will delete counts as absent.
       return this.#inOrder([id], async () => await this.cache.remove(storedKey) &&
         clears.every(({ prefix, written }) => !id.startsWith(prefix) || written.has(id))).result;
     }
@@ -117,8 +117,8 @@ export default class Store extends EventEmitter {
     return existed;
   }
 
-  // Waits for the earlier writes. Each batch then takes its turn among the later ones, and spares
-  // the keys that they have written.
+  // Waits for the earlier writes. Each batch of deletions is then queued like a write of its keys,
+  // and skips the keys that were written after the call of `clear`.
   async clear() {
     const clear = { prefix: this.#prefixOf(this.namespace), written: new Set() };
     const around = (keys, deleteAll) => {

@@ -163,8 +163,9 @@ class Lock:
         if holds[-1].is_claimed:
             return None
         unreleased = [hold for hold in holds if not hold.is_in_doubt]
-        # If the caller is the expired holder, each later holder would free its successor's lock.
-        # So a lock that is wanted stays until the next release, or expires once.
+        # The caller may be the holder whose lock has expired. It would then free its successor's
+        # lock, and so would each later holder. So if others want the lock, it stays taken until the
+        # next release or until it expires.
         if self._is_wanted and len(unreleased) > 1:
             holds[-1].is_in_doubt = True
             self._end(unreleased[0])
@@ -210,7 +211,7 @@ class NearCache:
     def start(self) -> None:
         """Runs once in each process, because a fork copies held locks but no threads."""
         self.values: dict[str, tuple[bytes | None, float]] = {}  # With their times of expiry.
-        self._reads: dict[object, str] = {}  # Those in flight whose key has not changed meanwhile.
+        self._reads: dict[object, str] = {}  # Reads in flight whose key has not changed meanwhile.
         self._is_refused = False  # While the cluster refuses the watch, no value is kept.
         self.values_lock = threading.Lock()
         # Programs written for earlier releases use these two.

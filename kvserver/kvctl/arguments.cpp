@@ -10,7 +10,8 @@
 namespace kvctl {
 namespace {
 
-// "-", "-5", and the hyphens that begin YAML or PEM are no options. "-x" and "---x" are slips.
+// "-", "-5", and the hyphens that begin YAML or PEM are values. "-x" and "---x" count as mistyped
+// options.
 bool looks_like_option(const std::string& word) {
   const std::size_t hyphens = std::min(word.find_first_not_of('-'), word.size());
   const bool has_letter = std::isalpha(word[hyphens], std::locale::classic());

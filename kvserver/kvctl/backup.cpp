@@ -115,7 +115,7 @@ class Progress {
   std::chrono::steady_clock::time_point next_;
 };
 
-// Returns the size of a snapshot that is intact.
+// Downloads a snapshot and returns its size. Throws if the snapshot is corrupt.
 std::uint64_t download(Cache& cache, const Arguments& arguments,
                        const std::function<void(std::string_view)>& write) {
   Verifier verifier;

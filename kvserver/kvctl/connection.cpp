@@ -18,8 +18,9 @@ std::string setting(const Arguments& arguments, const std::string& option, const
   return arguments.has(option) ? arguments.text(option) : variable(name);
 }
 
-// The last `admin` token of a server's token file, which is the only one that a node's host has.
-// Empty: the file is of another kind. A pipe is left to the client, since it can be read only once.
+// Returns the last `admin` token of a server's token file, since a node's host has no other token
+// file. Returns "" for any other file. A pipe is left to the client, since it can be read only
+// once.
 std::string admin_token_in(const std::string& file) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(file, ignored)) return {};

@@ -22,7 +22,7 @@ std::string prefix_in(const Arguments& arguments) {
 
 Failure no_such_key(const std::string& key) { return {Exit::absent, "there is no key " + key}; }
 
-// The parameters for those of these options that the command line has.
+// Converts the command line's options to query parameters.
 std::string query_of(const Arguments& arguments) {
   std::string query;
   if (const auto ttl = arguments.duration("ttl")) {

@@ -9,7 +9,7 @@ namespace {
 
 struct Command {
   std::string name;
-  std::string words;  // Those in brackets may be left out.
+  std::string words;  // The names of its arguments. Those in brackets are optional.
   std::string help;
   Exit (*run)(Cache&, const Arguments&);
   std::vector<Option> options{};
@@ -107,7 +107,7 @@ const Command* take_command(const std::vector<Command>& commands, std::vector<st
     words.erase(words.begin(), words.begin() + length);
     return &*found;
   }
-  // A whole command line in one pair of quotes may hold a value.
+  // Print only the first word: a command line that was quoted as a whole may hold a secret value.
   const std::size_t blank = words[0].find(' ');
   const std::string shown = words[0].substr(0, blank) + (blank == std::string::npos ? "" : " ...");
   throw Failure(Exit::usage, "there is no command \"" + shown + "\"; see kvctl --help");

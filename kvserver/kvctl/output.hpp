@@ -1,4 +1,4 @@
-// What kvctl writes to its standard output, and notes. Failing output throws a Failure.
+// Writes kvctl's results and notes. A failed write to the standard output throws a Failure.
 #pragma once
 
 #include <boost/json/object.hpp>

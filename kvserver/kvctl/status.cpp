@@ -23,12 +23,13 @@ struct Probe {
 // NOLINTNEXTLINE(bugprone-exception-escape): as for Probe.
 struct Health {
   std::vector<std::string> problems;
-  std::vector<std::string> warnings;  // Of what will stop a node later.
+  std::vector<std::string> warnings;  // Conditions that will stop a node later.
   std::string summary;                // For a cluster without problems.
   json::array nodes;
 };
 
-// From the lines "[-]name reason" of /readyz. Every node without a leader is also behind it.
+// Collects the reasons from the lines "[-]name reason" of /readyz. A node without a leader always
+// reports that it lags too, so that reason is then left out.
 std::string failed_checks(const std::string& page) {
   const bool lacks_leader = page.starts_with("[-]leader ");
   std::vector<std::string> reasons;
@@ -42,7 +43,7 @@ std::string failed_checks(const std::string& page) {
 
 Probe probe(const Cache::Node& node, const Cache& all) {
   Cache cache{{node}, all.options};
-  cache.shared_.credentials = all.shared_.credentials;  // Their files may be pipes.
+  cache.shared_.credentials = all.shared_.credentials;  // A pipe cannot be read again.
   cache.options.patience = {};
   Probe found{node.host + ":" + node.port};
   try {
@@ -68,7 +69,7 @@ std::vector<Probe> probe_all(const Cache& cache) {
   return probes;
 }
 
-// The leader knows most, and a follower more than a node without a leader.
+// Ranks the answers: the leader knows most, and a follower more than a node without a leader.
 int knowledge_of(const Probe& each) {
   if (each.status.is_null()) return 0;
   if (field(each.status, "role") == "leader") return each.problem.empty() ? 4 : 2;
@@ -121,7 +122,8 @@ void add_warnings(const json::value& status, Health& health) {
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
-// Only a leader knows this. It is asked even if it is not ready, as on a short disk.
+// Returns the members whose snapshot has failed. Only a leader knows them, so its answer counts
+// even if it is not ready, for example for lack of disk space.
 std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
   std::set<std::string> ids;
   for (const Probe& each : probes) {

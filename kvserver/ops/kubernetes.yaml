@@ -125,9 +125,9 @@ spec:
           ports:
             - {name: https, containerPort: 6000}
             - {name: raft, containerPort: 7000}
-          # As long as the name server caches an answer: by then the pod that was restarted before
-          # this one can be found at its new address. So a majority stays reachable, and a rolling
-          # update pauses writes for at most 2 s.
+          # A pod waits before it stops, for as long as DNS caches an answer. By then the pod that
+          # was restarted before it can be found at its new address. So a majority stays reachable,
+          # and a rolling update pauses writes for at most 2 s.
           lifecycle:
             preStop:
               sleep: {seconds: 30}

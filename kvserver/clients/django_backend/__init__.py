@@ -94,7 +94,7 @@ def _threads(pid: int) -> ThreadPoolExecutor:
 
 
 def _is_plain(*values: object) -> bool:
-    """Whether the values certainly run no code of the site. It gives up on large ones."""
+    """Whether using the values certainly runs no code of the site. False for large collections."""
     parts: list[Any] = list(values)
     for part in parts:
         if type(part) in (list, tuple, dict) and len(parts) + len(part) < 2000:
@@ -109,8 +109,8 @@ def _request_thread_waits_for(task: Any) -> bool:
     asgi: Any = SyncToAsync
     if (outer := getattr(asgi.threadlocal, "main_event_loop", None)) and outer.is_running():
         return True  # A synchronous view runs the task's event loop.
-    # Old versions lose a view's thread in further tasks, if a middleware is synchronous. Only they
-    # have a `launch_map`, so the private names below no longer change.
+    # With a synchronous middleware, asgiref before 3.8 does not find a view's thread from a nested
+    # task. Only those versions have a `launch_map`, so the private names below no longer change.
     views = getattr(AsyncToSync, "launch_map", None)
     if not views or task in views:
         return False
@@ -149,7 +149,7 @@ async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
 
 
 def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
-    """Django's own versions send a request per key, and lose increments."""
+    """Makes a method's async form. Django's own send a request per key, and lose increments."""
     async def call(self: DjangoCache, *arguments: Any, **named: Any) -> Any:
         method, made = functools.partial(getattr(self, name), *arguments, **named), time.monotonic()
         # The site's code may use the ORM, and so needs the request's thread. Other calls avoid that
@@ -357,7 +357,10 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
 
     @contextlib.contextmanager
     def _may_fail(self, call: str) -> Iterator[None]:
-        """`add` and `incr` always raise, since any answer could grant a lock or cause a loop."""
+        """Applies IGNORE_EXCEPTIONS.
+
+        `add` and `incr` do not use this, since a made-up result could grant a lock or cause a loop.
+        """
         try:
             yield
         except RequestFailed as error:

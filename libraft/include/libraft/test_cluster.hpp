@@ -19,9 +19,9 @@
 
 namespace raft::sim {
 
-/// A violated invariant, an exception that has left a task, a wait that did not end, or a call that
-/// cannot have its effect. what() names the seed. After one of the first two, the cluster stands
-/// still, and each further action or wait throws the same report.
+/// Reports a violated invariant, an exception that has escaped from a task, a wait that has timed
+/// out, or an impossible request. what() names the seed. After one of the first two, the cluster
+/// stops running, and each further action or wait throws the same report.
 class TestFailure : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
@@ -40,7 +40,7 @@ struct LIBRAFT_STD_ABI TestOptions {
   /// keeps no log entries that its snapshot covers. A test that lowers a snapshot limit in
   /// `retention` must set `trailing_entries = 0` too, or no snapshot is transferred.
   GroupOptions group{};
-  /// As ServerOptions::patience.
+  /// The timeout of calls that set no deadline, as in ServerOptions.
   Duration patience = ServerOptions{}.patience;
   /// Receives a line for each action, fault, call and applied command.
   std::ostream* trace = nullptr;
@@ -48,7 +48,7 @@ struct LIBRAFT_STD_ABI TestOptions {
   bool shows_packets = false;
   /// Receives a picture of the run as SVG, when the cluster is destroyed.
   std::ostream* timeline = nullptr;
-  /// The founders run Subject::earlier_machine, or earlier_durable_machine, until upgrade().
+  /// The initial nodes run Subject::earlier_machine, or earlier_durable_machine, until upgrade().
   bool starts_earlier = false;
 };
 
@@ -82,10 +82,10 @@ class TestCluster {
   /// Founds the cluster, and returns once all nodes agree. The subject needs only `machine` or
   /// `durable_machine`.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Throws nothing after finish(). Otherwise it ends the tasks, and compares the machines. It then
-  /// throws a violation that no other function of the cluster has thrown, since the test may have
-  /// taken it for an error of a Server's call. It also throws if the test has spawned a task, and
-  /// has not waited since.
+  /// Throws nothing after finish(). Otherwise it ends the tasks, and compares the machines. It
+  /// throws a violation unless a function of TestCluster has thrown it already: if only a Server's
+  /// call has, the test may have caught it as an ordinary error. It also throws if the test has
+  /// spawned a task, and has not waited since.
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
@@ -97,9 +97,9 @@ class TestCluster {
 
   // --- looking ---
 
-  /// The node's server, which stays valid across restarts. A partition does not keep a caller from
-  /// it. While the node is down, calls fail with `stopped`. A write that is under way when the node
-  /// dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
+  /// The node's server, which stays valid across restarts. Callers reach it even during a
+  /// partition. While the node is down, calls fail with `stopped`. A write that is under way when
+  /// the node dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
   /// group(), node() and backup() throw.
   Server& node(NodeId id);
   /// The machine of a node that is up. It is destroyed when the node goes down.
@@ -117,8 +117,8 @@ class TestCluster {
   Duration elapsed() const;
   /// A number in [low, high) that the seed decides.
   std::uint64_t draw(std::uint64_t low, std::uint64_t high);
-  /// The text with which reports end, for the message of a test's own assertion: the seed, the
-  /// nodes, and the last faults, failed calls and applied commands.
+  /// Describes the seed, the nodes, and the last faults, failed calls and applied commands. Reports
+  /// end with this text, and a test may add it to the message of its own assertion.
   std::string story() const;
 
   // --- the network; its faults add up until heal() ---
@@ -129,7 +129,7 @@ class TestCluster {
   void partition(const std::vector<NodeId>& side, const std::vector<NodeId>& other_side = {});
   /// No packet passes in this direction. As with TCP, the connection ends after five seconds.
   void cut_link(NodeId from, NodeId to);
-  /// Each packet in this direction takes so much longer.
+  /// Adds `delay` to each packet in this direction.
   void delay_link(NodeId from, NodeId to, Duration delay);
   /// Ends the test's partitions, cuts and delays, also for the packets under way.
   void heal();
@@ -152,7 +152,7 @@ class TestCluster {
   /// Starts a new node, which joins the cluster and votes once it has caught up. With
   /// wait_to_be_added(), it waits for Server::add_member() instead.
   NodeId add_node(Founding founding = {});
-  /// With TestOptions::starts_earlier: restarts a founder with the new release.
+  /// Restarts an initial node with the new release. Needs TestOptions::starts_earlier.
   void upgrade(NodeId id);
   /// Waits until the node has taken a snapshot, or flushed its store, and has compacted its log.
   /// If the node has just started, first waits until it has applied an entry. Returns earlier if
@@ -182,7 +182,7 @@ class TestCluster {
   // --- waiting; a wait that does not end in time throws WaitTimeout, and the test may go on ---
 
   void run_for(Duration duration);
-  /// Asks the condition after every event, so the test continues at the moment when it holds.
+  /// Checks the condition after every event, so the test continues as soon as it holds.
   void await(const std::function<bool()>& condition, Duration at_most = default_wait);
   /// Waits for a leader that has committed an entry of its term, and that a majority follows over
   /// links that work.
@@ -200,10 +200,11 @@ class TestCluster {
   std::unique_ptr<Impl> impl_;
 };
 
-/// What a blocking function of the application gets in a TestCluster. Each task has a thread, but
-/// only one runs at a time, until it sleeps or calls a Server; the seed chooses the next. So tasks
-/// may share plain variables, which must outlive the cluster. A task must not wait for anything
-/// real, such as a mutex that another task holds, and must use no real clock or randomness.
+/// A task is a blocking function of the application, and gets this object as its argument. Each
+/// task has a thread, but only one runs at a time, until it sleeps or calls a Server; the seed
+/// chooses the next. So tasks may share plain variables, which must outlive the cluster. A task
+/// must not wait for anything real, such as a mutex that another task holds, and must use no real
+/// clock or randomness.
 ///
 /// A task whose node goes down unwinds by an exception that is no std::exception, as all tasks do
 /// at the end of the cluster. Calls from its destructors then change nothing, and commands get an
@@ -218,8 +219,8 @@ class Task {
   virtual NodeId node() const = 0;
   /// The server of that node.
   virtual Server& server() = 0;
-  /// A monotonic clock, by which sleep() goes too. That of each node has an origin and a rate of
-  /// its own; all clients share one.
+  /// Reads the monotonic clock that sleep() uses too. Each node's clock has its own origin and
+  /// rate, so do not compare times from different nodes. All clients share one clock.
   virtual std::chrono::steady_clock::time_point now() const = 0;
   virtual void sleep(Duration duration) = 0;
 };

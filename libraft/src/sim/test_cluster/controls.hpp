@@ -35,17 +35,17 @@ class Controls {
       : world_(world), tasks_(tasks), story_(story), started_(std::move(started)) {}
 
   // --- nodes ---
-  /// Starts a node that the world has just added. All its starts get this founding.
+  /// Starts a node that the world has just added. Its restarts use the same `founding`.
   void start_new(NodeId id, Founding founding);
   void kill(NodeId id, Cause cause);
   void cut_power(NodeId id, Cause cause);
   /// The node must be running.
   void pause(NodeId id, Cause cause);
-  /// Begins to shut a running node down in order, as the destructor of a Server does.
+  /// Begins a clean shutdown of a running node, as the destructor of a Server does.
   void shut_down(NodeId id);
   /// Resumes or starts the node, unless it runs.
   void revive(NodeId id);
-  /// Asks a node whose replica works for a snapshot, after which the node compacts its log.
+  /// Makes the node take a snapshot and compact its log. Its replica must be running.
   void take_snapshot(NodeId id, std::function<void(const Result<void>&)> done);
   State state(NodeId id) const { return nodes_.at(id).state; }
   /// Whether the test has put the node into this state.
@@ -63,16 +63,17 @@ class Controls {
   const std::map<Link, Duration>& delays() const { return delays_; }
   bool is_cut(NodeId from, NodeId to) const { return blocked_.contains({from, to}); }
 
-  /// Ends all that a random fault has caused and the test has not taken over.
+  /// Heals a random fault's cuts and revives its nodes, except those that the test has since killed
+  /// or paused itself.
   void undo(Cause cause);
-  /// Shows an action in the trace, the timeline and the story. Node 0: it concerns several.
+  /// Records an action in the trace, the timeline and the story. `id` is 0 for several nodes.
   void tell(NodeId id, Cause cause, const std::string& what);
 
  private:
   struct Control {
     Founding founding;
     State state = State::down;
-    Cause cause = by_test;  ///< Of a state other than `running`.
+    Cause cause = by_test;  ///< What has paused the node or brought it down.
   };
 
   void enter(NodeId id, State state, Cause cause);
@@ -84,7 +85,7 @@ class Controls {
   const std::function<void(NodeId)> started_;
   std::map<NodeId, Control> nodes_;
   std::multimap<Cause, Cut> cuts_;
-  std::set<Link> blocked_;           ///< As the network has them.
+  std::set<Link> blocked_;           ///< The links that the network currently blocks.
   std::map<Link, Duration> delays_;  ///< Only the test delays links.
 };
 

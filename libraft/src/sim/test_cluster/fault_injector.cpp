@@ -52,8 +52,8 @@ void FaultInjector::take_snapshots() {
   if (!chosen.empty()) story_.fault({}, "snapshot and compaction on " + names_of(chosen));
 }
 
-// Each order of magnitude is equally likely: some bugs need a short fault, and others one that
-// outlasts a lease or a deadline.
+// A fault's length is drawn on a logarithmic scale: some bugs need a short fault, and others one
+// that outlasts a lease or a deadline.
 void FaultInjector::strike() {
   const NodeId leader = world_.leader();
   const NodeId id = leader && is_heads(random_) ? leader : any_node();

@@ -20,12 +20,12 @@ class FaultInjector {
         story_(story),
         random_(world.profile().seed * 16 + 15) {}
 
-  /// Replaces the kinds of an earlier call, whose faults end.
+  /// Ends the faults of an earlier call, and begins to inject faults of these kinds.
   void start(const RandomFaults& kinds);
   void stop();
 
  private:
-  /// Begins a fault at a node, and returns what ends it beyond Controls::undo().
+  /// A Strike begins a fault at a node. Its Ending, if any, reverts what Controls::undo() does not.
   using Ending = std::function<void()>;
   using Strike = Ending (FaultInjector::*)(NodeId, Cause);
 
@@ -45,7 +45,7 @@ class FaultInjector {
   Controls& controls_;
   Story& story_;
   core::Random random_;
-  std::vector<Strike> strikes_;  ///< To draw from.
+  std::vector<Strike> strikes_;  ///< Each new fault is a random one of these.
   std::map<Cause, Ending> active_;
   Cause last_cause_ = by_test;
   std::uint64_t stops_ = 0;  ///< A strike that was scheduled before the last stop does nothing.

@@ -1,4 +1,4 @@
-// What a test waits for, and what the nodes were doing if it has waited in vain.
+// The conditions of TestCluster's waits, and the nodes' states for the report of a timeout.
 #pragma once
 
 #include <string>
@@ -7,9 +7,9 @@
 
 namespace raft::sim {
 
-/// As TestCluster::await_leader(); 0: there is none.
+/// Returns the leader that TestCluster::await_leader() waits for, or 0 if there is none.
 NodeId followed_leader(const World& world, const Controls& controls);
-/// As TestCluster::await_agreement().
+/// The condition of TestCluster::await_agreement().
 bool all_agree(const World& world, const Controls& controls);
 /// One indented line for each node.
 std::string state_of_nodes(World& world, const Controls& controls);

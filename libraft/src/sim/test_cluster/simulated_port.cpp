@@ -14,9 +14,9 @@
 namespace raft::sim {
 namespace {
 
-/// A loop of retries would else make thousands of calls in each second of an outage.
+/// A refused call takes this long, or a retry loop would make thousands of calls a second.
 constexpr Duration refusal_time = std::chrono::milliseconds(10);
-/// So close to its deadline, a Server may give a call up.
+/// A Server may stop retrying a call that is this close to its deadline.
 constexpr Duration last_attempts = std::chrono::milliseconds(50);
 
 class SimulatedPort final : public detail::ServerPort {
@@ -59,7 +59,7 @@ class SimulatedPort final : public detail::ServerPort {
   template <class Value>
   using Start = std::function<void(GroupLife&, const Answer<Value>&)>;
 
-  /// `details` continues the call's line in the trace and the story.
+  /// `details` returns text to append to the call's line in the trace and the story.
   template <class Value>
   Result<Value> call(const char* what, Kind kind, Time until, const Start<Value>& start,
                      const std::function<std::string()>& details = {});
@@ -67,8 +67,8 @@ class SimulatedPort final : public detail::ServerPort {
   Result<Value> answer_of(const char* what, Kind kind, Time until, const Start<Value>& start);
   /// Runs a function on the node's loop, once the node's clock shows `until`.
   void at(Time until, GroupLife& life, std::function<void()> function);
-  /// For the requests without a deadline: `start` returns the ticket, which is cancelled at
-  /// `until`.
+  /// Makes a request for which the replica takes no deadline. `start` returns the request's ticket,
+  /// which is cancelled at `until`.
   template <class Value, class Request>
   Result<Value> cancellable(const char* what, Kind kind, Time until, const Request& start,
                             const std::function<std::string()>& details = {});
@@ -140,7 +140,7 @@ Result<Value> SimulatedPort::answer_of(const char* what, Kind kind, Time until,
             if (calls_.answered(number)) *answer = result;
           });
   });
-  // A paused node keeps no deadline, so a caller outside it gives up by itself.
+  // A paused node cannot enforce the deadline, so a caller outside it times out by itself.
   if (!tasks_.wait_for([&] { return answer->has_value(); }, time_until(until), id_)) {
     tasks_.wait([&] { return *answer || world_.is_paused(id_); });
   }
@@ -166,7 +166,7 @@ Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until
   return call<Value>(what, kind, until, begin, details);
 }
 
-/// A founder has no replica until the other nodes have agreed.
+/// An initial member has no replica until the other nodes have agreed to create the cluster.
 std::optional<Error> SimulatedPort::await_replica(Time until) {
   const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
   if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until), id_)) {
@@ -260,7 +260,7 @@ Result<Term> SimulatedPort::await_leadership(Time until) {
 }
 
 Result<LoggedMembership> SimulatedPort::await_membership(Index after, Time until) {
-  if (!tasks_.may_act()) tasks_.abandon_caller();  // Its caller would ask for ever.
+  if (!tasks_.may_act()) tasks_.abandon_caller();  // The Server would retry for ever.
   const auto start = [=](replica::Replica& replica, const Answer<LoggedMembership>& answer) {
     return replica.await_membership(after, [&replica, answer](const Result<void>& result) {
       answer(result ? Result<LoggedMembership>(replica.applied_membership()) : result.error());
@@ -311,7 +311,7 @@ Result<void> SimulatedPort::transfer_leadership(NodeId target, Time until) {
 // --- the state ---
 
 Status SimulatedPort::status(Duration) {
-  // A task that polls would else stop the clock.
+  // Let some time pass, or a task that polls the status would stop the clock.
   if (tasks_.caller() != 0 && tasks_.may_act()) tasks_.sleep({});
   tasks_.count(Tasks::Cost::status);
   if (world_.is_up(id_)) return world_.node(id_).process->group({})->hosted().status();

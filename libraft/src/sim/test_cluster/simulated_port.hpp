@@ -1,4 +1,4 @@
-// A simulated node under a Server.
+// The ServerPort through which a Server calls a simulated node.
 #pragma once
 
 #include <memory>
@@ -10,7 +10,7 @@
 
 namespace raft::sim {
 
-/// The port serves all processes of the node, one after the other.
+/// The port stays valid across restarts of the node.
 std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
                                                    Story& story, NodeId node);
 

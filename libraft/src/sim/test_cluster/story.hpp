@@ -12,17 +12,17 @@
 
 namespace raft::sim {
 
-/// The story ends with the first violation.
+/// Records nothing after the first violation.
 class Story {
  public:
   explicit Story(World& world);
 
-  /// Node 0: the fault concerns several.
+  /// `id` is 0 if the fault concerns several nodes.
   void fault(NodeId id, const std::string& what);
   /// Replaces the node's earlier failed call of the same `kind`, so that a loop of retries does not
   /// push all else out.
   void failed_call(NodeId id, const std::string& kind, const std::string& what);
-  /// Notes a command's sender, which the line of the applied command names.
+  /// Remembers who has sent a command, to name the sender when the command is applied.
   void sent(const Session& session, NodeId via, const std::string& caller);
 
   /// Three lists with a heading each.

@@ -21,9 +21,9 @@ struct TaskEnded : std::string {
   TaskEnded() : std::string(catching_advice) {}
 };
 
-/// A task that makes more calls while it ends is in a loop that would never end.
+/// An ending task that makes more calls than this is assumed to be in an endless loop.
 constexpr std::size_t calls_while_ending_max = 100;
-/// The same holds for a test that has caught a violation so often.
+/// So is a test that has caught a violation this many times.
 constexpr std::uint64_t violations_thrown_max = 10'000;
 constexpr std::uint64_t cost_of_an_instant_max = 20'000'000;
 
@@ -145,7 +145,7 @@ bool Tasks::may_act() {
   if (++current_->calls_while_ending > calls_while_ending_max) abandon_caller();
   if (std::uncaught_exceptions() > 0) return false;
   if (std::current_exception()) throw TaskEnded{};  // A handler makes a call before it rethrows.
-  // The task has caught its end. This call may be within an assertion too, which would fail again.
+  // The task has swallowed TaskEnded. Throwing it again could fail a further assertion.
   warn_of_catching();
   abandon_caller();
 }
@@ -187,7 +187,7 @@ bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, Nod
   bool has_held = false;
   do {
     const Duration wakes = world_.now() + in_truth(world_, clock, std::max(left(), Duration{0}));
-    // Conditions are asked after events, and a cluster that is down has none.
+    // Conditions are checked only after events, so schedule one in case all nodes are down.
     world_.later(wakes - world_.now(), [] {});
     wait([&] {
       has_held = is_over();
@@ -198,7 +198,7 @@ bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, Nod
 }
 
 void Tasks::sleep(Duration duration) {
-  // No assertion contains a sleep, so a task that has caught its end can still unwind from here.
+  // Tests do not sleep within assertions, so a task that has swallowed TaskEnded gets it again.
   if (current_ != nullptr && current_->is_ending && std::uncaught_exceptions() == 0 &&
       ++current_->calls_while_ending <= calls_while_ending_max) {
     if (!std::current_exception()) warn_of_catching();

@@ -14,14 +14,15 @@
 
 namespace raft::sim {
 
-/// The name of the violation that an exception of a task is.
+/// A task's exception is reported as a violation with this name.
 inline constexpr const char* task_failure = "task";
 
-/// The caller of a function is the test or one task. A task that waits passes control to the test,
-/// and the test that waits runs events and tasks.
+/// Schedules the tasks. "The caller" below is the test or the task that is running. A waiting task
+/// passes control to the test, and the waiting test runs events and tasks.
 class Tasks {
  public:
-  /// Roughly what a call costs in real time, so that each kind of loop ends within a second or so.
+  /// The relative real time of each kind of call. count() adds these up, so that it detects any
+  /// endless loop within about a second.
   enum class Cost : std::uint16_t { look = 4, status = 100, action = 200, wait = 1000 };
 
   /// `verdict` is asked after each step. It returns the report of a violation, or null.
@@ -30,7 +31,7 @@ class Tasks {
   Tasks(const Tasks&) = delete;
   Tasks& operator=(const Tasks&) = delete;
 
-  /// Node 0: a client.
+  /// Adds a task on a node, or a client's task if `node` is 0.
   void spawn(NodeId node, bool is_awaited, std::function<void()> function);
   /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
   void end_on(NodeId node);
@@ -38,31 +39,34 @@ class Tasks {
   /// From now on, each action or wait throws.
   void close() { is_closed_ = true; }
   bool is_closed() const { return is_closed_; }
-  /// The names of the awaited tasks other than the caller; empty: there is none.
+  /// Lists the tasks that await_tasks() waits for, without the caller.
   std::string awaited() const;
-  /// Whether any of them is left. Within a condition, `caller` is the number of the waiting task.
+  /// Whether an awaited task other than `caller` is left. The number is a parameter because
+  /// caller() returns 0 within a wait's condition.
   bool has_awaited_but(std::uint64_t caller) const;
 
   /// Whether the test has spawned an awaited task since time last passed.
   bool has_unrun() const;
 
   // --- for the caller ---
-  /// False if it is a destructor of a task that unwinds: its call must then do nothing.
+  /// Returns false within a destructor of an unwinding task, whose calls must do nothing.
   bool may_act();
   /// Counts a call that takes no simulated time, and ends a caller whose loop has made too many.
   void count(Cost cost);
-  /// Blocks until the condition holds. To the test it throws the world's violation.
+  /// Blocks until the condition holds. If the caller is the test, throws any violation.
   void wait(const std::function<bool()>& is_over);
-  /// False: the condition has not held within that time, by the clock of that node or the true one.
+  /// Returns false on a timeout. `at_most` is measured on the clock of the node `clock`, or in
+  /// simulated time if that is 0.
   bool wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock = {});
   /// Sleeps by the caller's clock, and a little longer than asked, as a real thread does.
   void sleep(Duration duration);
-  /// After an action: throws its violation to the test, and halts a task that has killed or
-  /// paused its own node.
+  /// Ends each action. Throws any violation if the caller is the test, and halts a task that has
+  /// killed or paused its own node.
   void after_action();
-  /// Ends a task whose destructor has asked for something that does not exist any more.
+  /// Suspends the calling task for ever, without unwinding it. This is for a call of an ending task
+  /// that can neither return nor throw.
   [[noreturn]] void abandon_caller() { current_->coroutine.abandon(); }
-  /// 0: the test.
+  /// The number of the running task, or 0 for the test.
   std::uint64_t caller() const { return current_ == nullptr ? 0 : current_->number; }
   std::string name_of_caller() const { return current_ == nullptr ? "the test" : current_->name(); }
   NodeId node_of_caller() const { return current_ == nullptr ? NodeId{} : current_->node; }
@@ -102,7 +106,7 @@ class Tasks {
   bool is_closed_ = false;
   bool has_warned_ = false;
   Duration counted_at_{0};
-  std::uint64_t cost_ = 0;  ///< Of the calls at the instant `counted_at_`.
+  std::uint64_t cost_ = 0;  ///< The total Cost of the calls at the time `counted_at_`.
   std::uint64_t violations_thrown_ = 0;
 };
 

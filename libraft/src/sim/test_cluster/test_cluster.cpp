@@ -32,7 +32,7 @@ bool never_compacts(const Retention& retention) {
          retention.snapshot_log_bytes >= Retention{}.snapshot_log_bytes;
 }
 
-/// Nothing is drawn, and the world causes no fault by itself.
+/// Returns a profile without random settings, in which the world injects no fault by itself.
 Profile calm_profile(const Subject& subject, std::uint64_t seed, const TestOptions& options) {
   Profile profile;
   profile.seed = seed;
@@ -57,7 +57,7 @@ class TestCluster::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  /// Runs what a public call does, unless a task that unwinds has made the call.
+  /// Runs the body of a public call. Does nothing if the caller is a task that is unwinding.
   void act(const std::function<void()>& function);
   void await(const std::function<std::string()>& what, const std::function<bool()>& condition,
              Duration at_most);
@@ -184,7 +184,8 @@ NodeId TestCluster::Impl::add_server(bool is_earlier) {
 }
 
 void TestCluster::Impl::started(NodeId id) {
-  // A store that syncs by itself would else have its log compacted after each command.
+  // Hide the store's durable index until libraft asks for a flush. Otherwise a store that syncs by
+  // itself would have its log compacted after each command.
   if (world.node(id).lives == 1 && never_compacts(options.group.retention)) {
     for (auto& [group, store] : world.node(id).stores) store.shown_max = {};
   }
@@ -200,7 +201,8 @@ void TestCluster::Impl::spawn(NodeId id, bool is_awaited, Function function) {
 }
 
 void TestCluster::Impl::end_tasks() {
-  // A task that never begins destroys these functions, so their destructors' calls do nothing.
+  // The destructors of captured objects may call the cluster. So a task that is ended before it
+  // begins destroys these functions, since an unwinding task's calls do nothing.
   if (!at_each_start.empty()) tasks.spawn({}, false, [last = std::exchange(at_each_start, {})] {});
   tasks.end_all();
   tasks.close();
@@ -226,7 +228,7 @@ void TestCluster::Impl::finish_in_destructor() {
   tasks.after_action();
 }
 
-/// Shuts the node down in order. False: a task has started the node again meanwhile.
+/// Shuts the node down cleanly. Returns false if a task has started the node again meanwhile.
 bool TestCluster::Impl::shut_down(NodeId id) {
   require(!controls.is_by_test(known(id), Controls::State::paused),
           node_name(id) + " is paused: resume or kill it first");
@@ -521,7 +523,7 @@ void TestCluster::spawn_at_each_start(Function function) {
 
 void TestCluster::run_for(Duration duration) {
   impl_->require(duration >= Duration{0}, "time cannot run backwards");
-  // Unlike a wait that ends at once, a sleep lets the clock go on in a task's loop.
+  // A task's sleep always takes some time, so a loop of run_for(0) cannot stop the clock.
   if (impl_->tasks.caller() != 0) return impl_->tasks.sleep(duration);
   impl_->act([&] { impl_->tasks.wait_for([] { return false; }, duration); });
 }

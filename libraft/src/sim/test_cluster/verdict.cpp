@@ -9,8 +9,8 @@
 namespace raft::sim {
 namespace {
 
-/// Only libraft can break these invariants under the simulator's own clients. In a test, the
-/// application breaks them.
+/// Renames the invariants that a test's application can violate, so that the report does not blame
+/// libraft. With the simulator's own clients, only libraft can violate them.
 std::string as_rule_of_application(const std::string& invariant, const World& world) {
   if (invariant == "U2") return "upgrade";
   const auto is_corrupt = [&](NodeId id) {
@@ -70,7 +70,8 @@ void Verdict::check_loading() {
                   "a fresh machine that loads the state of " + node_name(newest) + " " + *wrong);
 }
 
-/// The world expects such failures, because a random search downgrades nodes too late on purpose.
+/// Reports a node of the earlier release that has failed on newer data. The world tolerates that,
+/// because a random search downgrades nodes too late on purpose.
 void Verdict::check_earlier_nodes() {
   if (!world_.profile().has(Fault::upgrade)) return;
   for (const NodeId id : world_.ids()) {
@@ -89,7 +90,7 @@ const std::string* Verdict::report() {
   const Violation& found = *world_.checkers().violation();
   Summary::Violation violation{world_.profile().seed,
                                as_rule_of_application(found.invariant, world_), found.what};
-  // After a failed check no example may blame the machine: the command may have been a wrong one.
+  // Do not blame the machine for a failed task or check: the test may have sent a wrong command.
   if (found.invariant != task_failure && found.invariant != "check") {
     explain(violation, world_.transcript({}), world_.subject());
     const Comparison* const comparison = world_.comparison({});
@@ -104,7 +105,7 @@ const std::string* Verdict::report() {
   return &report_;
 }
 
-// With a headline of two lines, a report then has at most 30.
+// The story is limited so that a report with a headline of two lines has at most 30 lines.
 std::string Verdict::story() const {
   constexpr std::size_t lines_max = 27;
   constexpr std::size_t nodes_max = 15;

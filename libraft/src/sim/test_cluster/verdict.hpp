@@ -13,7 +13,7 @@ class Verdict {
   Verdict(World& world, const Controls& controls, const Story& story)
       : world_(world), controls_(controls), story_(story) {}
 
-  /// During the run, states are compared only at some entries.
+  /// Compares the machines' states now. The world by itself compares them only at some log indexes.
   void compare_machines();
 
   // --- at the end of a test ---
@@ -21,7 +21,7 @@ class Verdict {
   void check_machines();
   void check_loading();
 
-  /// Null: nothing is violated.
+  /// Returns the report of the violation, or null if there is none.
   const std::string* report();
   /// As TestCluster::story().
   std::string story() const;
