@@ -287,12 +287,12 @@ TEST_CASE("a snapshot keeps the entries that the test's retention asks for", "[t
 
 TEST_CASE("a snapshot waits for a node that has just started", "[test-cluster]") {
   TestCluster cluster(GENERATE(counter(), stored_counter()), 1);
-  const raft::Index written = cluster.node({2}).propose("up").id.index;
+  cluster.node({2}).execute("up");
   cluster.restart({2});
   SECTION("until the log is compacted") {
     for (const NodeId id : {NodeId{2}, cluster.add_node()}) {
       cluster.take_snapshot(id);
-      CHECK(error_of([&] { cluster.node(id).read_log(written); }) == Errc::compacted);
+      CHECK(error_of([&] { cluster.node(id).read_log({1}); }) == Errc::compacted);
     }
   }
   SECTION("until the node goes down") {
