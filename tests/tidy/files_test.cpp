@@ -97,7 +97,7 @@ TEST_CASE("relative links in documents lead somewhere", "[tidy][files]") {
     bool is_code = false;  // A lambda looks like a link.
     for (const Line& line : lines_of(file)) {
       if (line.text.starts_with("```")) is_code = !is_code;
-      if (is_code) continue;
+      if (is_code || line.text.find("](") == std::string::npos) continue;
       for (std::sregex_iterator link(line.text.begin(), line.text.end(), pattern), end; link != end;
            ++link) {
         const std::string target = (*link)[1].str();

@@ -176,7 +176,8 @@ std::optional<std::string> why_not_layer(const std::string& layer, const fs::pat
 std::optional<std::string> included(const std::string& line) {
   static const std::regex pattern(R"(^\s*#\s*include\s*[<"]([^>"]+)[>"].*)");
   std::smatch match;
-  if (!std::regex_match(line, match, pattern)) return {};
+  if (line.find("include") == std::string::npos || !std::regex_match(line, match, pattern))
+    return {};
   return match[1].str();
 }
 

@@ -47,7 +47,9 @@ std::vector<fs::path> with_extension(std::vector<fs::path> files,
 
 std::string text_of(const fs::path& file) {
   std::ifstream stream(root() / file, std::ios::binary);
-  return {std::istreambuf_iterator<char>(stream), {}};
+  std::ostringstream text;
+  text << stream.rdbuf();
+  return text.str();
 }
 
 std::vector<Line> lines_of(const fs::path& file) {

@@ -10,11 +10,15 @@ namespace tidy {
 
 namespace {
 
-void expect_nowhere(const std::vector<fs::path>& files, const std::regex& pattern,
-                    const std::string& reason) {
+// Looks for whole words, each of them after a match of `before`. The regular expression is slow, so
+// it reads only the lines that contain the word.
+void expect_nowhere(const std::vector<fs::path>& files, const std::vector<std::string>& words,
+                    const std::string& reason, const std::string& before = "") {
   for (const fs::path& file : files) {
     for (const Line& line : lines_of(file)) {
-      if (std::regex_search(line.text, pattern)) {
+      for (const std::string& word : words) {
+        if (line.text.find(word) == std::string::npos) continue;
+        if (!std::regex_search(line.text, std::regex(before + "\\b" + word + "\\b"))) continue;
         FAIL_CHECK(file.native() << ":" << line.number << ": " << reason << ": " << line.text);
       }
     }
@@ -40,11 +44,14 @@ TEST_CASE("no work is left open in a comment", "[tidy][text]") {
   std::erase_if(files, [](const fs::path& file) { return is_below(file, "tests/fuzz/corpus"); });
   files = with_extension(files, {".cpp", ".hpp", ".md", ".txt", ".cmake", ".sh", ""});
   expect_nowhere(files,
-                 std::regex("\\b(TO"
-                            "DO|FIX"
-                            "ME|XX"
-                            "X|HA"
-                            "CK)\\b"),
+                 {"TO"
+                  "DO",
+                  "FIX"
+                  "ME",
+                  "XX"
+                  "X",
+                  "HA"
+                  "CK"},
                  "left open");
 }
 
@@ -58,20 +65,21 @@ TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]")
            is_below(file, "tests/compat/examples");  // Copies of programs that are no tests.
   });
   expect_nowhere(files,
-                 std::regex("\\b(sleep"
-                            "_for|sleep"
-                            "_until|us"
-                            "leep|nano"
-                            "sleep)\\b"),
+                 {"sleep"
+                  "_for",
+                  "sleep"
+                  "_until",
+                  "us"
+                  "leep",
+                  "nano"
+                  "sleep"},
                  "sleeps");
 }
 
 // A wait that spins takes a core from the thread that it waits for, and often has no deadline.
 TEST_CASE("no test spins in a wait", "[tidy][text]") {
-  expect_nowhere(with_extension(files_below("tests"), {".cpp", ".hpp"}),
-                 std::regex("while \\(.*this_thread::"
-                            "yield"),
-                 "spins; use test_support::wait_until");
+  expect_nowhere(with_extension(files_below("tests"), {".cpp", ".hpp"}), {"this_thread::yield"},
+                 "spins; use test_support::wait_until", "while \\(.*");
 }
 
 // The formatting changes from one version of clang-format to the next; ours is 14.
