@@ -127,6 +127,44 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
   return change;
 }
 
+// Why a newcomer must not get its vote yet. Empty once it has reached `index`.
+std::string why_unready(const raft::Status& status, const raft::MemberVersion& member,
+                        Index index) {
+  constexpr std::uint32_t first_library_with_health = 3;
+  if (const auto& health = member.health) {
+    if (health->is_short) return "is short of disk space";
+    return health->applied < index || health->is_healing ? "is still catching up" : "";
+  }
+  if (!member.newest || member.newest->library >= first_library_with_health) {
+    return "has not reported its progress to node " + raft::to_string(status.id);
+  }
+  // Only the leader knows the progress of an older release.
+  const auto peer = std::ranges::find(status.peers, member.id, &raft::PeerStatus::id);
+  return peer != status.peers.end() && peer->match < index ? "is still catching up" : "";
+}
+
+// Waits until the newcomers have reached the index that is committed now.
+asio::awaitable<void> wait_for_newcomers(Cache& cache, Access& access,
+                                         const std::vector<raft::NodeId>& newcomers) {
+  co_await cache.members(access);
+  const Index committed = cache.backend().status().commit;
+  asio::steady_timer pause(cache.backend().executor());
+  for (;;) {
+    const raft::Status status = cache.backend().status();
+    std::string reasons;
+    for (const raft::MemberVersion& member : status.member_versions) {
+      if (std::ranges::count(newcomers, member.id) == 0) continue;
+      const std::string why = why_unready(status, member, committed);
+      if (!why.empty()) reasons += "node " + raft::to_string(member.id) + " " + why + "; ";
+    }
+    if (reasons.empty()) co_return;
+    if (cache.draining()) throw Refusal(Refusal::Cause::draining, "ask another node");
+    pause.expires_after(std::min<raft::Duration>(retry_interval, access.time_left()));
+    co_await pause.async_wait(asio::deferred);
+    if (access.is_late()) throw Problem{ProblemCode::conflict, reasons + "no voter was replaced"};
+  }
+}
+
 // No operator can have looked at the data that such a member will have later.
 void refuse_without_data(const Facts& facts, raft::NodeId id) {
   for (const raft::MemberVersion& member : facts.status.member_versions) {
@@ -191,10 +229,15 @@ Answer replace_voters(Service& service, Call& call) {
     const bool is_new = members.membership->find(member.id) == nullptr;
     if (is_new) co_await add(service, call, member);
   }
+  const std::vector<raft::NodeId> newcomers = change_to(wanted, members).promote;
+  co_await wait_for_newcomers(service.cache(), call.access, newcomers);
   asio::steady_timer pause(service.cache().backend().executor());
   for (;;) {
     members = co_await service.cache().members(call.access);
-    if (members.membership->voters() != voters) {
+    // The leader may have promoted a newcomer that had joined by itself.
+    std::vector<raft::NodeId> others = members.membership->voters();
+    for (const raft::NodeId id : newcomers) std::erase(others, id);
+    if (others != voters) {
       throw Problem{ProblemCode::conflict, "another request has changed the voters meanwhile"};
     }
     const raft::MembershipChange change = change_to(wanted, members);

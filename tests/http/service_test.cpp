@@ -531,6 +531,48 @@ TEST_CASE("all voters are replaced at once", "[http][service]") {
   CHECK(f.serve(Method::put, "/v1/cluster/members", "[]").status == 400);
 }
 
+TEST_CASE("voters are replaced only when the newcomer has caught up", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}});
+  f.backend.state.commit = {40};
+  raft::MemberVersion& newcomer = f.backend.state.member_versions.emplace_back();
+  newcomer.id = {4};
+  const char* voters = R"([{"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"}])";
+  const auto request = f.begin({Method::put, "/v1/cluster/members?timeout=10m", {}, voters});
+  CHECK(f.backend.changes.empty());
+  f.backend.state.commit = {50};  // Later entries are not waited for.
+  SECTION("as it reports") { newcomer.health = raft::MemberHealth{{40}}; }
+  SECTION("also if the leader has promoted it") {
+    newcomer.health = raft::MemberHealth{{40}};
+    f.backend.set_members({{1}, {4}});
+  }
+  SECTION("or if its release reports nothing") { newcomer.newest = raft::ClusterVersion{2, 2}; }
+  CHECK(f.finish(request)->response->status == 204);
+}
+
+TEST_CASE("a replacement that times out names the newcomer", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}});
+  f.backend.state.commit = {40};
+  raft::MemberVersion& newcomer = f.backend.state.member_versions.emplace_back();
+  newcomer = {{4}, raft::ClusterVersion{3, 4}};
+  SECTION("which is silent") { newcomer.is_silent = true; }
+  SECTION("which lags") { newcomer.health = raft::MemberHealth{{39}}; }
+  SECTION("which is full") { newcomer.health = raft::MemberHealth{.applied{40}, .is_short = true}; }
+  SECTION("which runs an older release and lags") {
+    newcomer.newest = raft::ClusterVersion{2, 2};
+    f.backend.state.peers.push_back({{4}, {39}});
+  }
+  raft::Membership members = *f.backend.state.membership.membership;
+  members.members.push_back({{4}, {}, "127.0.0.1:7003", raft::Role::learner});
+  f.backend.state.membership.membership = std::make_shared<raft::Membership>(members);
+  const char* voters = R"([{"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"}])";
+  const Response refused = f.serve(Method::put, "/v1/cluster/members?timeout=1ms", voters);
+  CHECK(refused.status == 409);
+  CHECK_THAT(refused.body, Catch::Contains("node 4 "));
+  CHECK(f.backend.changes.empty());
+}
+
 TEST_CASE("a node that removes itself says that it is done", "[http][service]") {
   Fixture f;
   f.backend.set_members({{1}, {2}});

@@ -7,7 +7,9 @@ import shutil
 import socket
 import subprocess
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from rig.checks import PATIENCE, expect, run_cases, wait_for
 from rig.cluster import Cluster
@@ -18,6 +20,7 @@ from rig.process import scratch
 MIB = 1 << 20
 VALUE = os.urandom(1_000_000)
 ON_DISK, SHORT_LOG = "--store=rocksdb", "--snapshot-log-bytes=1MiB"
+STEADY = "--election-timeout=5s", "--keep-slow-leader"
 
 
 class Programs:
@@ -35,6 +38,11 @@ class Programs:
         urls = ",".join(f"http://{node.http}" for node in nodes)
         words = [self.kvctl, "status", "--json", f"--urls={urls}"]
         return json.loads(subprocess.run(words, env={}, capture_output=True).stdout)
+
+    def replace(self, asked, old, new, seconds=PATIENCE):
+        words = (f"members replace {old.number} {new.number} {new.raft} {new.http} "
+                 f"--urls=http://{asked.http} --timeout={seconds}s")
+        return subprocess.run([self.kvctl, *words.split()], env={}, capture_output=True, text=True)
 
 
 def until_status(node, method, target, wanted, body=None, meanwhile=()):
@@ -191,6 +199,54 @@ def newcomer_without_room_gets_no_vote(programs):
         remove(first, small)
 
 
+def start_waiting(node):
+    node.start("--join=wait")
+    wait_for([node], lambda: node.ask("GET", "/livez").status == 200, "it listens", PATIENCE)
+
+
+def voter_stays_until_its_successor_has_caught_up(programs):
+    with programs.cluster(3, ON_DISK, SHORT_LOG, *STEADY) as cluster:
+        cluster.found()
+        leader = cluster.leader()
+        follower, old = cluster.others(leader)
+        for key in range(12):
+            put(leader, key)
+        cluster.wait(lambda: leader.status()["first_index"] > 10, "the log is compacted")
+        new = cluster.add()
+        set_free(new, 270)  # Enough for the log, but not for the snapshot.
+        start_waiting(new)
+        for asked in (leader, follower):
+            done = programs.replace(asked, old, new, seconds=5)
+            expect(done.returncode == 7 and "node 4 " in done.stderr, done)
+            expect([member(leader, node)["role"] for node in (old, new)] == ["voter", "learner"],
+                   "the voters have changed")
+        committed = leader.status()["commit"]
+        set_free(new, 1000)
+        done = programs.replace(follower, old, new)
+        expect(done.returncode == 0, done)
+        expect(new.status()["applied"] >= committed, "the successor lacks data")
+
+
+def dead_voter_is_replaced_through_a_follower_under_load(programs):
+    with programs.cluster(3, *STEADY) as cluster, ThreadPoolExecutor(4) as pool:
+        cluster.found()
+        leader, is_over = cluster.leader(), threading.Event()
+        follower, dead = cluster.others(leader)
+        dead.stop(kill=True)
+        start_waiting(new := cluster.add())
+
+        def keep_writing():
+            while not is_over.is_set():
+                put(leader, "key", b"value")
+
+        writers = [pool.submit(keep_writing) for _ in range(4)]
+        done = programs.replace(follower, dead, new)
+        is_over.set()
+        expect(done.returncode == 0, done)
+        expect(not any(writer.exception() for writer in writers), "a write fails")
+        wait_voters([leader, follower, new], PATIENCE)
+
+
 def replace_short_disks(programs, store):
     """The steps of "Moving to larger disks" in docs/server/operations.md."""
     with programs.cluster(3, store, SHORT_LOG) as cluster:
@@ -259,6 +315,8 @@ def failed_join_blames_no_address(programs):
 CASES = [store_has_a_margin_on_its_own_disk, store_that_meets_a_quota_gets_the_reserve,
          follower_without_room_is_named_and_needed, last_sound_member_stays,
          stopped_voter_counts_as_down_at_once, newcomer_without_room_gets_no_vote,
+         voter_stays_until_its_successor_has_caught_up,
+         dead_voter_is_replaced_through_a_follower_under_load,
          larger_disks_replace_short_ones, member_that_cannot_be_dialled_is_named,
          failed_join_blames_no_address]
 
