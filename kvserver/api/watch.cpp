@@ -24,7 +24,7 @@ class WatchStream final : public BodyStream {
         with_values_(!call.flag("keys")) {}
 
   void start(std::function<void()> wake) override {
-    registration_ = watchers_.add(std::move(wake));
+    registration_ = watchers_.add(filter_, std::move(wake));
   }
 
   More read(std::string& out, std::size_t bytes) override {
@@ -35,6 +35,7 @@ class WatchStream final : public BodyStream {
     }
     if (!append_text(out, end)) return More::now;
     if (watchers_.is_closed() || service_.cache().is_cut_off() || !is_allowed()) return More::never;
+    next_ = watchers_.skip_quiet(*registration_, next_);
     const auto page = watchers_.history().read(next_, filter_, bytes);
     if (!page) {
       append_overflow(out, watchers_.history(), format_);
@@ -47,11 +48,12 @@ class WatchStream final : public BodyStream {
       if (!append_entry(out, end, entry)) return More::now;
     }
     next_ = page->next;
+    if (page->at_end) watchers_.sleep(registration_, next_);
     return page->at_end ? More::later : More::now;
   }
 
   void beat(std::string& out) override {
-    if (!text_) append_progress(out, next_.prev(), format_);
+    if (!text_) append_progress(out, watchers_.skip_quiet(*registration_, next_).prev(), format_);
   }
   bool is_endless() const override { return true; }
 
@@ -109,7 +111,7 @@ class WatchStream final : public BodyStream {
   const EventFormat format_;
   const bool with_values_;
   bool has_begun_ = false;
-  std::shared_ptr<const Watchers::Wake> registration_;
+  std::shared_ptr<Watchers::Watcher> registration_;
 };
 
 }  // namespace

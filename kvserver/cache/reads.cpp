@@ -264,7 +264,7 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
 Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll& poll) {
   const KeyFilter filter{key};
   asio::steady_timer timer(backend_.executor(), poll.wait);
-  const auto registration = watchers_.add([&timer] { timer.cancel(); });
+  const auto registration = watchers_.add(filter, [&timer] { timer.cancel(); });
   bool is_over = false;
   const auto leave = [&timer, &is_over] {
     is_over = true;
@@ -274,10 +274,12 @@ Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll&
   for (;;) {
     co_await scheduler_->turn(Scheduler::Queue::watchers);
     if (is_over || draining() || is_cut_off()) break;
-    const auto page = watchers_.history().read(from, filter, 1);
+    const auto page =
+        watchers_.history().read(watchers_.skip_quiet(*registration, from), filter, 1);
     if (!page || !page->entries.empty()) break;
     from = page->next;
     if (!page->at_end) continue;
+    watchers_.sleep(registration, from);
     const auto [cancelled] = co_await timer.async_wait(asio::as_tuple(asio::deferred));
     is_over = is_over || !cancelled;
   }

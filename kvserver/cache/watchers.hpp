@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
-#include <vector>
 
 #include "kvserver/kv/history.hpp"
 
@@ -20,6 +20,15 @@ class Watchers {
  public:
   using Wake = std::function<void()>;
 
+  /// A watch or long poll. Its owner only passes it back, and may keep it longer than this object.
+  struct Watcher {
+    KeyFilter filter;
+    Wake wake;
+    std::shared_ptr<const void> place;  ///< Counts it in size().
+    bool is_asleep = false;
+    Index woken_at{};  ///< No entry before this one concerned it while it last slept.
+  };
+
   /// The history outlives it.
   Watchers(boost::asio::any_io_executor executor, ChangeHistory& history);
   ~Watchers() { history_.on_publish(nullptr); }
@@ -28,10 +37,15 @@ class Watchers {
 
   const ChangeHistory& history() const { return history_; }
 
-  /// Called after changes were published, until the result is destroyed; not from within any call
-  /// made here. All are woken together, so `wake` only asks the scheduler for a turn.
-  std::shared_ptr<const Wake> add(Wake wake);
-  std::size_t size() const;
+  /// Registers a watcher until the result is destroyed. Many may be woken together, so `wake` only
+  /// asks the scheduler for a turn. It runs in a handler of this object, and must not call sleep().
+  std::shared_ptr<Watcher> add(KeyFilter filter, Wake wake);
+  /// The watcher has just read the history to its end, `next`. It is woken once, by the next change
+  /// that passes its filter, by a gap in the history, or by notify().
+  void sleep(const std::shared_ptr<Watcher>& watcher, Index next);
+  /// Advances `next` past the entries that the watcher has slept through.
+  Index skip_quiet(const Watcher& watcher, Index next) const;
+  std::size_t size() const { return static_cast<std::size_t>(places_.use_count() - 1); }
 
   /// Wakes all soon. Any thread.
   void notify();
@@ -44,12 +58,23 @@ class Watchers {
   std::uint64_t overflows() const { return overflows_; }
 
  private:
+  using Sleepers = std::multimap<Bytes, std::weak_ptr<Watcher>, std::less<>>;
+
+  void schedule();
+  bool match_changes();
+  void wake_watchers_of(BytesView key);
+  void wake(Sleepers& sleepers, std::pair<Sleepers::iterator, Sleepers::iterator> range);
+
   const boost::asio::any_io_executor executor_;
   ChangeHistory& history_;
   std::atomic<bool> has_watchers_{false};
   std::atomic<bool> is_notified_{false};
+  std::atomic<bool> wakes_all_{false};
 
-  std::vector<std::weak_ptr<const Wake>> watchers_;
+  const std::shared_ptr<const void> places_ = std::make_shared<char>();
+  Sleepers by_key_;
+  Sleepers by_prefix_;
+  Index next_;  // The first entry that has not been matched against the sleepers.
   std::uint64_t overflows_ = 0;
   bool closed_ = false;
 };

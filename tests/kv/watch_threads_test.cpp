@@ -2,6 +2,7 @@
 // the thread sanitizer as much as for its checks.
 #include <atomic>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <string>
@@ -58,17 +59,18 @@ TEST_CASE("watchers that read only when they are woken get everything", "[kv][wa
   Watchers watchers(context.get_executor(), history);
   constexpr int count = 20;
   std::vector<std::uint64_t> next(count, 1);
-  std::vector<std::shared_ptr<const Watchers::Wake>> waiting;
+  std::vector<std::shared_ptr<Watchers::Watcher>> waiting;
   std::uint64_t wrong = 0;
   int done = 0;
   std::thread writer([&history] { write_all(history); });
   for (std::uint64_t& place : next) {
-    const auto look = [&] {
+    const auto look = [&, at = waiting.size()] {
       if (place > last) return;
       wrong += read_on(history, place);
       if (place > last) ++done;
+      watchers.sleep(waiting[at], {place});
     };
-    waiting.push_back(watchers.add(look));
+    waiting.push_back(watchers.add(all, [&context, look] { boost::asio::post(context, look); }));
     look();  // What was there before.
   }
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(60);
