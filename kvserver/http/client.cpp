@@ -26,11 +26,24 @@ auto into(error_code& error) { return asio::redirect_error(asio::use_awaitable, 
 
 }  // namespace
 
+void DialTimes::run(asio::io_context& context, raft::Duration limit) const {
+  while (!context.stopped() && Clock::now() - limit < connected.load())
+    context.run_for(limit / 100);
+}
+
+std::string DialTimes::remark() const {
+  const auto until = std::min(Clock::now(), resolved.load());
+  return until - std::chrono::seconds(1) < begun.load() ? "" : " (the name look-up was slow)";
+}
+
 class HttpClient::Connection {
  public:
   Connection(asio::any_io_executor executor, raft::Address server, ClientTls tls,
-             const std::string& token)
-      : server_(std::move(server)), tls_(std::move(tls)), socket_(std::move(executor)) {
+             const std::string& token, std::shared_ptr<DialTimes> times)
+      : server_(std::move(server)),
+        tls_(std::move(tls)),
+        times_(std::move(times)),
+        socket_(std::move(executor)) {
     request_.set(http::field::host, to_string(server_));
     if (!token.empty()) request_.set(http::field::authorization, "Bearer " + token);
   }
@@ -68,8 +81,11 @@ class HttpClient::Connection {
     buffer_.clear();
     error_code error;
     const auto executor = socket_.get_executor();
+    times_->begun = DialTimes::Clock::now();
+    times_->resolved = times_->connected = DialTimes::pending;
     const auto endpoints =
         tcp::resolver(executor).resolve(server_.host, std::to_string(server_.port), error);
+    times_->resolved = DialTimes::Clock::now();
     for (const auto& endpoint : endpoints) {
       socket_ = tcp::socket(executor);
       socket_.open(endpoint.endpoint().protocol(), error);
@@ -81,6 +97,7 @@ class HttpClient::Connection {
       if (!error) break;
     }
     if (error) co_return error.message();
+    times_->connected = DialTimes::Clock::now();
     socket_.set_option(tcp::no_delay(true), error);
     if (!tls_.context) co_return "";
     encrypted_.emplace(socket_, *tls_.context);
@@ -103,6 +120,7 @@ class HttpClient::Connection {
 
   const raft::Address server_;
   const ClientTls tls_;
+  const std::shared_ptr<DialTimes> times_;
   tcp::socket socket_;
   std::optional<asio::ssl::stream<tcp::socket&>> encrypted_;  // Absent: plain HTTP.
   bool is_open_ = false;
@@ -111,9 +129,9 @@ class HttpClient::Connection {
 };
 
 HttpClient::HttpClient(asio::any_io_executor executor, raft::Address server, ClientTls tls,
-                       std::string token)
+                       std::string token, std::shared_ptr<DialTimes> times)
     : connection_(std::make_unique<Connection>(std::move(executor), std::move(server),
-                                               std::move(tls), token)) {}
+                                               std::move(tls), token, std::move(times))) {}
 
 HttpClient::~HttpClient() = default;
 

@@ -55,14 +55,26 @@ std::string reason_in(std::string_view body) {
   }
 }
 
+}  // namespace
+
 struct Question {
   const raft::Address address;
   const ClientTls tls;
   const std::string token;
   const std::string new_member;
+  const std::optional<raft::Error> last_failure;  // Of the previous question to this address.
+  const std::shared_ptr<DialTimes> times = std::make_shared<DialTimes>();
   std::atomic<bool> is_answered{false};
   raft::Result<JoinTarget> answer = unreachable("no answer in time");  // The thread's until then.
+
+  raft::Result<JoinTarget> result() const {
+    if (!is_answered)
+      return last_failure.value_or(unreachable("no answer in time" + times->remark()));
+    return answer ? answer : raft::Error{answer.code(), answer.error().detail + times->remark()};
+  }
 };
+
+namespace {
 
 bool wants_token(const raft::Result<HttpAnswer>& answer) {
   return answer && (answer->status == 401 || answer->status == 403);
@@ -78,7 +90,7 @@ raft::Error refusal_in(const raft::Result<HttpAnswer>& answer) {
 
 asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
   const auto executor = co_await asio::this_coro::executor;
-  HttpClient client(executor, question.address, question.tls, question.token);
+  HttpClient client(executor, question.address, question.tls, question.token, question.times);
   if (!question.new_member.empty()) {
     const auto added = co_await client.ask("POST", "/v1/cluster/members", question.new_member);
     if (!added || added->status != 201) co_return refusal_in(added);
@@ -95,14 +107,14 @@ asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
 
 // A thread for each question, which nothing waits for: the look-up of a name cannot be
 // stopped, and a name server may be silent for half a minute.
-void ask_on_a_thread(const std::shared_ptr<Question>& question, Clock::time_point until) {
-  std::thread([question, until] {
+void ask_on_a_thread(const std::shared_ptr<Question>& question) {
+  std::thread([question] {
     asio::io_context context{1};
     const auto ask = [&]() -> asio::awaitable<void> {
       question->answer = co_await converse(*question);
     };
     asio::co_spawn(context, ask, asio::detached);
-    context.run_until(until);
+    question->times->run(context, attempt_timeout);
     question->is_answered = true;
   }).detach();
 }
@@ -113,20 +125,27 @@ asio::awaitable<raft::Result<JoinTarget>> ask_each(const Contacts& contacts,
   std::string reasons;
   bool is_refused = false;
   for (const raft::Address& address : contacts.addresses) {
-    const std::shared_ptr<Question> question(
-        new Question{address, contacts.tls, contacts.token, contacts.new_member});
+    std::shared_ptr<Question>& last =
+        (*contacts.questions)[to_string(address) + contacts.new_member];
+    if (!last || (last->is_answered && !last->answer)) {
+      const auto failure = last ? std::optional(last->result().error()) : std::nullopt;
+      last.reset(new Question{address, contacts.tls, contacts.token, contacts.new_member, failure});
+      ask_on_a_thread(last);
+    }
+    const std::shared_ptr<Question> question = last;
     const auto limit = std::min(until, Clock::now() + attempt_timeout);
-    ask_on_a_thread(question, limit);
     while (!question->is_answered && Clock::now() < limit + question_interval) {
       error_code ignored;
       pause.expires_after(question_interval);
       co_await pause.async_wait(into(ignored));
     }
-    const bool is_answered = question->is_answered;
-    if (is_answered && question->answer) co_return std::move(question->answer);
-    is_refused = is_refused || (is_answered && question->answer.code() == raft::Errc::conflict);
-    reasons += (reasons.empty() ? "" : "; ") + to_string(address) + ": " +
-               (is_answered ? question->answer.error().detail : "no answer in time");
+    auto result = question->result();
+    if (result) {
+      contacts.questions->clear();
+      co_return result;
+    }
+    is_refused = is_refused || result.code() == raft::Errc::conflict;
+    reasons += (reasons.empty() ? "" : "; ") + to_string(address) + ": " + result.error().detail;
   }
   co_return raft::Error{is_refused ? raft::Errc::conflict : raft::Errc::timed_out, reasons};
 }

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
+#include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -22,6 +24,8 @@ struct JoinTarget {
 /// The body of `/v1/cluster/join`. Errors: corrupt.
 raft::Result<JoinTarget> parse_join_target(std::string_view body);
 
+struct Question;
+
 /// Nodes to ask, and what they demand.
 struct Contacts {
   std::vector<raft::Address> addresses;  ///< Of their HTTP ports.
@@ -30,6 +34,10 @@ struct Contacts {
   /// A body for `POST /v1/cluster/members`, which a node must accept before it is asked for its
   /// cluster. Empty: none.
   std::string new_member{};
+  /// The last question to each address, shared by all copies. One that is slow to connect continues
+  /// while other addresses are asked, and a later round or call takes its answer.
+  using Questions = std::map<std::string, std::shared_ptr<Question>>;
+  std::shared_ptr<Questions> questions = std::make_shared<Questions>();
 };
 
 /// Asks each address once, in turn, until one answers with a cluster. Errors: conflict, if a node

@@ -34,18 +34,18 @@ class Removal {
   /// member's role if the cluster still has the member; it outlives this.
   Removal(const Contacts& contacts, raft::Address asked, raft::NodeId member, raft::ClusterId own,
           std::optional<raft::Role>& role)
-      : client_(context_.get_executor(), asked, contacts.tls, contacts.token),
+      : client_(context_.get_executor(), asked, contacts.tls, contacts.token, times_),
         asked_(std::move(asked)),
         member_(member),
         own_(own),
         role_(role) {}
 
   /// A failure with exit_code::unreachable may pass, or another node may do better.
-  Failure run(std::chrono::steady_clock::time_point until) {
+  Failure run(raft::Duration limit) {
     const auto converse = [this]() -> boost::asio::awaitable<void> { result_ = co_await remove(); };
     boost::asio::co_spawn(context_, converse, boost::asio::detached);
-    context_.run_until(until);
-    if (result_) result_.text.insert(0, to_string(asked_) + ": ");
+    times_->run(context_, limit);
+    if (result_) result_.text = to_string(asked_) + ": " + result_.text + times_->remark();
     return result_;
   }
 
@@ -121,6 +121,7 @@ class Removal {
   }
 
   boost::asio::io_context context_{1};
+  const std::shared_ptr<DialTimes> times_ = std::make_shared<DialTimes>();
   HttpClient client_;
   const raft::Address asked_;
   const raft::NodeId member_;
@@ -137,8 +138,7 @@ Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::Cl
   for (;;) {
     std::string reasons;
     for (const raft::Address& address : contacts.addresses) {
-      Failure failure = Removal(contacts, address, options.node, own, role)
-                            .run(std::chrono::steady_clock::now() + attempt_time);
+      Failure failure = Removal(contacts, address, options.node, own, role).run(attempt_time);
       if (!failure) contacts.addresses = {address};
       if (failure.exit_code != exit_code::unreachable) return failure;
       reasons += (reasons.empty() ? "" : "; ") + failure.text;
