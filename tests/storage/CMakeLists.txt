@@ -27,6 +27,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       fault_file_system.cpp
       file_system_test.cpp
       folder_sync_test.cpp
+      full_map_test.cpp
       kv_engine_test.cpp
       map_shortage_test.cpp
       ordered_map_test.cpp

@@ -127,8 +127,8 @@ std::optional<std::string> why_not_server(const fs::path& file, std::string_view
 }
 
 bool names_rocksdb(const fs::path& file) {
-  static const Names stems = {"disk_map",       "map_database", "rocks_common", "rocks_engine",
-                              "rocks_iterator", "summary",      "wal_files"};
+  static const Names stems = {"disk_map",       "map_database",   "rocks_common", "rocks_engine",
+                              "rocks_iterator", "rocks_splitter", "summary",      "wal_files"};
   return stems.contains(file.stem().native());
 }
 

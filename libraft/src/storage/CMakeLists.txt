@@ -35,6 +35,7 @@ raft_layer(rocks TOGETHER
     rocks_common.cpp
     rocks_engine.cpp
     rocks_iterator.cpp
+    rocks_splitter.cpp
     storage_thread.cpp
     synced_ends.cpp
     wal_files.cpp

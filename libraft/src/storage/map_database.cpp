@@ -23,6 +23,7 @@
 #include "storage/posix.hpp"
 #include "storage/posix_files.hpp"
 #include "storage/rocks_iterator.hpp"
+#include "storage/rocks_splitter.hpp"
 #include "storage/wal_tail.hpp"
 
 namespace raft::storage {
@@ -336,6 +337,7 @@ Result<void> MapDatabase::open_to_write() {
   deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
   deleting_->set_options(opened);
   opened.listeners.push_back(listener_);
+  opened.sst_partitioner_factory = splitter_;
   opened.create_if_missing = !has_tables(path_);  // Else what they hold would be lost.
   return open_files(opened, false);
 }
@@ -373,6 +375,7 @@ MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
     : path_(std::move(path)),
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
+      splitter_(std::make_shared<TableSplitter>()),
       env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(with_checked_reads(files)))) {
   // All databases of a process share RocksDB's threads, and the log's uses one of each kind.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
@@ -389,8 +392,10 @@ void MapDatabase::close() {
   unlock();
   if (!db_) return;
   if (compactor_.joinable()) {
+    is_closing_ = true;
     db_->DisableManualCompaction();
     compactor_.join();
+    is_closing_ = false;
   }
   // RocksDB may not wait for its own last flush. If this one fails, the log has the entries.
   rocksdb::FlushOptions options;
@@ -533,18 +538,43 @@ bool MapDatabase::take_compaction_request() {
 
 // In small steps, since each keeps its input files until it ends and the disk may be short.
 void MapDatabase::compact() {
-  if (!flush_beside_writer()) return;
   const auto set_step = [this](std::uint64_t bytes) {
     db_->SetOptions({{"max_compaction_bytes", std::to_string(bytes)}}).PermitUncheckedError();
   };
   const std::uint64_t usual_step = db_->GetOptions().max_compaction_bytes;
-  set_step(low_space_bytes / 4);
+  set_step(db_->GetOptions().target_file_size_base);
+  split_tables_if_short();
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.allow_write_stall = true;  // Else it would wait where closing cannot interrupt it.
   // Corruption becomes damage(). After other failures the files stay as they are.
-  static_cast<void>(result_of(db_->CompactRange(options, nullptr, nullptr)));
+  if (flush_beside_writer()) static_cast<void>(result_of(db_->CompactRange(options, {}, {})));
   set_step(usual_step);
+}
+
+void MapDatabase::split_tables_if_short() {
+  std::uint64_t free = plenty_bytes;
+  std::uint64_t stored = 0;
+  env_->GetFreeSpace(path_, &free).PermitUncheckedError();
+  db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored);
+  if (free >= std::min(2 * stored, ample_space_bytes)) return;
+  const auto wait_while = [this](auto holds) {
+    while (!is_closing_ && holds()) std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  };
+  using Table = rocksdb::LiveFileMetaData;
+  db_->SetOptions({{"disable_auto_compactions", "true"}}).PermitUncheckedError();
+  wait_while([this] { return std::ranges::any_of(tables(), &Table::being_compacted); });
+  static_cast<void>(flush_beside_writer());
+  // After running out of space, RocksDB demands twice the room for each compaction, until there
+  // is room for the last one that it began. A small compaction ends that state.
+  if (const auto all = tables(); listener_->waits_for_space() && !all.empty()) {
+    const Table& smallest = *std::ranges::min_element(all, {}, &Table::size);
+    static_cast<void>(result_of(splitter_->rewrite(*db_, smallest.name, smallest.level)));
+    wait_while(
+        [this, polls = 500]() mutable { return listener_->waits_for_space() && --polls > 0; });
+  }
+  static_cast<void>(result_of(splitter_->split_all(*db_)));
+  db_->SetOptions({{"disable_auto_compactions", "false"}}).PermitUncheckedError();
 }
 
 // The writer may fill memtables without a pause, so only its last commit so far is waited for.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <set>
@@ -35,6 +36,7 @@ inline constexpr BytesView applied_key = "i";  ///< The last entry in the data: 
 Bytes end_of(BytesView prefix);
 
 class FlushListener;
+class TableSplitter;
 
 /// Used from any thread.
 class MapDatabase {
@@ -109,11 +111,13 @@ class MapDatabase {
   Error open_error(const rocksdb::Status& status) const;
   bool take_compaction_request() RAFT_EXCLUDES(mutex_);
   void compact() RAFT_EXCLUDES(mutex_);
+  void split_tables_if_short() RAFT_EXCLUDES(mutex_);
   Result<void> flush_beside_writer() const;
 
   const std::string path_;
   const DiskMapOptions options_;
   const std::shared_ptr<FlushListener> listener_;
+  const std::shared_ptr<TableSplitter> splitter_;
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
   mutable util::SharedMutex gate_;
   std::shared_ptr<PacedDeletion> deleting_;
@@ -125,6 +129,7 @@ class MapDatabase {
   std::set<std::shared_ptr<Moment::element_type>> moments_ RAFT_GUARDED_BY(mutex_);
   bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
   bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
+  std::atomic<bool> is_closing_{false};
   std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.
 };
 
