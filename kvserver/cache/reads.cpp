@@ -16,13 +16,13 @@ namespace asio = boost::asio;
 
 constexpr std::size_t page_bytes = std::size_t{1} << 20;
 constexpr std::size_t page_bytes_max = 2 * page_bytes;  // The last value may exceed a whole page.
-// What the longest scans count as: two run at once, and leave room for short ones.
+// The most that one scan reserves. Two such scans can run at once, and leave room for short ones.
 constexpr std::size_t scan_bytes_max = std::size_t{3} << 20;
 constexpr long backups_max = 4;
 // The leader's entries let a key expire within this time, if the log can be written.
 constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
 
-// Beyond so many keys that wait for their read marks, further ones get none.
+// At most this many keys wait to be marked as read. Further keys are not marked.
 constexpr std::size_t unmarked_max = 1024;
 constexpr auto marking_patience = std::chrono::seconds(1);
 // A look-up in the store takes as long as encoding so many bytes.
@@ -39,7 +39,8 @@ constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
 constexpr Index any_change[] = {Index{0}};  // See Glance::known.
 
-// A page ends when it has passed over so many keys in folders, and the next one skips the rest.
+// A page ends when it has skipped this many keys inside folders. The next page begins after the
+// folder.
 constexpr std::size_t folded_max = 10'000;
 
 // Returns the folder that contains the key, or an empty view if the key is in none.
@@ -49,8 +50,8 @@ BytesView folder_of(BytesView key, BytesView prefix, BytesView delimiter) {
   return at == key.npos ? BytesView() : key.substr(0, at + delimiter.size());
 }
 
-// A range that continues after a folder, if it continues after a key in it. `after` holds the
-// bound.
+// If the range resumes at a key inside a folder, makes it resume after that whole folder. The
+// result points into `after`.
 Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   after = folder_of(range.after.value_or(""), range.prefix, delimiter);
   if (after.empty()) return range;
@@ -59,25 +60,25 @@ Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   return range;
 }
 
-// Of a page, in bytes.
+// The cost of one page of a list, in bytes.
 struct PageCost {
-  std::size_t work = 0;  // What it reads, also if it only counts it.
-  std::size_t held = 0;  // What it returns.
+  std::size_t work = 0;  // Bytes read, including those of keys that are only counted.
+  std::size_t held = 0;  // Bytes returned.
 
   bool exceeds(const PageCost& allowed) const { return work > allowed.work || held > allowed.held; }
 };
 
 constexpr std::size_t unlimited = ~std::size_t{0};
 
-// Only reading a page tells its cost, so on a crowded node a list tries these allowances in turn.
+// A page's cost is unknown until it is read, so on a busy node a list retries with growing limits.
 PageCost next_allowance(const PageCost& last, const PageCost& found) {
   std::size_t work = last.work;
   while (work < found.work) work = work < Scheduler::step_bytes ? 4 * work : unlimited;
   return {work, std::max(last.held, found.held) > Job::small_bytes ? work : Job::small_bytes};
 }
 
-// Reserves the time and memory of the largest page, so that a list reads its keys only once. Null:
-// that would need a wait, which a cheap page must be spared.
+// Reserves the time and memory of the largest page, so that a list reads its keys only once.
+// Returns null if it would have to wait, since the page may turn out to be cheap.
 Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::Shown shown) {
   if (scheduler.has_long_requests()) return nullptr;
   Scheduler::Reservation scan = scheduler.try_reserve(scan_bytes_max, Job::Use::scan);
@@ -155,7 +156,7 @@ raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance& glance) {
   return {};
 }
 
-// False: the glance was not enough.
+// Returns false if the read needs the disk or more memory than its Glance allows. Throws on errors.
 bool has_succeeded(const raft::Result<void>& looked) {
   if (looked || looked.code() == raft::Errc::busy) return looked.has_value();
   throw Refusal(looked.error(), {.is_write = false});
@@ -163,7 +164,7 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// A store that is being replaced may have gone back since the barrier.
+// A store that is being replaced may have a lower applied index than at the last read barrier.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;
@@ -173,7 +174,8 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-// Reads on the executor. False: the glance was not enough, or was not taken.
+// Tries the read on the executor. Returns false if it needs the disk or more memory, or if the
+// executor has copied too much since its last turn.
 template <class Reader>
 bool Cache::glance_at(Glance& glance, const Reader& read) {
   glance.measured_max = Scheduler::step_bytes;
@@ -201,7 +203,8 @@ Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel lev
   if (purpose == Purpose::reply) count_lookup(lookup.key, lookup.item);
 }
 
-// After a glance that was not enough. Large values are read again when the job has room for them.
+// Completes a read for which glance_at() has returned false. Large values are read again once the
+// job has reserved memory for them.
 Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, bool is_long,
                                       const Read& read) {
   if (!glance.needed) {
@@ -213,7 +216,7 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
   }
   while (glance.needed) {
     co_await job.reserve(*glance.needed, Job::Use::read);
-    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // Throws if healing.
     glance = {job.bytes(), glance.known};
     if (!has_succeeded(read(store_, glance)) && !glance.needed) {
       co_await read_from_disk(access, job, glance, true, read);
@@ -221,7 +224,7 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
   }
 }
 
-// Repeats a glance on a thread that may block. Of values that are too large it learns the size.
+// Repeats a read on a thread that may block. If the values are too large, it only finds their size.
 Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
                                          const Read& read) {
   glance.may_block = true;
@@ -238,11 +241,12 @@ Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glanc
 Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   Access& access = lookup.access;
   co_await backend_.read(access.level, access.time_left(), {});
-  const Index next = watchers_.history().next();  // First: later changes are found by waiting.
+  // Taken before the key is read, so that the wait finds every change that the read has missed.
+  const Index next = watchers_.history().next();
   co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::check);
   const std::optional<Item>& item = lookup.item;
   // The client may have seen a change of a former cluster that this one has never had.
-  // Data of version 1 has no founded_at, but only a skip takes indexes beyond 2^50.
+  // Data of version 1 has no founded_at, but only a restore or recovery skips beyond index 2^50.
   const State state = store_.state();
   const Index skipped{state.applied.value >> 50 != 0 ? std::uint64_t{1} << 50 : 0};
   const bool may_be_lost =
@@ -300,7 +304,7 @@ Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes
   const bool is_long = listing.keys.size() > few_keys;
   if (is_long) {
     co_await job.turn();
-    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // It may heal by now.
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // Throws if healing.
   }
   Glance glance{job.bytes()};
   if (!glance_at(glance, read)) co_await finish_read(access, job, glance, is_long, read);
@@ -329,7 +333,8 @@ void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
-// A touch and a get in a batch are reads too. Far from the limit the log does not record them.
+// A touch and a get in a batch are reads too. Far below the data limit, applying them does not mark
+// their keys as read, so this node does.
 void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry) {
   for (const auto& [at, key] : shape.reads) {
     if (replies[at].ttl.count() == 0 || unmarked_.size() >= unmarked_max) continue;
@@ -340,8 +345,8 @@ void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry)
   asio::co_spawn(backend_.executor(), mark_read_keys(), asio::detached);
 }
 
-// A mark names its key's deadline, which a follower's store has only a moment after the reply. One
-// that is lost only makes a key look less used.
+// A read mark contains its key's expiry time, so a follower first waits until it has applied the
+// entry. A lost mark only makes a key look less used.
 Cache::Awaitable<> Cache::mark_read_keys() {
   Access access;
   Job job(*scheduler_, access);
@@ -407,7 +412,8 @@ Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& ran
   co_return listing;
 }
 
-// For a look that may take milliseconds, in the job's turn.
+// Runs a read that may take milliseconds, on a worker if the store is on disk. Call it in the job's
+// turn of the scheduler.
 Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& look) {
   if (!store_.machine().may_block()) {
     co_return co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
@@ -421,8 +427,8 @@ Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& l
   co_await job.turn();
 }
 
-// Only an estimate, since other entries may be applied first. A value that this node cannot
-// read counts as a mebibyte.
+// The reserved size is an estimate, since other entries may be applied first. A value that this
+// node cannot read counts as a mebibyte.
 Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Command& command) {
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {

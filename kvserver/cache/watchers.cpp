@@ -41,7 +41,7 @@ void Watchers::notify() {
 void Watchers::schedule() {
   if (!has_watchers_ || is_notified_.exchange(true)) return;
   boost::asio::post(executor_, [this] {
-    is_notified_ = false;  // First: what is published from here on notifies again.
+    is_notified_ = false;  // Cleared first, so that a later change posts another handler.
     has_watchers_ = size() != 0;
     if (has_watchers_ && match_changes() && !wakes_all_.exchange(false)) return;
     for (Sleepers* all : {&by_key_, &by_prefix_}) wake(*all, {all->begin(), all->end()});

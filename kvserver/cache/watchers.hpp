@@ -13,9 +13,9 @@
 
 namespace kv {
 
-/// It is used on one executor, which runs no handler after this is destroyed. The writer of the
-/// history may be on any thread. While nothing watches, that writer only reads a counter. Otherwise
-/// it posts one handler, which covers all changes that are published until the handler runs.
+/// Use it on one executor, which must run no handler after this object is destroyed. Any thread may
+/// publish changes to the history. Without watchers, publishing only reads a flag. Otherwise it
+/// posts one handler, which covers all changes that are published until the handler runs.
 class Watchers {
  public:
   using Wake = std::function<void()>;
@@ -29,7 +29,7 @@ class Watchers {
     Index woken_at{};  ///< No entry before this one concerned it while it last slept.
   };
 
-  /// The history outlives it.
+  /// The history must outlive this object.
   Watchers(boost::asio::any_io_executor executor, ChangeHistory& history);
   ~Watchers() { history_.on_publish(nullptr); }
   Watchers(const Watchers&) = delete;
@@ -47,9 +47,9 @@ class Watchers {
   Index skip_quiet(const Watcher& watcher, Index next) const;
   std::size_t size() const { return static_cast<std::size_t>(places_.use_count() - 1); }
 
-  /// Wakes all soon. Any thread.
+  /// Posts a handler that wakes all sleeping watchers. Any thread may call this.
   void notify();
-  /// Wakes all, for the last time: there will be nothing more to wait for.
+  /// Wakes all watchers at shutdown. They then see is_closed(), and end.
   void close();
   bool is_closed() const { return closed_; }
 

@@ -27,7 +27,7 @@
 namespace kv {
 namespace {
 
-/// Has one node of a cluster remove a member.
+/// Asks one node of a cluster to remove a member.
 class Removal {
  public:
   /// `own`: the cluster that the member's files name, if they still do. `role` is set to the
@@ -40,7 +40,7 @@ class Removal {
         own_(own),
         role_(role) {}
 
-  /// A failure with exit_code::unreachable may pass, or another node may do better.
+  /// After exit_code::unreachable, a later attempt or another node may succeed.
   Failure run(raft::Duration limit) {
     const auto converse = [this]() -> boost::asio::awaitable<void> { result_ = co_await remove(); };
     boost::asio::co_spawn(context_, converse, boost::asio::detached);
@@ -130,7 +130,7 @@ class Removal {
   Failure result_{exit_code::unreachable, "no answer in time"};
 };
 
-// Asks the contacts in turn, and keeps only the one that has done it.
+// Asks the contacts in turn, and keeps only the one that has removed the member.
 Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::ClusterId own,
                             std::optional<raft::Role>& role) {
   constexpr auto attempt_time = std::chrono::seconds(5);
@@ -148,7 +148,7 @@ Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::Cl
   }
 }
 
-// The other members, as far as the log can still be read.
+// Adds the other members' HTTP addresses, as far as the log can still be read.
 void add_members(const raft::Inspection& found, raft::NodeId self,
                  std::vector<raft::Address>& addresses) {
   for (const auto& [id, group] : found.groups) {
