@@ -117,10 +117,7 @@ class FailingOnce final : public rocksdb::FileSystemWrapper {
 
 struct Disk {
   // RocksDB pauses a thread for a second after each error. With enough threads the pauses overlap.
-  Disk() {
-    rocksdb::Env::Default()->IncBackgroundThreadsIfNeeded(8, rocksdb::Env::Priority::HIGH);
-    rocksdb::Env::Default()->IncBackgroundThreadsIfNeeded(4, rocksdb::Env::Priority::LOW);
-  }
+  Disk() { rocksdb::Env::Default()->IncBackgroundThreadsIfNeeded(8, rocksdb::Env::Priority::HIGH); }
 
   /// Overwrites the only key, and repeats the commit while it reports a shortage.
   void commit(std::uint64_t index) const {

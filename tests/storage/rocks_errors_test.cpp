@@ -61,6 +61,15 @@ TEST_CASE("RocksDB's repeated warnings are held back, its errors are not", "[sto
   CHECK(lines == std::vector<std::string>{"stall 0", "another", "error 0", "error 1"});
 }
 
+TEST_CASE("RocksDB's warnings and errors name their database", "[storage][rocks]") {
+  std::string text;
+  const auto keep = [&](LogLevel, std::string_view, std::string_view line) { text += line; };
+  storage::RocksWarnings warnings(util::Log(keep, LogLevel::warning), "/data/log");
+  rocksdb::Warn(&warnings, "stall; ");
+  rocksdb::Error(&warnings, "error");
+  CHECK(text == "the database in /data/log: stall; the database in /data/log: error");
+}
+
 // Would catch a restore that finds no space, since what the last one left is deleted slowly.
 TEST_CASE("dropped files of a map are gone at once", "[storage][rocks]") {
   const TemporaryFolder folder;

@@ -156,9 +156,8 @@ struct DiskMapOptions {
 
 /// Opens or creates a map in a folder of its own. The next replacement removes what an interrupted
 /// one left behind. Errors name the folder: corrupt, data_missing, busy (another process has
-/// it open), storage_full, storage_failed. From the first call on RocksDB's threads that merge
-/// files have a low priority; all databases of a process share them. Destroy the map before main()
-/// returns: see Server.
+/// it open), storage_full, storage_failed. The map compacts its files on two threads of its own,
+/// which have a low priority. Destroy the map before main() returns: see Server.
 ///
 /// If the last record of its manifest looks torn by a power cut, the map opens without that record.
 /// No file changes before the first commit() or replace(), which drops the record for good.

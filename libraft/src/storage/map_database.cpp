@@ -232,7 +232,10 @@ std::shared_ptr<rocksdb::Cache> make_block_cache(std::size_t bytes) {
   return rocksdb::NewLRUCache(bytes, shard_bits);
 }
 
-rocksdb::Options make_options(const DiskMapOptions& options) {
+// Merging files takes seconds of a core, which the threads that serve clients would lack.
+constexpr CompactionThreads compaction_threads{.count = 2, .have_low_priority = true};
+
+rocksdb::Options make_options(const DiskMapOptions& options, const std::string& path) {
   auto table = common_table_options(make_block_cache(options.block_cache_bytes));
   table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -243,7 +246,7 @@ rocksdb::Options make_options(const DiskMapOptions& options) {
   table.pin_l0_filter_and_index_blocks_in_cache = true;
 
   const util::Log log = util::Log(options.log, LogLevel::warning).named("store");
-  rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(log));
+  rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(log, path));
   out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   out.write_buffer_size = options.write_buffer_bytes;
   // Most keys are in no memtable, which a filter tells without a search.
@@ -253,7 +256,7 @@ rocksdb::Options make_options(const DiskMapOptions& options) {
   out.max_write_buffer_number = 3;
   // When the older of two flushes fails, RocksDB before 8.6.6 loses the younger one's table.
   out.max_background_flushes = 1;
-  out.max_background_compactions = 2;
+  out.max_background_compactions = compaction_threads.count;
   // Half as often as by default: each merge of new files rewrites the whole level below them.
   out.level0_file_num_compaction_trigger = 8;
   // But a file that is mostly deletions is merged at once, which frees the space of their values.
@@ -304,7 +307,7 @@ Result<void> MapDatabase::open_at_start() {
 }
 
 Result<void> MapDatabase::open_to_read() {
-  rocksdb::Options options = make_options(options_);
+  rocksdb::Options options = make_options(options_, path_);
   options.env = env_.get();
   is_read_only_ = true;
   return open_files(options, true);
@@ -332,7 +335,7 @@ void MapDatabase::unlock() {
 Result<void> MapDatabase::open_to_write() {
   if (auto made = make_private_folder(path_); !made) return made;
   if (auto finished = finish_quarantine(path_); !finished) return finished;
-  rocksdb::Options opened = make_options(options_);
+  rocksdb::Options opened = make_options(options_, path_);
   opened.env = env_.get();
   deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
   deleting_->set_options(opened);
@@ -376,12 +379,10 @@ MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
       splitter_(std::make_shared<TableSplitter>()),
-      env_(rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(with_checked_reads(files)))) {
-  // All databases of a process share RocksDB's threads, and the log's uses one of each kind.
+      env_(
+          make_env(std::make_shared<PatientFiles>(with_checked_reads(files)), compaction_threads)) {
+  // All databases of a process share RocksDB's threads for flushes, and the log's uses one.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
-  // Merging files takes seconds of a core, which the threads that serve clients would lack.
-  env_->LowerThreadPoolCPUPriority(rocksdb::Env::Priority::LOW, rocksdb::CpuPriority::kLow)
-      .PermitUncheckedError();
 }
 
 MapDatabase::~MapDatabase() { close(); }
@@ -444,7 +445,7 @@ std::vector<rocksdb::LiveFileMetaData> MapDatabase::tables() const {
 Result<void> MapDatabase::verify(const rocksdb::LiveFileMetaData& table) const {
   DiskMapOptions uncached;
   uncached.block_cache_bytes = 0;
-  rocksdb::Options options = make_options(uncached);
+  rocksdb::Options options = make_options(uncached, path_);
   options.env = env_.get();
   const rocksdb::Status status =
       rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path_ + table.name);

@@ -1,5 +1,7 @@
 #include "storage/rocks_common.hpp"
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdarg>
@@ -13,6 +15,7 @@
 
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_manager.h>
+#include <rocksdb/threadpool.h>
 
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
@@ -21,6 +24,13 @@
 #include "storage/posix_files.hpp"
 #include "storage/synced_ends.hpp"
 #include "storage/wal_tail.hpp"
+
+// CMake refuses these releases too, but cannot see a RocksDB that is downloaded during the build.
+#if RAFT_ROCKSDB_VERSION == 801 || RAFT_ROCKSDB_VERSION == 802 || RAFT_ROCKSDB_VERSION == 804 || \
+    ((RAFT_ROCKSDB_VERSION == 803 || RAFT_ROCKSDB_VERSION == 806) && ROCKSDB_PATCH < 3) ||       \
+    (RAFT_ROCKSDB_VERSION == 805 && ROCKSDB_PATCH < 1)
+#error "This release of RocksDB can lose data. Use 7.8 to 8.0, or 8.6.3 or newer."
+#endif
 
 namespace raft::storage {
 namespace {
@@ -58,6 +68,36 @@ class SteadyRate final : public rocksdb::RateLimiter {
 
   util::Mutex mutex_;
   Clock::time_point due_ RAFT_GUARDED_BY(mutex_) = Clock::now();
+};
+
+// Flushes have the priority HIGH. They are short, and stay in the shared pool. A database that
+// closes cannot take its compactions out of this queue; it waits for them, and they return at once.
+class OwnCompactions final : public rocksdb::EnvWrapper {
+ public:
+  OwnCompactions(const std::shared_ptr<rocksdb::FileSystem>& files, CompactionThreads threads)
+      : EnvWrapper(rocksdb::NewCompositeEnv(files)),
+        has_low_priority_(threads.have_low_priority),
+        pool_(rocksdb::NewThreadPool(threads.count)) {
+    file_system_ = files;
+    system_clock_ = target()->GetSystemClock();
+  }
+  ~OwnCompactions() override { pool_->WaitForJobsAndJoinAllThreads(); }
+
+  void Schedule(void (*job)(void*), void* argument, Priority priority, void* tag,
+                void (*cancel)(void*)) override {
+    if (priority == HIGH) return target()->Schedule(job, argument, priority, tag, cancel);
+    pool_->SubmitJob([job, argument, lowers = has_low_priority_] {
+      if (lowers) ::setpriority(PRIO_PROCESS, 0, PRIO_MAX);  // Linux changes only this thread.
+      job(argument);
+    });
+  }
+  void IncBackgroundThreadsIfNeeded(int count, Priority priority) override {
+    if (priority == HIGH) EnvWrapper::IncBackgroundThreadsIfNeeded(count, priority);
+  }
+
+ private:
+  const bool has_low_priority_;
+  const std::unique_ptr<rocksdb::ThreadPool> pool_;
 };
 
 template <class Read>
@@ -196,6 +236,11 @@ std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
   return std::make_shared<CheckedReads>(files);
 }
 
+std::unique_ptr<rocksdb::Env> make_env(const std::shared_ptr<rocksdb::FileSystem>& files,
+                                       CompactionThreads threads) {
+  return std::make_unique<OwnCompactions>(files, threads);
+}
+
 std::uint64_t take_varint(util::Reader& in) {
   std::uint64_t number = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -217,13 +262,13 @@ void RocksWarnings::Logv(rocksdb::InfoLogLevel level, const char* format, va_lis
   std::array<char, 1024> line{};
   std::vsnprintf(line.data(), line.size(), format, arguments);
   if (level > rocksdb::InfoLogLevel::WARN_LEVEL) {  // Errors are never held back.
-    RAFT_LOG(log_, warning, line.data());
+    RAFT_LOG(log_, warning, prefix_ + line.data());
     return;
   }
   const Duration now = std::chrono::steady_clock::now().time_since_epoch();
   const util::MutexLock lock(mutex_);
   if (const auto passed = throttle_.pass(format, line.data(), now)) {
-    RAFT_LOG(log_, warning, *passed);
+    RAFT_LOG(log_, warning, prefix_ + *passed);
   }
 }
 

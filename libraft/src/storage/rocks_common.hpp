@@ -24,7 +24,9 @@
 
 /// 708 for RocksDB 7.8.
 #define RAFT_ROCKSDB_VERSION (ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR)
-static_assert(RAFT_ROCKSDB_VERSION >= 708, "libraft needs RocksDB 7.8 or later");
+#if RAFT_ROCKSDB_VERSION < 708
+#error "libraft needs RocksDB 7.8 or newer"
+#endif
 
 namespace raft::storage {
 
@@ -37,9 +39,11 @@ std::uint64_t take_varint(util::Reader& in);
 /// no space, it ends the process.
 class RocksWarnings final : public rocksdb::Logger {
  public:
-  explicit RocksWarnings(util::Log log, bool is_muted = false)
+  /// Each line names the database's `folder`, which RocksDB's own text does not.
+  explicit RocksWarnings(util::Log log, const std::string& folder = {}, bool is_muted = false)
       : rocksdb::Logger(rocksdb::InfoLogLevel::WARN_LEVEL),
         log_(std::move(log)),
+        prefix_(folder.empty() ? "" : "the database in " + folder + ": "),
         is_muted_(is_muted) {}
 
   void unmute() { is_muted_ = false; }
@@ -50,6 +54,7 @@ class RocksWarnings final : public rocksdb::Logger {
 
  private:
   const util::Log log_;
+  const std::string prefix_;
   std::atomic<bool> is_muted_;
   util::Mutex mutex_;
   /// RocksDB warns whenever a write waits for a flush: dozens of times a second during a restore.
@@ -67,6 +72,16 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 /// deletes the one that CURRENT names.
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files);
+
+struct CompactionThreads {
+  int count = 1;
+  bool have_low_priority = false;
+};
+
+/// An environment on these files that runs compactions on threads of its own. In RocksDB's shared
+/// pool they would wait for those of the program's other databases, and writes would stall.
+std::unique_ptr<rocksdb::Env> make_env(const std::shared_ptr<rocksdb::FileSystem>& files,
+                                       CompactionThreads threads);
 
 /// Whether the status has the system's message for this error, for which RocksDB has no code.
 bool names_error(const rocksdb::Status& status, int error_number);

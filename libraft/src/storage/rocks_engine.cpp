@@ -214,7 +214,7 @@ class RocksEngine::Impl {
   Result<void> open() {
     // While there is no space the database is opened repeatedly: only the first warnings are
     // logged.
-    const auto warnings = std::make_shared<RocksWarnings>(options_.log, is_waiting_);
+    const auto warnings = std::make_shared<RocksWarnings>(options_.log, folder_, is_waiting_);
     rocksdb::Options options = make_options(options_, warnings);
     options.env = &watched_env_;
     if (options_.read_only) {
@@ -381,10 +381,11 @@ class RocksEngine::Impl {
   /// While it is on, RocksDB rewrites all blob files without waiting for a write.
   void collect_all_garbage(bool is_on) {
     if (std::exchange(collects_all_, is_on) == is_on) return;
+    // RocksDB parses fractions in the C library's locale, in which std::to_string writes them.
     db_->SetOptions(
            {{"enable_blob_garbage_collection", is_on ? "true" : "false"},
             {"blob_garbage_collection_age_cutoff", std::to_string(is_on ? 1 : collected_share)},
-            {"blob_garbage_collection_force_threshold", is_on ? "0.5" : "1"}})
+            {"blob_garbage_collection_force_threshold", std::to_string(is_on ? 0.5 : 1)}})
         .PermitUncheckedError();
   }
 
@@ -476,8 +477,8 @@ class RocksEngine::Impl {
 
   const RocksOptions options_;
   const std::string folder_;
-  const std::unique_ptr<rocksdb::Env> own_env_ = rocksdb::NewCompositeEnv(
-      std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())));
+  const std::unique_ptr<rocksdb::Env> own_env_ =
+      make_env(std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())), {});
   rocksdb::Env* const env_ = options_.env != nullptr ? options_.env : own_env_.get();
   const Bytes mark_ =
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
