@@ -31,6 +31,15 @@ void make_paths_absolute(NodeOptions& options) {
   }
 }
 
+// Asio registers a context's scheduler under its type if RTTI is on, and else under its id. If the
+// program and the library differ in that, Asio's sockets and timers hang or crash.
+using Scheduler = boost::asio::detail::scheduler;
+struct SchedulerById : boost::asio::execution_context::service {
+  static constexpr const boost::asio::execution_context::id& id = Scheduler::id;
+};
+constexpr const char* rtti_differs =
+    "the program's Asio code and libraft differ in -fno-rtti; compile both alike";
+
 }  // namespace
 
 Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeOptions options) {
@@ -39,11 +48,16 @@ Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeO
 
 Result<std::unique_ptr<Node>> Node::open(const Executor& executor, NodeOptions options) {
   if (!executor) return Error{Errc::invalid_argument, "there is no executor"};
+  auto& context = boost::asio::query(executor, boost::asio::execution::context);
+  if (has_service<SchedulerById>(context) && !has_service<Scheduler>(context)) {
+    return Error{Errc::invalid_argument, rtti_differs};
+  }
   return open_on(executor, std::move(options), nullptr);
 }
 
 Result<std::unique_ptr<Node>> Node::open(boost::asio::io_context& context, NodeOptions options,
                                          const legacy::Converter* converter) {
+  if (!has_service<Scheduler>(context)) return Error{Errc::invalid_argument, rtti_differs};
   return open_on(context.get_executor(), std::move(options), converter);
 }
 
