@@ -14,18 +14,24 @@ option(LIBRAFT_BUILD_TESTS "Build the tests" ${all_by_default})
 option(LIBRAFT_INSTALL "Make the install rules" ${PROJECT_IS_TOP_LEVEL})
 option(LIBRAFT_STATIC_ROCKSDB "Link the static RocksDB even if there is a shared one" OFF)
 
-list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/libraft/cmake)
-include(toolchain)
-include(packages)
-include(libraft-rocksdb)
-libraft_choose_rocksdb(GLOBAL)
+# project() gives its version to a parent that has none, and CPack would use it.
+if(NOT PROJECT_IS_TOP_LEVEL AND NOT ${CMAKE_PROJECT_NAME}_VERSION AND
+   CMAKE_PROJECT_VERSION STREQUAL PROJECT_VERSION)
+  foreach(part "" _MAJOR _MINOR _PATCH _TWEAK)
+    unset(CMAKE_PROJECT_VERSION${part} CACHE)
+  endforeach()
+endif()
+
+# These are included by their paths, because a parent may have modules of the same names.
+include(${PROJECT_SOURCE_DIR}/libraft/cmake/toolchain.cmake)
+include(${PROJECT_SOURCE_DIR}/libraft/cmake/packages.cmake)
 
 add_subdirectory(libraft)
 if(LIBRAFT_BUILD_KVSERVER)
   add_subdirectory(kvserver)
 endif()
 if(PROJECT_IS_TOP_LEVEL AND LIBRAFT_INSTALL)
-  include(debian)
+  include(${PROJECT_SOURCE_DIR}/libraft/cmake/debian.cmake)
 endif()
 if(LIBRAFT_BUILD_TESTS)
   enable_testing()

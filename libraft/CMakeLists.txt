@@ -7,7 +7,8 @@
 function(raft_layer name)
   cmake_parse_arguments(LAYER "QUICK;TOGETHER" "" "SOURCES;USES" ${ARGN})
   add_library(raft_${name} STATIC EXCLUDE_FROM_ALL ${LAYER_SOURCES})
-  target_include_directories(raft_${name} PUBLIC
+  # A parent's include folders come after ours, since they may have a util/log.hpp too.
+  target_include_directories(raft_${name} BEFORE PUBLIC
     ${PROJECT_SOURCE_DIR}/libraft/include ${PROJECT_SOURCE_DIR}/libraft/src)
   target_link_libraries(raft_${name} PUBLIC ${LAYER_USES} PRIVATE libraft_flags)
   set_target_properties(raft_${name} PROPERTIES
@@ -27,7 +28,9 @@ endforeach()
 add_library(raft_util_headers INTERFACE)
 target_include_directories(raft_util_headers INTERFACE ${PROJECT_SOURCE_DIR}/libraft/include)
 
-include(GNUInstallDirs)
+if(LIBRAFT_INSTALL)  # Its cache variables also change where a parent installs its own files.
+  include(GNUInstallDirs)
+endif()
 
 # raft_archive(NAME FILE LAYERS ...) makes libraft::NAME, the static archive libFILE.a of the
 # objects of these layers. It is made of objects and not of links to the layers, so that neither
@@ -39,6 +42,9 @@ function(raft_archive name file)
     list(APPEND objects $<TARGET_OBJECTS:raft_${layer}>)
   endforeach()
   add_library(libraft_${name} STATIC ${objects})
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT LIBRAFT_INSTALL)  # A parent compiles only what it links.
+    set_target_properties(libraft_${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
   add_library(libraft::${name} ALIAS libraft_${name})
   set_target_properties(libraft_${name} PROPERTIES
     EXPORT_NAME ${name} OUTPUT_NAME ${file} LINKER_LANGUAGE CXX)
@@ -62,12 +68,12 @@ raft_archive(sim raft-cpp-sim
 raft_archive(raft raft-cpp
   LAYERS util protocol core wire storage rocks legacy replica server net node)
 target_link_libraries(libraft_raft INTERFACE
-  Boost::headers OpenSSL::SSL libraft::rocksdb Threads::Threads)
+  libraft::boost OpenSSL::SSL libraft::rocksdb Threads::Threads)
 
 if(LIBRAFT_BUILD_RAFT_SIM)
   add_subdirectory(raft-sim)
 endif()
 
 if(LIBRAFT_INSTALL)
-  include(install)
+  include(${PROJECT_SOURCE_DIR}/libraft/cmake/install.cmake)
 endif()

@@ -14,11 +14,12 @@ set(CPACK_DEBIAN_LIBRAFT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRAFT_DESCRIPTION
     "Headers and static libraries of libraft and its simulator,\nfor CMake and pkg-config.")
 # The archives fit the minor versions of Boost and RocksDB with which they were compiled.
-math(EXPR next_rocksdb "${RocksDB_VERSION_MINOR} + 1")
+string(REGEX MATCH "(.*)\\.(.*)" rocksdb "${libraft_rocksdb_release}")
+math(EXPR next_minor "${CMAKE_MATCH_2} + 1")
 string(JOIN ", " CPACK_DEBIAN_LIBRAFT_PACKAGE_DEPENDS
   "libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev"
-  "librocksdb-dev (>= ${RocksDB_VERSION_MAJOR}.${RocksDB_VERSION_MINOR})"
-  "librocksdb-dev (<< ${RocksDB_VERSION_MAJOR}.${next_rocksdb})"
+  "librocksdb-dev (>= ${rocksdb})"
+  "librocksdb-dev (<< ${CMAKE_MATCH_1}.${next_minor})"
   "libssl-dev")
 set(CPACK_DEBIAN_LIBRAFT_PACKAGE_RECOMMENDS "g++, pkgconf | cmake")
 

@@ -23,16 +23,17 @@ write_basic_package_version_file(
   ${PROJECT_BINARY_DIR}/libraft-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/libraft-config.cmake
               ${PROJECT_BINARY_DIR}/libraft-config-version.cmake
+              ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-boost.cmake
               ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-rocksdb.cmake
         DESTINATION ${package_dir} COMPONENT libraft)
 
 # A pkg-config file finds its prefix from where it lies, so that the tree can be moved.
 file(RELATIVE_PATH prefix_from_pc /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
-function(install_pc name library requires)
+function(libraft_install_pc name library requires)
   configure_file(${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-cpp.pc.in
                  ${PROJECT_BINARY_DIR}/${name}.pc @ONLY)
   install(FILES ${PROJECT_BINARY_DIR}/${name}.pc
           DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT libraft)
 endfunction()
-install_pc(libraft-cpp raft-cpp "rocksdb openssl")
-install_pc(libraft-cpp-sim raft-cpp-sim "")
+libraft_install_pc(libraft-cpp raft-cpp "rocksdb openssl")
+libraft_install_pc(libraft-cpp-sim raft-cpp-sim "")

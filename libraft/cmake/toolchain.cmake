@@ -1,7 +1,7 @@
 # How everything here is compiled: the standard, the warnings, hardening and sanitizers. What this
 # file sets is seen by this project's own folders only, never by a project that contains it.
 
-if(NOT DEFINED CMAKE_CXX_STANDARD)
+if(NOT CMAKE_CXX_STANDARD MATCHES "^2")
   set(CMAKE_CXX_STANDARD 20)
 endif()
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -45,6 +45,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND LIBRAFT_SANITIZE MATCHES thread)
 endif()
 if(LIBRAFT_WERROR)
   target_compile_options(libraft_flags INTERFACE -Werror)
+elseif(NOT PROJECT_IS_TOP_LEVEL)
+  # A parent's -Werror and further warnings are meant for its own code.
+  target_compile_options(libraft_flags INTERFACE -w)
 endif()
 target_compile_definitions(libraft_flags INTERFACE _GLIBCXX_ASSERTIONS)
 if(LIBRAFT_SANITIZE)

@@ -15,7 +15,7 @@ set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} "@CMAKE_CXX_COMPILER_LAUNCHER@")
 ]] @ONLY)
 
 add_dependencies(raft_tests libraft_core libraft_raft libraft_sim)
-foreach(way install abi find_package pkg_config readme subdirectory tutorial)
+foreach(way install abi find_package hosts parent pkg_config readme tutorial)
   raft_register(package.${way}
     COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/run.cmake
@@ -24,7 +24,7 @@ endforeach()
 set_tests_properties(${test_prefix}package.install PROPERTIES FIXTURES_SETUP installed)
 set_tests_properties(${test_prefix}package.find_package ${test_prefix}package.pkg_config
                      ${test_prefix}package.readme ${test_prefix}package.abi ${test_prefix}package.tutorial
-                     PROPERTIES FIXTURES_REQUIRED installed)
+                     ${test_prefix}package.hosts PROPERTIES FIXTURES_REQUIRED installed)
 
 # For our warnings and linters; package.find_package runs it.
 add_executable(drive_the_core EXCLUDE_FROM_ALL

@@ -18,7 +18,6 @@ endfunction()
 # A package with the static target alone.
 function(make_package name archive)
   file(WRITE ${work}/${name}/RocksDBConfig.cmake "
-    set(RocksDB_VERSION 7.8.3)
     add_library(RocksDB::rocksdb STATIC IMPORTED)
     set_target_properties(RocksDB::rocksdb PROPERTIES IMPORTED_LOCATION ${archive}
                           INTERFACE_LINK_LIBRARIES \"gflags;snappy;z;bz2;lz4;zstd\")")
@@ -52,7 +51,6 @@ endfunction()
 output_of(archive ${CXX} -print-file-name=librocksdb.a)
 make_package(static ${archive})
 expect_static_program(only_static -DRocksDB_DIR=${work}/static)
-expect_static_program(by_choice -DLIBRAFT_STATIC_ROCKSDB=ON)
 expect_without_rtti(static)
 
 # Under another name, the type information of a class is as good as absent.

@@ -74,7 +74,8 @@ if(NOT LIBRAFT_SANITIZE)
       watched_env.cpp
     USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(rocksdb_versions
-    COMMAND ${CMAKE_COMMAND} -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
+    COMMAND ${CMAKE_COMMAND} -DCXX=${CMAKE_CXX_COMPILER}
+            -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)
 endif()
 
 # Apart, so that it can run under ThreadSanitizer without waiting for the others.

@@ -1,5 +1,3 @@
-find_package(OpenSSL REQUIRED)
-find_package(Threads REQUIRED)
 raft_layer(net QUICK TOGETHER
   SOURCES
     connection.cpp

@@ -1,5 +1,4 @@
-find_package(Boost 1.81 REQUIRED)
 raft_layer(node QUICK TOGETHER SOURCES
   clock.cpp data_directory.cpp error_code.cpp group.cpp group_impl.cpp
   group_ports.cpp group_run.cpp index_skip.cpp log_writer.cpp node.cpp node_groups.cpp node_impl.cpp offline.cpp server.cpp stall_watch.cpp strand.cpp workers.cpp
-  USES raft_server raft_replica raft_wire raft_rocks raft_legacy raft_net Boost::headers)
+  USES raft_server raft_replica raft_wire raft_rocks raft_legacy raft_net libraft::boost)

@@ -22,7 +22,6 @@ raft_layer(storage TOGETHER
 set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_format.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-find_package(Threads REQUIRED)
 raft_layer(rocks TOGETHER
   SOURCES
     directory_lock.cpp
@@ -45,15 +44,40 @@ raft_layer(rocks TOGETHER
 set_source_files_properties(manifest/summary.cpp rocks_engine.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
-# RocksDB's own release build has no RTTI, and a class with RTTI cannot derive from one without.
+# Sets `variable` to whether the target, or a library that it links, is an alias or is made by this
+# build. try_compile can link neither.
+function(libraft_needs_building variable target)
+  set(pending ${target})
+  set(seen "")
+  set(${variable} FALSE PARENT_SCOPE)
+  while(pending)
+    list(POP_FRONT pending name)
+    string(REGEX REPLACE "^\\$<LINK_ONLY:(.*)>$" "\\1" name "${name}")
+    if(TARGET "${name}" AND NOT name IN_LIST seen)
+      list(APPEND seen ${name})
+      get_property(is_imported TARGET ${name} PROPERTY IMPORTED)
+      get_property(linked TARGET ${name} PROPERTY INTERFACE_LINK_LIBRARIES)
+      list(APPEND pending ${linked})
+      get_property(aliased TARGET ${name} PROPERTY ALIASED_TARGET)
+      if(NOT is_imported OR aliased)
+        set(${variable} TRUE PARENT_SCOPE)
+      endif()
+    endif()
+  endwhile()
+endfunction()
+
+# RocksDB's own release build has no RTTI, and a class with RTTI cannot derive from one without. A
+# RocksDB that is not built yet cannot be tested, and counts as having none.
 include(CheckCXXSourceCompiles)
-block()
+libraft_needs_building(is_unbuilt libraft::rocksdb)
+if(NOT is_unbuilt)
   set(CMAKE_REQUIRED_LIBRARIES libraft::rocksdb Threads::Threads)
+  set(CMAKE_TRY_COMPILE_TARGET_TYPE EXECUTABLE)
   check_cxx_source_compiles([[
     #include <typeinfo>
     namespace rocksdb { class Logger { public: virtual ~Logger(); }; }
     int main() { return *typeid(rocksdb::Logger).name(); }]] LIBRAFT_ROCKSDB_HAS_RTTI)
-endblock()
+endif()
 if(NOT LIBRAFT_ROCKSDB_HAS_RTTI)
   get_target_property(sources raft_rocks SOURCES)
   foreach(source ${sources})

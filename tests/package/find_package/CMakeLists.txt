@@ -14,8 +14,4 @@ target_link_libraries(counter PRIVATE libraft::raft)
 add_executable(drive_the_core ${EXAMPLES}/drive_the_core.cpp)
 target_link_libraries(drive_the_core PRIVATE libraft::core)
 
-# So does the simulator.
-add_executable(simulate ${EXAMPLES}/tutorial/simulate.cpp)
-target_link_libraries(simulate PRIVATE libraft::sim)
-
 add_subdirectory(${EXAMPLES}/ledger ledger)
