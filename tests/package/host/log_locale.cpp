@@ -1,4 +1,7 @@
 // Writes a line of the log under a locale that groups digits.
+#include <unistd.h>
+
+#include <array>
 #include <iostream>
 #include <libraft/log_writer.hpp>
 
@@ -6,9 +9,11 @@
 
 int main() try {
   group_digits();
-  const raft::LogWriter log(raft::LogFormat::text, {}, 1);
+  std::array<int, 2> ends{};
+  if (::pipe(ends.data()) != 0) return 1;
+  const raft::LogWriter log(raft::LogFormat::text, {}, ends[1]);
   log.info("hello");
-  log.flush();
+  for (char byte = 0; byte != '\n' && ::read(ends[0], &byte, 1) == 1;) std::cout << byte;
 } catch (const std::exception& error) {
   std::cout << error.what() << '\n';
   return 1;
