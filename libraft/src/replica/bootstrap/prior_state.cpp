@@ -8,8 +8,8 @@
 namespace raft::replica {
 namespace {
 
-/// The entry that stands for a state which no log has written. As it is in no log, every other node
-/// needs a snapshot.
+/// The entry id for data that a store had before the cluster was founded. No log contains this
+/// entry, so every other node needs a snapshot.
 constexpr EntryId origin{Term{1}, Index{1}};
 
 Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLog& log,
@@ -21,7 +21,8 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
                      ", but the log ends at 0; put back the data directory, or empty the store "
                      "and join again, or found a new cluster on it with Founding::from_store"};
   }
-  // The founder has crashed before it restored its own snapshot, and does that now.
+  // If the log begins at `origin`, the founder has crashed before it restored its own snapshot, and
+  // does that now.
   if (log.base.last == origin || !machine.has_prior_state()) return {};
   return Error{Errc::conflict,
                std::string("the state machine's store has data that no log has written, and that "
@@ -52,7 +53,7 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           const std::vector<Member>& founders,
                                           storage::SnapshotFiles& files, Skip skip) {
   Machine own(machine);
-  // The store of an earlier cluster keeps its time and its sessions.
+  // If the store comes from an earlier cluster, the new one inherits its log time and sessions.
   const Result<Index> durable = own.durable_index();
   if (!durable) return durable.error();
   if (*durable > Index{}) {
@@ -68,7 +69,7 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
   } else {
     last = skip != nullptr ? skip(last) : EntryId{last.term, last.index.next()};
   }
-  // An interrupted attempt has left its file under another name.
+  // Deletes the snapshot file that an interrupted attempt may have left under another name.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   return files.write(with_founders(capture->meta, founders), capture->records,
                      [&](std::size_t max) { return capture->read(max); });

@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::chrono::seconds closing_patience{30};
 
-/// One machine of a trial. Errors of the user's code leave its functions as exceptions, and
-/// TrialResult::call names the call.
+/// One machine of a trial. Its functions throw if the user's code fails, and TrialResult::call then
+/// names the call that has failed.
 class FreshMachine {
  public:
   FreshMachine(char name, bool is_earlier, const Subject& subject, TrialResult& result)
@@ -88,7 +88,7 @@ class FreshMachine {
     machine_->on_restored(last);
   }
 
-  /// What the cluster compares.
+  /// Returns the bytes by which the simulated cluster compares the states of replicas.
   Bytes state() {
     if (subject_.digest) {
       begin("Subject::digest");
@@ -103,7 +103,7 @@ class FreshMachine {
     return subject_.check(*machine_);
   }
 
-  /// The read that the cluster makes after the command at this index.
+  /// Repeats the read that the simulated cluster makes after the command at this index.
   Bytes read(Index at) {
     begin("Subject::read");
     core::Random random(at.value);
@@ -138,7 +138,7 @@ class ExampleRun {
     try {
       play();
     } catch (const NewerFormat& error) {
-      // An earlier release rightly stops at what it does not know.
+      // NewerFormat is a failure only if it does not come from the earlier release's machine.
       result_.is_newer_format = true;
       if (!(result_.machine == 'A' ? a_ : b_)->is_earlier()) threw(error.what());
     } catch (const std::exception& error) {
@@ -190,7 +190,7 @@ class ExampleRun {
     inspect(b_commits);
   }
 
-  /// Lets B load or reopen, once.
+  /// Makes machine B load a snapshot or reopen its store. Only the first call has an effect.
   void take_step() {
     if (std::exchange(has_stepped_, true)) return;
     if (example_.route == Route::loads) {
@@ -218,7 +218,7 @@ class ExampleRun {
     note('A', "starts anew with the new release, and applies the commands above again");
   }
 
-  /// `with_b`: B is at the same command as A, and has committed.
+  /// Checks machine A. `with_b` includes B, which must have committed the same commands as A.
   void inspect(bool with_b) {
     if (symptom_ != Symptom::difference && subject_.check) {
       check(*a_);
@@ -230,7 +230,7 @@ class ExampleRun {
     if (with_b) compare(Kind::states_differ, state, b_->state());
     if (!subject_.read || result_.has_failed()) return;
     const Bytes answer = a_->read(last_);
-    // A state whose bytes differ at each call is not the fault of the read.
+    // The read is blamed only if two further calls of state() give equal bytes.
     if (const Bytes after = a_->state(); after != state && after == a_->state()) {
       compare(Kind::read_changes_state, state, after);
     }

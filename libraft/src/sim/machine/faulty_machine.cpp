@@ -99,7 +99,7 @@ class FaultyMachine::Port : public Base {
     }
   }
 
-  /// `after_refusal`: what a restore without space leaves.
+  /// `after_refusal` is the machine's state if the restore fails for lack of disk space.
   template <class Restore>
   Result<void> restore_by(State after_refusal, Restore restore) {
     owner_.begin("restore", {State::whole, State::staged, State::torn, State::quarantined});
@@ -245,11 +245,12 @@ Result<void> FaultyMachine::error_if_due(MachineCall call) {
   return {};
 }
 
-/// For the calls that write. The store is on the node's disk, and may also have a quota of its own.
+/// Returns the error to inject into a call that writes, if any. The store is on the node's disk,
+/// and may also have a quota of its own.
 Result<void> FaultyMachine::refusal(MachineCall call) {
   if (Result<void> failed = error_if_due(call); !failed) return failed;
-  // Only a user's store itself can say that it keeps its staged changes. Many stores never do, and
-  // need not bear the calls that may follow.
+  // storage_full from commit() promises that the staged changes are kept. Many stores of users
+  // never make that promise, so the simulator does not inject the error for them.
   if (call == MachineCall::commit && world_.subject().durable_machine) {
     is_blocked_ = false;
     return {};

@@ -12,14 +12,14 @@
 namespace raft::sim {
 namespace {
 
-/// A meta record of the simulator: `applied` of the commit that wrote it.
+/// The key of the simulator's own meta record, whose value is the applied index of its commit.
 const Bytes commit_key = "simulator";
 
 std::string commit_at(Index applied) {
   return applied == Index{} ? "a new store" : "the commit at " + to_string(applied);
 }
 
-/// The first key that the two do not have with the same value.
+/// Returns the first key that is missing from one map, or has different values in the two.
 Bytes differing_key(const Store::Meta& one, const Store::Meta& other) {
   const auto [in_one, in_other] = std::ranges::mismatch(one, other);
   if (in_one == one.end()) return in_other->first;
@@ -35,7 +35,7 @@ std::string lines_of_losses(const std::vector<std::string>& losses) {
   return losses.size() > shown_max ? lines + "  and more files have changed\n" : lines;
 }
 
-/// For a store that has read something wrong.
+/// Describes the lost writes for the report on a store that has returned wrong data.
 std::string lines_of_damage(const std::vector<std::string>& losses) {
   std::string lines = lines_of_losses(losses);
   if (lines.find(detail::phrase::has_zeros) == std::string::npos) return lines;
@@ -46,7 +46,7 @@ std::string start_of_loading(const Crash& crash) {
   return lines_of_damage(crash.losses) + "  after " + crash.when + ", load_meta() returns ";
 }
 
-/// Has one line for each cause that fits a store that has fallen back to the commit at `applied`.
+/// Returns a line for each likely reason why the store has lost the commits after `applied`.
 std::string advice_on_loss(const Crash& crash, Index applied) {
   std::string lines;
   const auto add = [&](const char* remedy) {

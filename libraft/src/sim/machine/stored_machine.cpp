@@ -13,7 +13,8 @@ namespace raft::sim {
 namespace {
 
 constexpr std::chrono::seconds flush_patience{30};
-/// A power cut may spare what is not synced, so a trial with space proves little if it passes once.
+/// A trial with free disk space runs this often, because a power cut may keep unsynced data by
+/// luck.
 constexpr int trials_with_space = 12;
 constexpr const char* cut_after_kill = "a kill, a restart and a power cut";
 constexpr const char* restore_name = "restore()";
@@ -226,7 +227,7 @@ void StoredMachine::report(const std::optional<Breach>& breach) {
 
 // --- a full disk ---
 
-/// The files as they are before a call that is to be tried on a full disk.
+/// Decides at random whether to repeat the next call on a full disk, and if so copies the files.
 std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   if (!store_.fills || store_.random.between(0, one_in) != 0) return std::nullopt;
   return store_.folder->after_kill();
@@ -245,7 +246,7 @@ void StoredMachine::try_on_full_disk(const Trial& trial) {
   report(on_full_disk);
 }
 
-/// Without `room`, the disk has space. The store may stop, but its files must stay whole.
+/// `room` limits the disk's free bytes. The store may fail, but must not corrupt its files.
 std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t seed,
                                                std::optional<std::uint64_t> room) {
   sandbox::Folder folder(trial.before, store_.loses, seed, store_.tears);

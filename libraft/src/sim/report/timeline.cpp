@@ -36,7 +36,7 @@ constexpr Paint leader_paint{"leader (term)", "#2166ac"};
 constexpr Paint failed_paint{"failed", "#555555"};
 constexpr const char* violation_colour = "#c81e1e";
 
-/// Of several phases the first is shown.
+/// If a replica is in several phases at once, the picture shows the first one of this list.
 constexpr std::array<std::pair<Phase, const char*>, 9> phase_colours = {{
     {Phase::healing, "#e7298a"},
     {Phase::blocked, "#8c510a"},

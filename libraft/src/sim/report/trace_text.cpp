@@ -24,7 +24,7 @@ char letter_of(RoleNow role) {
   }
 }
 
-/// Whether a line of the trace tells of the state machine, a fault, a test, or a node's start or
+/// Whether a line of the trace is about the state machine, a fault, a test, or a node's start or
 /// end.
 bool is_for_author(std::string_view line) {
   constexpr std::array beginnings = {

@@ -3,7 +3,7 @@
 // payload := value | address_of_blob value_bytes:u32 | address_of_child
 //
 // Slots are in the order of their keys. Cells are in the reverse order, with no gaps between them,
-// so each ends where the one of the slot before begins, and to append a key moves nothing.
+// so each cell ends where the previous slot's cell begins, and appending a key moves nothing.
 #include "storage/btree/page.hpp"
 
 #include <endian.h>
@@ -39,7 +39,7 @@ namespace {
 
 // With malloc's own header this is 1 KiB. Larger pages take longer to load, to change and to copy.
 constexpr std::size_t page_bytes = 1016;
-// A page with few cells is smaller: it has room for so many times its content.
+// A page with few cells is smaller: its capacity is at most this many times its content.
 constexpr std::size_t growth_max = 3;
 // An erasure does not leave a page emptier than this. A split leaves it half full.
 constexpr std::size_t fill_percent_min = 37;
@@ -214,7 +214,8 @@ Cell Page::content(std::size_t at) const {
   return {.value = {blob->bytes(), load<std::uint32_t>(payload + address_bytes)}, .blob = blob};
 }
 
-// It does not wait for the header to learn the capacity. Addresses beyond the page do no harm.
+// Assumes a page of full size, because reading the capacity would itself miss the cache.
+// Prefetching addresses beyond the page does no harm.
 void Page::prefetch() const {
   constexpr std::size_t line_bytes = 64;
   for (std::size_t offset = 0; offset < page_bytes + line_bytes; offset += line_bytes) {
