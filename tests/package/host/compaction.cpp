@@ -3,6 +3,7 @@
 #include <rocksdb/env.h>
 #include <sys/resource.h>
 
+#include <atomic>
 #include <filesystem>
 #include <future>
 #include <iostream>
@@ -25,12 +26,9 @@ std::uintmax_t mebibytes_in(const fs::path& folder) {
   return sum >> 20;
 }
 
-void write_until_log_shrinks() {
-  const auto counter = make_counter();
-  raft::ServerOptions options = single_node("data");
-  options.group.retention = {.snapshot_log_entries = 40, .trailing_entries = 40};
-  raft::Server server(options, *counter);
+void write_until_log_shrinks(raft::Server& server, const std::atomic<bool>& stalls) {
   for (std::uintmax_t written = 0; mebibytes_in("data/log") + 100 > written; ++written) {
+    if (stalls) throw std::runtime_error("the log stalls");
     if (written == 1024) throw std::runtime_error("the log does not shrink");
     server.execute(std::string(std::size_t{1} << 20, 'x'));
   }
@@ -38,14 +36,13 @@ void write_until_log_shrinks() {
 }
 
 // A map stops its writes when 60 files wait for a compaction.
-void flush_map_often() {
-  const auto map = raft::open_disk_map("map").value();
+void flush_map_often(raft::DurableMap& map) {
   for (raft::Index index{1}; index.value <= 70; index = index.next()) {
-    map->select("key");
-    map->put("value");
-    map->commit(index, {}).value();
-    map->request_durable(index);
-    test_support::wait_until([&] { return map->durable_index() == index; });
+    map.select("key");
+    map.put("value");
+    map.commit(index, {}).value();
+    map.request_durable(index);
+    test_support::wait_until([&] { return map.durable_index() == index; });
   }
   std::cout << "the map takes writes\n";
 }
@@ -58,14 +55,23 @@ void run_on_shared_thread(Task& task) {
 }  // namespace
 
 int main() try {
+  const auto counter = make_counter();
+  raft::ServerOptions options = single_node("data");
+  options.group.retention = {.snapshot_log_entries = 40, .trailing_entries = 40};
+  std::atomic<bool> stalls = false;
+  options.node.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
+    if (line.find("level-0 files") != std::string_view::npos) stalls = true;
+  };
+  raft::Server server(options, *counter);
+  // After a failure this promise is destroyed first, so that a stalled server can stop.
   std::promise<void> release;
   // The tasks are static, because RocksDB's thread may use them until the process exits.
   static auto occupy = [released = release.get_future()] { released.wait(); };
   static std::packaged_task<int()> priority([] { return ::getpriority(PRIO_PROCESS, 0); });
   rocksdb::Env::Default()->SetBackgroundThreads(1);
   run_on_shared_thread(occupy);
-  write_until_log_shrinks();
-  flush_map_often();
+  write_until_log_shrinks(server, stalls);
+  flush_map_often(*raft::open_disk_map("map").value());
   release.set_value();
 
   std::future<int> of_shared_thread = priority.get_future();
