@@ -14,11 +14,13 @@
 #include <cstdio>
 #include <ctime>
 #include <filesystem>
+#include <future>
 #include <iostream>
 #include <memory>
 #include <set>
 #include <sstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <libraft/raft.hpp>
@@ -35,6 +37,8 @@ constexpr auto founding_max = std::chrono::minutes(5);
 constexpr auto time_to_settle = std::chrono::seconds(4);
 
 struct Load {
+  std::string call;
+  bool may_block = false;
   std::size_t in_flight = 1;  ///< Of all groups together.
   std::size_t groups = 1;
   std::size_t bytes = 128;  ///< Of a command.
@@ -43,11 +47,17 @@ struct Load {
 };
 
 struct Nothing final : raft::MemoryMachine {
+  explicit Nothing(const Load& load) : blocks(load.may_block) {}
   std::string apply(const raft::AppliedEntry&) override { return {}; }
   std::string save() const override { return {}; }
   void load(const std::string&) override {}
-  bool may_block() const override { return false; }
+  bool may_block() const override { return blocks; }
+  const bool blocks;
 };
+
+std::uint32_t microseconds_of(Clock::duration time) {
+  return static_cast<std::uint32_t>(time / std::chrono::microseconds(1));
+}
 
 /// One node. Proposes to each group that it leads, the next command once the last is answered.
 class Member {
@@ -109,10 +119,7 @@ class Member {
         [this, &group, begun](boost::system::error_code error, const raft::Applied&) {
           const Clock::time_point now = Clock::now();
           if (now >= end_) return;
-          if (!error && begun >= begin_) {
-            times_.push_back(static_cast<std::uint32_t>(
-                std::chrono::duration_cast<std::chrono::microseconds>(now - begun).count()));
-          }
+          if (!error && begun >= begin_) times_.push_back(microseconds_of(now - begun));
           propose(group);
         });
   }
@@ -122,10 +129,70 @@ class Member {
   Clock::time_point end_;
   std::set<raft::GroupId> led_;
   asio::io_context context_{1};
-  Nothing machine_;
+  Nothing machine_{load_};
   std::vector<std::uint32_t> times_;
   std::unique_ptr<raft::Node> node_;
   std::vector<raft::Group*> groups_;
+};
+
+/// One node with a Server. On the leader, a thread for each call in flight calls execute or read.
+class BlockingMember {
+ public:
+  BlockingMember(std::size_t id, const std::vector<raft::InitialMember>& members,
+                 const std::string& folder, const Load& load)
+      : load_(load) {
+    raft::ServerOptions options{.id = id, .data_dir = folder + "/" + std::to_string(id)};
+    for (const auto& member : members) options.members[member.id.value] = member.address;
+    options.node.log = [](raft::LogLevel, std::string_view, std::string_view) {};
+    server_ = std::make_unique<raft::Server>(options, machine_);
+  }
+
+  /// Returns the seconds of CPU time that this process took while answers counted.
+  double run() {
+    server_->read([] {});  // Waits for a leader.
+    Clock::time_point unset;
+    load_.founded->compare_exchange_strong(unset, Clock::now());
+    const Clock::time_point begin = load_.founded->load() + time_to_settle;
+    const Clock::time_point end = begin + load_.duration;
+    std::this_thread::sleep_until(begin - std::chrono::seconds(1));
+    const bool leads = server_->status().role == raft::RoleNow::leader;
+    std::vector<std::future<std::vector<std::uint32_t>>> callers(leads ? load_.in_flight : 0);
+    for (auto& caller : callers) {
+      caller = std::async(std::launch::async, [&] { return call(begin, end); });
+    }
+    std::this_thread::sleep_until(begin);
+    const std::clock_t before = std::clock();
+    std::this_thread::sleep_until(end);
+    const std::clock_t spent = std::clock() - before;
+    for (auto& caller : callers) std::ranges::copy(caller.get(), std::back_inserter(times_));
+    // The leader's last calls still need the followers.
+    std::this_thread::sleep_until(end + std::chrono::seconds(1));
+    return static_cast<double>(spent) / CLOCKS_PER_SEC;
+  }
+  /// Microseconds that each call took.
+  const std::vector<std::uint32_t>& times() const { return times_; }
+
+ private:
+  std::vector<std::uint32_t> call(Clock::time_point begin, Clock::time_point end) {
+    const raft::Bytes command(load_.bytes, 'x');
+    std::vector<std::uint32_t> times;
+    while (true) {
+      const Clock::time_point begun = Clock::now();
+      if (load_.call == "read") {
+        server_->read([] {});
+      } else {
+        server_->execute(command);
+      }
+      const Clock::time_point now = Clock::now();
+      if (now >= end) return times;
+      if (begun >= begin) times.push_back(microseconds_of(now - begun));
+    }
+  }
+
+  const Load load_;
+  Nothing machine_{load_};
+  std::vector<std::uint32_t> times_;
+  std::unique_ptr<raft::Server> server_;
 };
 
 std::vector<raft::InitialMember> free_addresses() {
@@ -141,6 +208,7 @@ std::vector<raft::InitialMember> free_addresses() {
 
 /// Runs a member in a process of its own and returns where its CPU time and then its times come
 /// out.
+template <class Kind>
 std::FILE* spawn(std::size_t id, const std::vector<raft::InitialMember>& members,
                  const std::string& folder, const Load& load) {
   std::array<int, 2> ends{};
@@ -151,7 +219,7 @@ std::FILE* spawn(std::size_t id, const std::vector<raft::InitialMember>& members
   }
   int code = 0;
   try {
-    Member member(id, members, folder, load);
+    Kind member(id, members, folder, load);
     const double cpu_seconds = member.run();
     std::FILE* out = ::fdopen(ends[1], "w");
     std::fwrite(&cpu_seconds, sizeof(cpu_seconds), 1, out);
@@ -173,7 +241,8 @@ void measure(Load load, std::chrono::seconds duration, const std::string& folder
   const Clock::time_point started = Clock::now();
   const auto members = free_addresses();
   std::vector<std::FILE*> outputs;
-  for (std::size_t id = 1; id <= nodes; ++id) outputs.push_back(spawn(id, members, folder, load));
+  const auto start = load.call == "async_propose" ? &spawn<Member> : &spawn<BlockingMember>;
+  for (std::size_t id = 1; id <= nodes; ++id) outputs.push_back(start(id, members, folder, load));
   std::vector<std::uint32_t> times;
   double cpu_seconds = 0;
   for (std::FILE* output : outputs) {
@@ -212,6 +281,9 @@ int run(int argc, char** argv) {
   options.add_options()("help", "show this")("in-flight",
                                              po::value(&in_flight)->default_value("1,16,64,256"),
                                              "how many commands wait for their answer; 0: idle")(
+      "call", po::value(&load.call)->default_value("async_propose"),
+      "or execute or read, which take a thread for each call in flight")(
+      "may-block", po::bool_switch(&load.may_block), "run the state machine on a worker thread")(
       "groups", po::value(&groups)->default_value("1"), "Raft groups in each process")(
       "bytes", po::value(&load.bytes)->default_value(128), "of a command")(
       "seconds", po::value(&seconds)->default_value(5), "for each line")(
@@ -224,6 +296,9 @@ int run(int argc, char** argv) {
     std::cout << options;
     return 0;
   }
+  const bool blocks = load.call == "execute" || load.call == "read";
+  if (!blocks && load.call != "async_propose") throw std::runtime_error("no such --call");
+  if (blocks && groups != "1") throw std::runtime_error("a Server has one group");
   std::puts(
       "in flight  groups  commands/s    p50 us    p99 us  CPU us each  cores per node  founding s");
   std::istringstream all_groups(groups);
