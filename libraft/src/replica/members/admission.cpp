@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "replica/host/gatekeeper.hpp"
 #include "replica/members/versions.hpp"
 
 namespace raft::replica {
@@ -29,6 +30,56 @@ Result<MembershipChange> change_to_add(Member member, const Introduction& introd
 
 Error no_introduction(const std::string& address) {
   return {Errc::unknown_outcome, "no answer from " + address + " has come"};
+}
+
+Result<void> admit(const StartContext& start, const Hello& by, const Replica* replica) {
+  const std::string own = "node " + to_string(start.self().id);
+  if (const auto failure = replica != nullptr ? replica->failure() : start.failure()) {
+    return Error{Errc::conflict, "the replica on " + own + " has failed: " + failure->detail};
+  }
+  if (replica == nullptr) return {};
+  const core::Core& core = replica->core();
+  if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
+  // This replica may have the only copy of a group that the asker has lost and founded again.
+  if (core.membership().membership->find(by.node) != nullptr) {
+    const std::string asker = "node " + to_string(by.node);
+    return Error{Errc::conflict, own + " runs a group of this id in which " + asker +
+                                     " has another data directory: if the replica on " + own +
+                                     " is out of date, erase it first; if " + asker +
+                                     " founded the group again, erase it there instead"};
+  }
+  // A replica that has missed its removal does not know the members that were added later.
+  if (!core.leader() && may_be_member(by, *replica)) return {};
+  return Error{Errc::conflict, own + " runs another group of this id, with the members " +
+                                   to_string(*core.membership().membership) + ": erase that first"};
+}
+
+void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply,
+                  Replica& replica) {
+  const Member newcomer = std::get<JoinRequest>(message.body).member;
+  const Member* present = replica.core().membership().membership->find(newcomer.id);
+  const bool is_settled = present != nullptr && (present->instance != newcomer.instance ||
+                                                 present->address == newcomer.address);
+  if (!replica.core().is_leader() || is_settled) {
+    return replica.receive(std::move(message), std::move(reply));
+  }
+  start.ask(
+      newcomer.address, std::nullopt,
+      [&start, &replica, newcomer, message = std::move(message),
+       reply = std::move(reply)](const Result<Introduction>& introduction) mutable {
+        std::string why;
+        if (!introduction) {
+          why = introduction.error().detail;
+        } else if (introduction->peer.instance != newcomer.instance) {
+          why =
+              newcomer.address + ": node " + to_string(introduction->peer.node) + " answers there";
+        }
+        if (why.empty()) return replica.receive(std::move(message), std::move(reply));
+        start.respond(reply, message.from, std::get<JoinRequest>(message.body).id,
+                      Error{Errc::conflict,
+                            "node " + to_string(newcomer.id) +
+                                " cannot be reached at the address that it advertises, " + why});
+      });
 }
 
 }  // namespace raft::replica

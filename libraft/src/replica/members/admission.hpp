@@ -1,4 +1,4 @@
-// Decides whether a node that has answered at its address may be added as a member.
+// Decides whether a node may be added to a group (thesis 4.1). Both sides check each other.
 #pragma once
 
 #include <string>
@@ -6,6 +6,7 @@
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
 #include "protocol/service.hpp"
+#include "replica/bootstrap/start_context.hpp"
 
 namespace raft::replica {
 
@@ -16,5 +17,12 @@ Result<MembershipChange> change_to_add(Member member, const Introduction& introd
 
 /// The error of a caller that has stopped waiting for the node's answer.
 Error no_introduction(const std::string& address);
+
+/// Checks whether the node `by` may add this node. `replica` is null until there is one.
+Result<void> admit(const StartContext& start, const Hello& by, const Replica* replica);
+
+/// Passes a JoinRequest to the replica. A leader first dials the joining node, because an
+/// unreachable voter would count in every majority and never answer.
+void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply, Replica& replica);
 
 }  // namespace raft::replica
