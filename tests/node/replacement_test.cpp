@@ -10,6 +10,9 @@ namespace test::replacement_cases {
 using Catch::Contains;
 using Nodes = std::set<std::uint64_t>;
 
+/// This is more groups than a node can list in its handshake.
+constexpr std::uint64_t many = 25;
+
 void found(GroupNodes& nodes, std::uint64_t group, const Nodes& ids) {
   for (const std::uint64_t id : ids) nodes.start(id, group, nodes.list(ids));
   nodes.propose(*ids.begin(), group, "first");
@@ -85,7 +88,7 @@ TEST_CASE("a removed node that founds a lost group again cannot add a member wit
   CHECK_THAT(nodes.add(3, 2, 1), Contains("node 1 runs another group of this id"));
 }
 
-TEST_CASE("a replica that has missed its removal is added by a member that it does not know",
+TEST_CASE("a replica that has missed its removal is erased before a new member adds it",
           "[node][replacement]") {
   GroupNodes nodes;
   for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
@@ -100,8 +103,61 @@ TEST_CASE("a replica that has missed its removal is added by a member that it do
   nodes.propose(4, 1, "second");
   nodes.open(3);
   nodes.start(3, 1);
+  CHECK_THAT(nodes.add(4, 1, 3), Contains("has missed its removal") && Contains("erase it first"));
+  nodes.erase(3, 1);
+  nodes.start(3, 1, raft::wait_to_be_added());
   CHECK(nodes.add(4, 1, 3) == "");
   CHECK(nodes.read(3, 1) == 2);
+}
+
+TEST_CASE("a node of many groups cannot take over a group whose id it has used again",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes.open(id);
+  found(nodes, 1, {1, 2, 3});
+  found(nodes, many, {1, 2});
+  nodes.stop_group(2, many);
+  nodes.run_until([&] { return !nodes.group(1, many).status().leader; });
+  for (std::uint64_t group = 2; group <= many; ++group) nodes.start(3, group, bootstrap());
+  nodes.propose(3, many, "another history");
+  REQUIRE_THAT(nodes.add(3, many, 1), Contains("node 1 runs another group of this id"));
+  nodes.start(2, many);
+  CHECK(nodes.read(1, many) == 1);
+  CHECK(nodes.words(1, many).front() == "first");
+}
+
+TEST_CASE("a node of many groups gets a new disk, and a shard moves away and back",
+          "[node][replacement]") {
+  GroupNodes nodes;
+  const auto for_all_groups = [](const auto& step) {
+    for (std::uint64_t group = 1; group <= many; ++group) step(group);
+  };
+  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
+  found(nodes, 0, {1, 2, 3, 4});
+  for_all_groups([&](std::uint64_t group) {
+    for (const std::uint64_t id : {3u, 2u, 1u}) nodes.start(id, group, nodes.list({1, 2, 3}));
+  });
+  for_all_groups([&](std::uint64_t group) { nodes.propose(2, group, "first"); });
+
+  replace_disk(nodes, 3);
+  for_all_groups([&](std::uint64_t group) { nodes.remove(1, group, 3); });
+  rejoin(nodes, 3, 0, {1, 2, 3, 4});
+  for_all_groups([&](std::uint64_t group) {
+    const bool joins = group % 2 == 0;
+    nodes.start(3, group, joins ? join(nodes.address(1)) : raft::wait_to_be_added());
+    if (!joins) REQUIRE(nodes.add(1, group, 3) == "");
+  });
+  for_all_groups([&](std::uint64_t group) { nodes.run_until_voters(3, group, {1, 2, 3}); });
+
+  for (const auto& [from, to] : {std::pair(3u, 4u), std::pair(4u, 3u)}) {
+    nodes.start(to, many, raft::wait_to_be_added());
+    REQUIRE(nodes.add(from, many, to) == "");
+    nodes.run_until_voters(to, many, {1, 2, 3, 4});
+    nodes.remove(1, many, from);
+    nodes.erase(from, many);
+  }
+  for_all_groups([&](std::uint64_t group) { CHECK(nodes.read(3, group) == 1); });
+  CHECK(nodes.failures(3).empty());
 }
 
 TEST_CASE("a replaced disk that returns does not stop a group whose id was used before",

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "replica/host/gatekeeper.hpp"
 #include "replica/members/versions.hpp"
 
 namespace raft::replica {
@@ -48,10 +47,12 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
                                      " is out of date, erase it first; if " + asker +
                                      " founded the group again, erase it there instead"};
   }
-  // A replica that has missed its removal does not know the members that were added later.
-  if (!core.leader() && may_be_member(by, *replica)) return {};
+  // A replica that has missed its removal does not know later members either. It cannot tell them
+  // from the members of a second group, which would overwrite its state.
   return Error{Errc::conflict, own + " runs another group of this id, with the members " +
-                                   to_string(*core.membership().membership) + ": erase that first"};
+                                   to_string(*core.membership().membership) +
+                                   ", or has missed its removal: if the replica on " + own +
+                                   " is out of date, erase it first"};
 }
 
 void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply,
