@@ -29,6 +29,7 @@ raft_test(replica_parts_test QUICK SOURCES
   past_bugs_test.cpp
   promises_test.cpp
   requests_test.cpp
+  restoring_voter_test.cpp
   serial_queue_test.cpp
   sessions_test.cpp
   slow_nodes_test.cpp

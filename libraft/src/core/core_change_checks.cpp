@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include <libraft/detail/phrases.hpp>
 #include "core/core.hpp"
 #include "core/membership_change.hpp"
 #include "core/quorum.hpp"
@@ -135,7 +136,7 @@ std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
     // A restore may still fail, and the member is healing then.
     const bool restores =
         id != options_.id && leader_state()->peers.at(id).health.state == Health::State::restoring;
-    return restores ? "is restoring its state" : why_stateless(id);
+    return restores ? detail::phrase::is_restoring : why_stateless(id);
   };
   const auto is_sound = [&](NodeId id) { return trouble_of(id) == nullptr; };
   const auto why_none = [&](const std::string& kind, const std::vector<NodeId>& present,

@@ -27,6 +27,10 @@ Error without_cancellation(const Error& error) {
              : error;
 }
 
+bool awaits_restore(const Result<void>& changed) {
+  return !changed && changed.error().detail.find(detail::phrase::is_restoring) != std::string::npos;
+}
+
 }  // namespace
 
 void detail::check_patience(Duration patience) {
@@ -253,8 +257,14 @@ void Server::remove_member(std::uint64_t id, Duration deadline) {
 }
 
 void Server::change_membership(const MembershipChange& change, Duration deadline) {
-  impl_->call(deadline,
-              [&](auto& port, Time until) { return port.change_membership(change, until); });
+  impl_->call(deadline, [&](auto& port, Time until) {
+    // The group waits for a restore only until default_deadline, but this call may have more time.
+    while (true) {
+      Result<void> changed = port.change_membership(change, until);
+      if (!awaits_restore(changed) || port.time_until(until) <= std::chrono::seconds(1))
+        return changed;
+    }
+  });
 }
 
 void Server::transfer_leadership(std::uint64_t id, Duration deadline) {

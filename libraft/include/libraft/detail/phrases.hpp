@@ -7,6 +7,9 @@ namespace raft::detail::phrase {
 /// After a node's name, in the `conflict` that refuses a second bootstrap. Peers send this text, so
 /// it must stay as earlier releases word it.
 inline constexpr const char* belongs_to_cluster = " already belongs to cluster ";
+/// Follows a node's name in the `conflict` that refuses a membership change until that node has
+/// restored its snapshot. Peers send this text too, so it must not change.
+inline constexpr const char* is_restoring = "is restoring its state";
 /// Begins what a request or a healing replica lacks.
 inline constexpr const char* waiting_for = "waiting for ";
 /// Begins the last step of a healing.

@@ -63,10 +63,16 @@ struct Read {
   Index index{};        ///< Confirmed by the leader.
 };
 
+/// A change with an `objection` is not sent again this shortly before its deadline. Otherwise the
+/// deadline could pass while the leader's answer is on its way, and the outcome would be unknown.
+inline constexpr Duration last_answer_wait = std::chrono::seconds(1);
+
 struct Change {
   MembershipChange what;
   Term term{};         ///< Of the entry that begins it.
-  Instant again_at{};  ///< The leader has refused it, as another change is under way.
+  Instant again_at{};  ///< When to forward it again after a refusal.
+  /// The last refusal because a member was restoring. The caller gets it if time runs out.
+  std::optional<Error> objection{};
 };
 
 struct Transfer {

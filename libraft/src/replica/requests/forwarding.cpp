@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 #include "replica/requests/requests.hpp"
 
@@ -205,14 +206,22 @@ void Requests::received(NodeId from, ServiceReply reply) {
 /// attempt can succeed. If another node refused it, the next attempt is a heartbeat later.
 void Requests::refused(Ticket ticket, Error error) {
   Caller& caller = callers_.at(ticket);
-  if (caller.from || !says_ask_again(error.code)) return answer(ticket, std::move(error));
+  auto* const change = std::get_if<Change>(&caller.request);
+  const bool awaits_restore = change != nullptr && error.code == Errc::conflict &&
+                              error.detail.find(detail::phrase::is_restoring) != std::string::npos;
+  const bool may_pass = awaits_restore || says_ask_again(error.code);
+  if (caller.from || !may_pass) return answer(ticket, std::move(error));
+  if (awaits_restore) change->objection = std::move(error);
+  if (change != nullptr && change->objection &&
+      (context_.is_stopping() || sleep_.now() + last_answer_wait >= caller.deadline)) {
+    return answer(ticket, *change->objection);
+  }
   if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
   if (caller.event.what == Awaited::answer) {
     if (caller.chain == 0 && std::holds_alternative<Proposal>(caller.request)) {
       return answer(ticket, Error{Errc::dropped, "later commands may have passed it"});
     }
     // A change may wait for long, and holds up no other request.
-    auto* const change = std::get_if<Change>(&caller.request);
     (change != nullptr ? change->again_at : ask_again_at_) =
         sleep_.now() + context_.options.timing.heartbeat;
   }

@@ -431,8 +431,15 @@ void Requests::state_lost() {
 // --- completion ---
 
 void Requests::cancel(Ticket ticket) {
-  if (callers_.find(ticket) != nullptr)
-    give_up(ticket, {Errc::timed_out, detail::phrase::cancelled});
+  const Caller* const caller = callers_.find(ticket);
+  if (caller == nullptr) return;
+  if (const auto* change = std::get_if<Change>(&caller->request);
+      change != nullptr && change->objection) {
+    if (caller->event.what == Awaited::leader) return answer(ticket, *change->objection);
+    // The leader will probably refuse this attempt too, which tells more than unknown_outcome.
+    return callers_.hurry(ticket, sleep_.now() + last_answer_wait);
+  }
+  give_up(ticket, {Errc::timed_out, detail::phrase::cancelled});
 }
 
 void Requests::expire() {
@@ -446,8 +453,9 @@ void Requests::expire() {
 
 /// The error of a request that no leader has accepted before its deadline.
 Error Requests::no_leader(const Request& request) const {
-  if (context_.told_leader && std::holds_alternative<Change>(request) &&
-      !core_.change_is_possible())
+  const auto* change = std::get_if<Change>(&request);
+  if (change != nullptr && change->objection) return *change->objection;
+  if (context_.told_leader && change != nullptr && !core_.change_is_possible())
     return {Errc::conflict, "another membership change is under way"};
   if (context_.told_leader)
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
