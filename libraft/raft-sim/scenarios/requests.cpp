@@ -38,10 +38,18 @@ Stage::Outcome read(Stage& stage, NodeId node, ReadLevel level) {
   });
 }
 
+/// Returns how long a comparison of states of this size may take at the run's rate of hashing.
+Duration comparison_time_max(const Stage& stage, std::uint64_t bytes) {
+  const milliseconds hashing(bytes * 1000 / stage.options.integrity.compare_bytes_per_second);
+  return stage.patience() + stage.timing.snapshot_patience + hashing;
+}
+
+/// Only the result tells the size of the state, so the caller checks the time afterwards.
 Stage::Outcome compare(Stage& stage, NodeId node) {
+  constexpr std::uint64_t state_bytes_max = 1 << 20;
   const Stage::Pending pending = stage.begin(
       node, [](Replica& replica, const Answer& answer) { replica.compare(without_reply(answer)); });
-  return stage.await(pending, stage.patience() + stage.timing.snapshot_patience);
+  return stage.await(pending, comparison_time_max(stage, state_bytes_max));
 }
 
 /// The nodes whose disks say that their state is in doubt.
@@ -242,6 +250,8 @@ void compares(Stage& stage) {
                     last.bytes > 0 && last.age <= 20 * hop &&
                     status.counters.comparisons > before.counters.comparisons,
                 "A7", node_name(node) + " reports a comparison of equal states wrongly");
+  stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
+                "a comparison takes longer than its rate of hashing needs");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
   // A mark stays on the disk if its removal has failed.
   const bool are_marks_true = std::ranges::none_of(stage.world.ids(), [&](NodeId id) {

@@ -119,8 +119,9 @@ void Operator::change(MembershipChange change, NodeId node) {
   if (!node) return;
   const GroupId group = group_;
   // A request that arrives late must not bring back nodes that were added and removed since: they
-  // would count in each majority, and never come.
-  if (!change.add_voters.empty()) {
+  // would count in each majority, and never come. A forced change is safe only for the membership
+  // in which the operator has counted the sound voters.
+  if (!change.add_voters.empty() || change.force) {
     change.expected_index = world_.checkers(group).membership().index;
   }
   changing_.insert(group);
