@@ -4,6 +4,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/json/array.hpp>
 
+#include <libraft/detail/phrases.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
@@ -265,7 +266,12 @@ Answer remove_member(Service& service, Call& call) {
   if (members.membership->find(id) == nullptr) throw no_member(id);
   raft::MembershipChange removal;
   removal.remove.push_back(id);
-  const auto removed = co_await change_members(service, call, removal);
+  auto removed = co_await change_members(service, call, removal);
+  // libraft waits for a restore only until its default deadline, but the timeout may be longer.
+  while (!removed && call.access.time_left() > std::chrono::seconds(1) &&
+         removed.error().detail.find(raft::detail::phrase::is_restoring) != std::string::npos) {
+    removed = co_await change_members(service, call, removal);
+  }
   // Unless it is the last voter, libraft refuses this only for want of a majority afterwards.
   if (!removed && removed.code() == raft::Errc::invalid_argument &&
       members.membership->voters().size() > 1) {

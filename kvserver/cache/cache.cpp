@@ -6,6 +6,13 @@
 #include <utility>
 
 namespace kv {
+namespace {
+
+boost::asio::awaitable<void> store_result(Backend::Task<> change, raft::Result<void>& result) {
+  result = co_await std::move(change);
+}
+
+}  // namespace
 
 Cache::Cache(Backend& backend, const CacheLimits& limits)
     : backend_(backend),
@@ -27,8 +34,11 @@ Cache::Awaitable<raft::LoggedMembership> Cache::members(Access& access) {
 Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
   using namespace boost::asio::experimental::awaitable_operators;
   boost::asio::steady_timer deadline(backend_.executor(), access.time_left());
-  auto ended = co_await (std::move(change) || deadline.async_wait(boost::asio::use_awaitable));
-  if (ended.index() == 0) co_return std::get<0>(std::move(ended));
+  raft::Result<void> result = raft::Errc::unknown_outcome;
+  const auto ended = co_await (store_result(std::move(change), result) ||
+                               deadline.async_wait(boost::asio::use_awaitable));
+  // The deadline cancels the change. If it was waiting for a restore, libraft then names the node.
+  if (ended.index() == 0 || (!result && result.code() == raft::Errc::conflict)) co_return result;
   throw Refusal({raft::Errc::unknown_outcome}, {.deadline_passed = true});
 }
 

@@ -756,6 +756,29 @@ TEST_CASE("a membership change that does not end is answered in time", "[http][s
   f.context.poll();
 }
 
+TEST_CASE("a removal waits for a restore until its timeout", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}, {2}});
+  f.backend.holding = true;
+  f.backend.refusal = raft::Error{raft::Errc::conflict, "node 2 is restoring its state"};
+  SECTION("which ends first") {
+    const auto asked = f.begin({Method::delete_, "/v1/cluster/members/1?timeout=5ms", {}, {}});
+    f.backend.release_one();  // The barrier.
+    CHECK(f.finish(asked)->response->status == 409);
+    CHECK_THAT(asked->response->body, Catch::Contains("node 2 is restoring"));
+  }
+  SECTION("which is longer than libraft waits") {
+    const auto asked = f.begin({Method::delete_, "/v1/cluster/members/1?timeout=60s", {}, {}});
+    for (const std::size_t attempts : {1U, 2U}) {
+      f.backend.release_one();
+      REQUIRE(run_until(f.context, [&] { return f.backend.changes.size() == attempts; }));
+    }
+    f.backend.refusal.reset();
+    f.backend.release_one();
+    CHECK(f.finish(asked)->response->status == 204);
+  }
+}
+
 TEST_CASE("the status says what is free on the disk", "[http][service]") {
   Fixture f;
   CHECK(f.serve(Method::get, "/v1/status").body.find(R"("free_bytes":1234)") != std::string::npos);
