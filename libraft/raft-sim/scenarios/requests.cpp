@@ -15,11 +15,11 @@ using replica::Replica;
 using std::chrono::milliseconds;
 using Answer = Inquiries::Answer;
 
-/// One way through the network, and a turn that is late.
+/// The time for one message: the network's delay, and a late turn of the receiver.
 constexpr Duration hop = milliseconds(1);
-/// In hops: several turns in a row may be late.
+/// The extra hops that a check allows, because several turns in a row may be late.
 constexpr int late_turns = 3;
-/// A write and a sync, behind those of an earlier batch.
+/// The time for a write and a sync that first wait for those of an earlier batch.
 constexpr Duration disk_trip = milliseconds(7);
 
 std::uint64_t messages_of(const World& world) {
@@ -71,7 +71,7 @@ Stage::Outcome trust(Stage& stage, NodeId node, NodeId trusted) {
 
 }  // namespace
 
-// The quickest write waits for no timer. Others may wait for a spare peer.
+// Only the quickest write is timed. Others may wait for a peer to which the leader sends lazily.
 void writes(Stage& stage) {
   constexpr std::uint64_t count = 6;
   const NodeId node = stage.anyone();

@@ -19,7 +19,7 @@ std::vector<NodeId> ids_of(const Membership& membership) {
   return ids;
 }
 
-/// Between two attempts to send a snapshot, the peer is probed.
+/// The state alone does not tell, because the leader probes a peer between two snapshot transfers.
 bool needs_snapshot(const Progress& peer, const Log& log) {
   return peer.state == Progress::State::snapshot || peer.next <= log.base().last.index;
 }
@@ -111,7 +111,8 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
                                            (down.empty() ? "; add them as learners first" : down)};
 }
 
-/// A group that cannot write already may change its members, since that may be its way out.
+/// Refuses a change that would stop writes. If they have stopped already, the change may be the
+/// cure.
 std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
   // A healing voter still appends to its log, so the group may be writing only with its help.
   for (const bool needs_state : {true, false}) {

@@ -14,7 +14,7 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
   });
 }
 
-/// Whether a node agrees to a founder, but was given a backup: only then an agreement has a detail.
+/// Whether the peer agrees, but was given a backup. A successful reply has a detail only then.
 bool expects_backup(const Result<Introduction>& introduction) {
   return introduction && introduction->reply && introduction->reply->error == 0 &&
          !introduction->reply->detail.empty();
@@ -57,7 +57,7 @@ Result<std::optional<RecoveredLog>> Bootstrap::begin(const RecoveredLog& empty) 
   return std::optional(*std::move(log));
 }
 
-/// The list of the options by ascending id, or else this node alone.
+/// Returns the initial members from the options by ascending id, or else this node alone.
 std::vector<Member> Bootstrap::founders() const {
   std::vector<Member> members;
   for (const InitialMember& initial : options_.founding.initial_members) {
@@ -90,7 +90,7 @@ Result<void> Bootstrap::take_first_state() {
                (from_store ? "the store" : "backup " + path) + ": " + fits.error().detail};
 }
 
-/// The cluster in which this node founds the group, as far as it knows without asking; 0: any.
+/// Returns the cluster id that the identity or the options prescribe, or 0 if any id will do.
 ClusterId Bootstrap::wanted_cluster() const {
   const ClusterId own = start_.identity()->cluster;
   return own || options_.founding.bootstrap ? own : options_.founding.cluster;
@@ -132,8 +132,8 @@ void Bootstrap::advance() {
                              });
 }
 
-/// Begins to write the other founders' instances into the first snapshot, unless it has them. The
-/// copy may take minutes, so the founders have to agree once more afterwards.
+/// Starts to rewrite the first snapshot with the initial members' instances, or returns false if it
+/// has them. The copy may take minutes, so the members must agree once more afterwards.
 bool Bootstrap::name_founders() {
   if (founded_on_.last == Index{}) return false;
   const SnapshotMeta named = with_founders(founded_on_.base, gathering_->members());
@@ -161,9 +161,9 @@ void Bootstrap::answered_gathering(const Result<Introduction>& introduction) {
   if (!gathering_->is_complete()) start_.log_first_trouble();
 }
 
-/// Writes the first batch of the new cluster's log, before anything runs: its id, its members and
-/// the state that it starts with. If a crash prevents the write of the identity, the next start
-/// repeats that. Blocks, and changes nothing in memory.
+/// Writes the first batch of the log: the cluster's id, its members and its initial state. Then it
+/// stores the id in the identity file; after a crash in between, the next start does that. It
+/// blocks, and may run on a worker, so it changes no field of this class.
 Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
   const std::vector<Member>& members = founders.members();
   const bool is_first = !start_.identity()->cluster && !founders.cluster();
@@ -177,8 +177,8 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
     if (const auto adopted = adopt(ports_.identity, given); !adopted) return adopted.error();
   }
   const auto own = start_.identity();
-  // The cluster's id: that of the members' other groups, if any. Else it is made of the founder's
-  // instance and boot number, and so as random as the instance.
+  // The group takes the cluster id of the members' other groups, if they have any. A new id is made
+  // of the founder's random instance and its boot number.
   const ClusterId cluster =
       own->cluster ? own->cluster
                    : ClusterId{own->instance.low, own->instance.high ^ own->boot.value};
@@ -221,15 +221,15 @@ std::string Bootstrap::waiting_for() const {
 
 // --- callers of other clusters ---
 
-// A listed node would hand an adopted id on to its founder. So it believes only that founder at
-// once: any other caller may know a lost directory under this node's id.
+// An initial member adopts a cluster id without a check only from its founder. Another caller may
+// mistake this node for a lost directory, and this node would pass that id on to the founder.
 bool Bootstrap::follows(const Hello& caller) const {
   return !start_.failure() && agreed_to_ == std::pair(caller.instance, caller.boot) &&
          may_belong_to(caller.cluster);
 }
 
-/// Asks the node that called claimed(), at the address that it gave, since any client can send such
-/// a hello. If this node's cluster has other members by now, they depend on it: then it stays.
+/// Verifies a claim by dialling the claimant's address, since any client can send such a hello.
+/// Once this node's group has other members, they depend on it, so the claim is ignored.
 void Bootstrap::check_claim(const core::Core* core) {
   if (no_founding_before_ == never) no_founding_before_ = start_.now() + start_.home.quiet;
   if (!claimant_ || is_asking_claimant_) return;
@@ -244,24 +244,24 @@ void Bootstrap::check_claim(const core::Core* core) {
                is_asking_claimant_ = false;
                claimant_.reset();
                if (introduction && introduction->reply) return answered_claim(*introduction);
-               // A member will call again, and may be reached then.
+               // The claimant has not answered. A real member dials again, so wait for that.
                if (gathering_) no_founding_before_ = start_.now() + start_.home.quiet;
              });
 }
 
-/// The caller has answered with what its membership says about this node.
+/// Handles the claimant's reply, which says whether its membership lists this data directory.
 void Bootstrap::answered_claim(const Introduction& introduction) {
   const ClusterId theirs = cluster_in(introduction);
   if (!theirs || theirs == start_.identity()->cluster) return;
   const ServiceReply& reply = *introduction.reply;
   const auto error = static_cast<Errc>(reply.error);
-  // A node that was removed from that cluster may found another one, but hardly means to do so
-  // while it is still called.
+  // A `conflict` means that this node is no member there. It could bootstrap a new cluster, but
+  // that is probably a mistake while the old cluster still dials it.
   if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
     return start_.fail({error, reply.detail});
   }
   if (!gathering_) return;
-  // The caller knows no other directory under this id. If it has a log, that names this one.
+  // The claimant knows no other directory for this id. So its log, if any, lists this directory.
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
@@ -286,8 +286,7 @@ void Bootstrap::received(NodeId from, const FoundingRequest& request, Reply& rep
                  std::move(facts));
 }
 
-/// Whether this node agrees to a cluster that another one wants to found with it; the error says
-/// why not.
+/// Decides whether this node agrees to the bootstrap that `from` proposes. An error says why not.
 Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, const Replica* replica,
                                bool is_joining) {
   const auto identity = start_.identity();
@@ -312,7 +311,7 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     return Error{Errc::not_leader,
                  own + " still has the group: erase it there too, or let " + other + " join it"};
   }
-  // It may be the cluster of this very list, whose founder has lost its disk since.
+  // The refusal is temporary: this node may have founded the asker's cluster, and lost its disk.
   if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
   // A node that only waits to be added agrees to any list.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
@@ -330,7 +329,7 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   return Error{Errc::conflict, why};
 }
 
-/// This node has no log of the group, and no other list than the founder.
+/// Answers the founder if this node has no log of the group, and no conflicting list of members.
 Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId founder) {
   const std::string own = "node " + to_string(start_.self().id);
   if (awaits_first_data()) {
@@ -348,8 +347,8 @@ Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId fo
   return {};
 }
 
-/// Whether this node has its cluster only from a caller. A founder would adopt that id, and found a
-/// second cluster under it. It is different if the options name the id, or other groups have data.
+/// Whether this node has learned its cluster id from a peer, but has no data of any group yet. A
+/// founder would create a second cluster with that id. An id from the options does not count.
 bool Bootstrap::awaits_first_data() const {
   if (!start_.is_joining_known_cluster()) return false;
   if (options_.founding.cluster && options_.founding.join.empty()) return false;

@@ -8,8 +8,8 @@
 
 namespace raft::replica {
 
-/// How long a node without a cluster listens for members that know it, before it takes part in a
-/// founding: longer than they pause between two dials.
+/// Before a bootstrap, a node without a cluster waits this long for a connection from an existing
+/// cluster that lists it as a member. That is longer than the pause between two dials.
 inline constexpr Duration founding_quiet = 2 * redial_pause_max;
 
 class Bootstrap {
@@ -21,8 +21,8 @@ class Bootstrap {
 
   Bootstrap(StartContext& start, Events events) : start_(start), events_(std::move(events)) {}
 
-  /// Makes a node without a cluster wait for Home::quiet, because its directory may replace a lost
-  /// one. The wait begins with the first tick, since no member can connect earlier.
+  /// Delays any bootstrap by Home::quiet if the node has no cluster, because its directory may
+  /// replace a lost one. The delay starts with the first tick, since no peer can connect earlier.
   void listen_first();
   /// Returns the new log if this node could write it at once. Otherwise advance() continues.
   Result<std::optional<RecoveredLog>> begin(const RecoveredLog& empty);
@@ -30,12 +30,12 @@ class Bootstrap {
   bool is_active() const { return gathering_.has_value(); }
   bool is_founder() const { return gathering_ && gathering_->is_founder(); }
 
-  /// Each tick calls these two. `core` is null until there is a replica.
+  /// The owner calls these two on each tick. `core` is null until there is a replica.
   void check_claim(const core::Core* core);
   void advance();
   void received(NodeId from, const FoundingRequest& request, Reply& reply, const Replica* replica,
                 bool is_joining);
-  /// Beginning describes these three. The last two require is_active().
+  /// See Beginning for these three. follows() and waiting_for() require is_active().
   void claimed(const Hello& by) {
     if (!claimant_ && !by.address.empty()) claimant_ = by.address;
   }
@@ -63,12 +63,13 @@ class Bootstrap {
   const StartContext::Ports& ports_ = start_.ports;
   const Events events_;
   std::optional<Gathering> gathering_;
-  RecoveredLog founded_on_;  ///< Nothing, a backup, or the machine's own state.
+  RecoveredLog founded_on_;  ///< The initial state: empty, a backup, or the machine's own data.
   Instant no_founding_before_{};
-  /// The process of the founder that this node has agreed to.
+  /// The instance and boot number of the founder that this node has agreed to.
   std::optional<std::pair<InstanceId, BootNumber>> agreed_to_;
-  std::string held_by_;                  ///< Why this founder waits although all members agree.
-  std::optional<std::string> claimant_;  ///< The address of the node that called claimed().
+  std::string held_by_;  ///< Why this founder waits although all members agree.
+  std::optional<std::string>
+      claimant_;  ///< The address of a node that takes this one for a member.
   bool is_asking_claimant_ = false;
   util::LogThrottle throttle_{std::chrono::seconds(10)};
 };

@@ -17,17 +17,17 @@ namespace raft::replica {
 /// The nodes that are connected, with the hello of each.
 using Directories = std::map<NodeId, Hello>;
 
-/// Members may have moved while this node was down. An introduction tells both nodes each other's
-/// address. The search goes on when there is a leader, since the missing member may only know old
-/// addresses.
+/// Members may have changed their addresses while this node was down. So it dials the configured
+/// addresses, and the handshake tells each side the other's address. The search continues while
+/// there is a leader, since a missing member may know only old addresses.
 class MemberSearch {
  public:
   MemberSearch(const Founding& founding, const std::string& own_address);
 
-  /// The members that have answered a request to join before a restart. They are asked until a
-  /// leader is heard, since the node may have moved before it has learned the membership.
+  /// Sets the addresses through which this node had joined before its restart. It dials them until
+  /// it hears a leader, since its own address may have changed before it learned the membership.
   void joined_through(std::vector<std::string> seeds) { join_seeds_ = std::move(seeds); }
-  /// The address to introduce this node to now, if any. To be called on each tick.
+  /// Returns the address to dial now, if any. The owner calls this on each tick.
   std::optional<std::string> next(const core::Core& core, const Directories& connected,
                                   Instant now);
 

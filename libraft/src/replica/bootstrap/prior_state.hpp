@@ -13,18 +13,19 @@
 
 namespace raft::replica {
 
-/// Whether the group may start with this machine and log. To be asked before anything is written,
-/// so that a refused start can be repeated with other options. `founds`: the log is empty, and this
-/// node is to found the cluster. Errors: conflict, for data that no log has written; corrupt, for a
-/// store whose log is gone; invalid_argument.
+/// Checks that the group may start with this machine and log. Call it before any write, so that a
+/// refused start can be repeated with other options. `founds` says that the log is empty and this
+/// node will bootstrap the cluster. Errors: conflict, if the machine has data that came from no
+/// log; corrupt, if the log of its store is gone; invalid_argument.
 Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                                const Founding& founding, bool founds);
 
-/// Gives an entry above all that the cluster of this one may have reached. Null: the next index.
+/// Returns an entry id above any that the old cluster may have reached after `last`. If the
+/// function is null, the next index is used.
 using Skip = EntryId (*)(EntryId last);
 
-/// Writes the machine's state as a snapshot, on which a cluster is founded as on a backup. Blocks,
-/// and does not change the machine.
+/// Writes the machine's state as the first snapshot of a new cluster. It blocks, and does not
+/// change the machine.
 Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           const std::vector<Member>& founders,
                                           storage::SnapshotFiles& files, Skip skip);

@@ -13,8 +13,8 @@ namespace raft::replica {
 
 inline constexpr Duration wait_log_interval = std::chrono::seconds(10);
 
-/// Writes the cluster into the identity of a node that belongs to none yet. Errors: conflict, if it
-/// belongs to another one; those of the disk.
+/// Stores the cluster id in the identity of a node that has none yet. Fails with `conflict` if the
+/// node belongs to another cluster, or with the disk's error.
 Result<void> adopt(IdentityKeeper& keeper, ClusterId cluster);
 Error belongs_to(ClusterId own);
 
@@ -30,11 +30,11 @@ class StartContext {
     Driver& driver;
     Worker& worker;
     storage::LogStore& store;
-    storage::KvEngine& engine;  ///< Of the store.
+    storage::KvEngine& engine;  ///< The engine under `store`.
     util::Log log;
     TakeBackup take_backup{};
-    FounderChoice* choice = nullptr;  ///< Shared by the node's groups; null: it has only this one.
-    /// Both or neither: for a machine that has data before its log has.
+    FounderChoice* choice = nullptr;  ///< The node's groups share it. Null with only one group.
+    /// Set both or neither. They serve a state machine that has data while its log is empty.
     StateMachine* machine = nullptr;
     storage::SnapshotFiles* files = nullptr;
     Skip skip = nullptr;

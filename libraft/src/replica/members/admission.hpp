@@ -15,7 +15,7 @@ namespace raft::replica {
 Result<MembershipChange> change_to_add(Member member, const Introduction& introduction,
                                        ClusterId cluster, ClusterVersion version);
 
-/// The error of a caller that has stopped waiting for the node's answer.
+/// Returns the error for an addition that is cancelled before the new node has answered.
 Error no_introduction(const std::string& address);
 
 /// Checks whether the node `by` may add this node. `replica` is null until there is one.

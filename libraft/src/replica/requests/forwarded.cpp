@@ -21,8 +21,8 @@ Instant deadline_in(const Expiry& expiry, Instant now) {
 
 }  // namespace
 
-/// Refuses a request whose caller may have been told that its deadline has passed. False: the
-/// request has ended already.
+/// Starts a request, unless its deadline may already have passed on the caller's node. Returns
+/// whether the request is still pending.
 bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
   if (has_expired(expiry, core_.term(), sleep_.now())) {
     const Error late{Errc::timed_out, "it reached the leader after its deadline"};
@@ -30,8 +30,8 @@ bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, cons
                        expiry.term == core_.term() ? late : requests_.not_leading());
     return false;
   }
-  // The translated deadline is earlier than the caller's real one, so the leader does not give up
-  // when it passes.
+  // Converted to the leader's clock, the deadline is earlier than the caller's real one. So the
+  // leader gives the request at least the default deadline.
   const Instant now = sleep_.last_look();
   const Instant deadline = std::max(now + default_deadline, deadline_in(expiry, now));
   const Ticket ticket = requests_.start({std::move(request), std::move(done), deadline, from});
@@ -44,7 +44,7 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     reply.id = id;
     reply.error = error_in(result);
     if (result && result->reply.size() > content_bytes_max) {
-      // The command is applied, but its reply is too large for a message, also for one to a retry.
+      // The command is applied, but its reply does not fit into a message. A retry would not help.
       reply.error = static_cast<std::uint8_t>(Errc::unknown_outcome);
     } else if (result) {
       reply.entry = result->id;
@@ -52,7 +52,8 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
-  // Also behind a refused one, which would be sent again in vain.
+  // Overload is checked first, even for a command that follows a refused one in its chain. With
+  // `dropped`, the follower would send that command again in vain.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {
@@ -106,7 +107,7 @@ void Forwarded::received(NodeId from, JoinRequest request, Reply reply) {
   }
   if (present != nullptr && present->address == newcomer.address &&
       present->attributes == newcomer.attributes) {
-    // An uncommitted entry makes no member yet: a later leader may still remove it from the log.
+    // The join succeeds only once its entry is committed, since a later leader could truncate it.
     if (core_.membership().index <= core_.commit())
       return requests_.complete(std::move(done), Applied{});
     return requests_.complete(

@@ -1,5 +1,5 @@
-// Requests that other nodes forward to this one. They travel one hop, or one could circle while
-// leaders change.
+// Serves the requests that other nodes forward to this one. It never forwards them again, because a
+// request could then circle while leaders change.
 #pragma once
 
 #include <cstdint>

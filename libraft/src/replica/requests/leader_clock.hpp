@@ -1,4 +1,4 @@
-// Translates a follower's deadlines to the clock of its leader, which refuses what arrives later.
+// Converts a follower's deadlines to the leader's clock, so that it can refuse late requests.
 #pragma once
 
 #include <chrono>
@@ -23,8 +23,8 @@ class LeaderClock {
     heard_at_ = now;
   }
 
-  /// Only that term's leader takes the request, also if its deadline is far away or its clock
-  /// unknown: in a later term it could overtake a request that was sent after it.
+  /// Binds the request to `term`, even if the deadline is far away or the leader's clock is
+  /// unknown. In a later term, the request could be reordered with one that was sent after it.
   Expiry expiry_of(Instant deadline, Term term) const {
     constexpr Duration far_future = std::chrono::years(140);
     if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {term, far_future};

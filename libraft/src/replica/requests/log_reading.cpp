@@ -9,7 +9,7 @@
 namespace raft::replica {
 namespace {
 
-/// Bounds what is copied where the machine runs.
+/// Limits how many indexes of skipped commands one read copies on the state machine's thread.
 constexpr std::uint64_t page_entries_max = 4096;
 
 /// `version` is in force at the first entry.
@@ -73,7 +73,7 @@ void Requests::read_entries(Ticket ticket) {
   if (read.from <= std::max(read.known->after, core_.log().base().last.index)) {
     return end(Errc::compacted);
   }
-  // The caller may have its own page back before the worker is done.
+  // The worker fills a separate page, because a cancelled caller may use its own page meanwhile.
   auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
   const ClusterVersion version = core_.log().membership_at(read.from).membership->version;
   context_.ports.worker.run(

@@ -5,8 +5,8 @@
 namespace raft::replica {
 namespace {
 
-/// A backlog below this is always admitted, so that there are jobs of several commands to learn
-/// from.
+/// A command is admitted if the backlog is shorter than this, whatever its estimated cost. The
+/// estimate can only be corrected by jobs of several commands.
 constexpr std::uint64_t backlog_always_admitted = 4;
 /// A wait is predicted only from jobs that took at least an eighth of that wait.
 constexpr int extrapolation_max = 8;

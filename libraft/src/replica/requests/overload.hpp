@@ -9,16 +9,16 @@
 
 namespace raft::replica {
 
-/// Learns what a command costs from the machine's jobs. It errs on the side of admitting: only a
-/// machine that has just been behind for long is judged, and what a job costs regardless of its
-/// size, such as a sync, is not charged to its commands.
+/// Estimates the time per command from the state machine's jobs (batches of applies). In doubt it
+/// admits a command: only recent long jobs count, and a job's fixed cost, such as a sync, is not
+/// charged to its commands.
 class Overload {
  public:
   explicit Overload(Duration election_timeout) : election_timeout_(election_timeout) {}
 
   void applied(std::size_t commands, Duration took, Instant now);
-  /// `backlog`: the entries that are not applied. `waited`: how long the machine has had the
-  /// oldest.
+  /// `backlog` is the number of unapplied entries. `waited` is the time for which the oldest of
+  /// them has been waiting for the state machine.
   bool is_too_late(std::uint64_t backlog, Duration waited, Duration time_left, Instant now) const;
 
  private:
@@ -33,7 +33,7 @@ class Overload {
 
   const Duration election_timeout_;
   Duration single_{0};  ///< What the last job of one command took.
-  /// The cheaper job counts, so that a single pause is not taken for overload.
+  /// The last two long jobs. The cheaper one counts, so that one pause is not taken for overload.
   std::array<LongJob, 2> last_{};
   Instant applied_at_{};
 };

@@ -19,7 +19,7 @@ namespace raft::replica {
 
 class Requests {
  public:
-  /// The error for a request that needs the state while that is lost; absent: it is not.
+  /// Returns the error for requests that need the state machine, if its state is lost.
   using Refusal = std::function<std::optional<Error>()>;
 
   Requests(Context& context, Sleep& sleep, Refusal without_state);
@@ -36,16 +36,16 @@ class Requests {
   void answer(Ticket ticket, Result<Applied>&& result);
   /// Completes a request that was never started.
   void complete(AnyDone done, Result<Applied>&& result);
-  /// The answer to a forwarded request that is refused.
+  /// Returns the error for a forwarded request if this node cannot act as the leader.
   Error not_leading() const;
-  /// On a leader: the refusal of a command that the machine would not apply before this deadline.
+  /// Returns `busy` if this node leads, and its state machine is too far behind for a new command.
   std::optional<Error> overload(Instant deadline);
 
   // --- the machine ---
   void applied(const Entry& entry, Outcome& outcome);
   void job_took(const std::vector<EntryPtr>& entries, Duration took);
   void membership_applied();
-  /// Serves the requests that wait for Context::applied.
+  /// Serves the requests that wait for an index which the state machine has now applied.
   void machine_advanced();
   void snapshot_replaces(Index upto);
   void state_lost();
@@ -66,7 +66,7 @@ class Requests {
   /// Whether a write waits for this node's machine.
   bool awaits_apply() const;
   void leader_changed();
-  /// With each tick.
+  /// Resends or ends the requests that were forwarded to a former leader. Each tick calls this.
   void leave_former_leaders();
   /// The replica calls this whenever the commit index may have risen.
   void commit_advanced();
@@ -75,7 +75,7 @@ class Requests {
   // --- time, and the end ---
   /// Ends the requests whose deadline has passed.
   void expire();
-  /// Completes the requests that only wait, at the end of a turn.
+  /// Completes the waits for a membership or a change of leadership, at the end of a turn.
   void tell_waiting();
   void answer_all(std::initializer_list<Awaited> events, const Error& error);
   void give_up_all(const Error& error);
@@ -132,8 +132,8 @@ class Requests {
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
   Overload overload_{context_.options.timing.election_timeout};
-  Term chain_term_;         ///< The term of the present chain of proposals.
-  Instant refusals_due_{};  ///< By then a former leader has refused what it has not logged.
+  Term chain_term_;         ///< The term of the present chain of proposals; see Callers.
+  Instant refusals_due_{};  ///< When a former leader's refusals should have arrived.
   Term committed_term_;     ///< The term of the last committed entry.
   Instant ask_again_at_{};  ///< When to forward again after a refusal.
 };

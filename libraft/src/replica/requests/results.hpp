@@ -10,7 +10,7 @@ namespace raft::replica {
 
 class Results {
  public:
-  /// The next add() does not allocate.
+  /// Reserves memory, so that the next add() does not allocate.
   void reserve_one();
   void add(AnyDone done, Result<Applied>&& result);
   /// Hands results to their callers until the replies exceed `bytes_max` in all. Returns whether

@@ -22,8 +22,8 @@ void Requests::tell_waiting() {
     while (const auto ticket = callers_.waiting_up_to(upto)) answer(*ticket, Applied{{}, what});
   };
 
-  // The log of a returning replica has old memberships, which name its erased self or an earlier
-  // node with its id.
+  // Memberships from before this replica was added are not reported. They may list an erased
+  // replica, or an earlier node with the same id.
   if (const auto named = core_.named_by(); named && context_.applied_membership.index >= *named) {
     tell({Awaited::membership, context_.applied_membership.index.value}, {});
   }
