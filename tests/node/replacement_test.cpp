@@ -113,6 +113,7 @@ TEST_CASE("a replica that has missed its removal is erased before a new member a
 TEST_CASE("a node of many groups cannot take over a group whose id it has used again",
           "[node][replacement]") {
   GroupNodes nodes;
+  nodes.log = [](auto...) {};
   for (std::uint64_t id = 1; id <= 3; ++id) nodes.open(id);
   found(nodes, 1, {1, 2, 3});
   found(nodes, many, {1, 2});
@@ -129,6 +130,7 @@ TEST_CASE("a node of many groups cannot take over a group whose id it has used a
 TEST_CASE("a node of many groups gets a new disk, and a shard moves away and back",
           "[node][replacement]") {
   GroupNodes nodes;
+  nodes.log = [](auto...) {};
   const auto for_all_groups = [](const auto& step) {
     for (std::uint64_t group = 1; group <= many; ++group) step(group);
   };
