@@ -110,6 +110,8 @@ class Group {
 
   /// Completes with (error_code) when the new membership is committed and no longer joint.
   /// A change without MembershipChange::expected_index first waits for one that is under way.
+  /// A change also waits for a member that is restoring its snapshot, if no other sound state would
+  /// remain. It ends with conflict at default_deadline, or within a second of a cancellation.
   /// Changes that one thread asks for on one node take effect in the order of the calls, unless the
   /// earlier one ends with unknown_outcome.
   /// Errors: conflict (the other change has not ended, `expected_index` does not match, or the
