@@ -45,3 +45,9 @@ if(TARGET kvserver)
   raft_register(package.training
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/training.sh $<TARGET_FILE:kvserver>)
 endif()
+
+# package.tutorial builds these files as the tutorial does. This target gives editors their flags.
+add_library(tutorial_sources OBJECT EXCLUDE_FROM_ALL
+  ${PROJECT_SOURCE_DIR}/libraft/examples/tutorial/main.cpp
+  ${PROJECT_SOURCE_DIR}/libraft/examples/tutorial/partition.cpp)
+target_link_libraries(tutorial_sources PRIVATE raft_util_headers libraft_flags)

@@ -57,5 +57,6 @@ expect_without_rtti(static)
 make_package(no_rtti ${work}/no_rtti/librocksdb.a)
 run(objcopy --redefine-sym _ZTIN7rocksdb6LoggerE=hidden ${archive} ${work}/no_rtti/librocksdb.a)
 expect_without_rtti(no_rtti
-  map_database.cpp rocks_common.cpp rocks_engine.cpp rocks_iterator.cpp summary.cpp wal_files.cpp)
+  map_database.cpp rocks_common.cpp rocks_engine.cpp rocks_iterator.cpp rocks_splitter.cpp
+  summary.cpp wal_files.cpp)
 file(REMOVE_RECURSE ${work})
