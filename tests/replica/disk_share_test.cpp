@@ -120,7 +120,7 @@ TEST_CASE("early snapshots that do not help become rare", "[replica][space]") {
     node.update(200 * mib);
     if (node.large.begin_write(0, mib, node.driver.time)) ++begun;
   }
-  CHECK(begun == 7);
+  CHECK(begun == 8);  // The pause doubles from 1 s to 30 s.
 }
 
 TEST_CASE("a replica whose log fills the disk takes a snapshot and drops its tail",

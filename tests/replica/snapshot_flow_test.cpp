@@ -87,6 +87,16 @@ struct DurableBehind {
   bool catches_up_within(Duration time) {
     return group.run_until([&] { return status(behind).applied == status(leader).applied; }, time);
   }
+  NodeId other() const { return NodeId{1 + 2 + 3 - leader.value - behind.value}; }
+  void lose_chunks() {
+    group.loses = [](const ServiceMessage& message) {
+      return std::holds_alternative<ChunkRequest>(message.body);
+    };
+  }
+  bool copies_within(Duration time) {
+    const std::uint64_t before = copies();
+    return group.run_until([&] { return copies() > before; }, time);
+  }
   void set_free_bytes(std::uint64_t bytes) {
     group.node(behind).disk.faults().set_free_bytes(bytes);
   }
@@ -226,9 +236,7 @@ TEST_CASE("a leader copies its store ever more rarely while transfers fail",
   GroupOptions options = short_log();
   options.timing.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{16} << 20);
-  nodes.group.loses = [](const ServiceMessage& message) {
-    return std::holds_alternative<ChunkRequest>(message.body);
-  };
+  nodes.lose_chunks();
   nodes.group.heal();
   nodes.group.run_for(seconds(200));
   CHECK(nodes.copies() == 6);
@@ -244,15 +252,156 @@ TEST_CASE("a leader that gains space copies its store again soon", "[replica][sn
   DurableBehind nodes(options, std::size_t{16} << 20);
   std::uint64_t& free = nodes.group.node(nodes.leader).storage.disk.free;
   free = 2 * storage::low_space_bytes;
-  nodes.group.loses = [](const ServiceMessage& message) {
-    return std::holds_alternative<ChunkRequest>(message.body);
-  };
+  nodes.lose_chunks();
   nodes.group.heal();
-  nodes.group.run_for(seconds(200));
+  for (int copies = 0; copies < 6; ++copies) REQUIRE(nodes.copies_within(seconds(120)));
+  nodes.group.run_for(seconds(3));  // The transfer fails, and a long pause begins.
   nodes.group.loses = {};
   const bool gains_space = GENERATE(true, false);
   if (gains_space) free *= 2;
   CHECK(nodes.catches_up_within(seconds(20)) == gains_space);
+}
+
+TEST_CASE("a follower that the majority comes to need gets its snapshot at once",
+          "[replica][snapshot][pause]") {
+  GroupOptions options = short_log();
+  options.timing.snapshot_patience = seconds(2);
+  DurableBehind nodes(options, std::size_t{4} << 20);
+  nodes.lose_chunks();
+  nodes.group.heal();
+  for (int copies = 0; copies < 6; ++copies) REQUIRE(nodes.copies_within(seconds(60)));
+  nodes.group.run_for(seconds(3));
+  nodes.group.loses = {};
+  SECTION("the other follower is silent") { nodes.group.isolate(nodes.other()); }
+  SECTION("the other follower is being removed") {
+    MembershipChange change;
+    change.remove = {nodes.other()};
+    change.force = true;
+    nodes.group.replica(nodes.leader).change_membership(change, [](const Result<void>&) {});
+  }
+  CHECK(nodes.catches_up_within(seconds(1)));
+}
+
+// The state may have shrunk since the follower declined it.
+TEST_CASE("a needed follower without room is tried at once, and then every 30 s",
+          "[replica][snapshot][pause]") {
+  GroupOptions options = short_log();
+  options.timing.election_timeout = milliseconds(GENERATE(500, 2000));
+  DurableBehind nodes(options);
+  nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  nodes.group.run_for(seconds(70));
+  SECTION("the other follower is silent") { nodes.group.isolate(nodes.other()); }
+  SECTION("the membership stays joint") {
+    MembershipChange change;
+    change.remove = {nodes.other()};
+    change.force = true;
+    nodes.group.replica(nodes.leader).change_membership(change, [](const Result<void>&) {});
+  }
+  REQUIRE(nodes.copies_within(options.timing.election_timeout + milliseconds(200)));
+  for (int copies = 0; copies < 4; ++copies) REQUIRE(nodes.copies_within(seconds(30)));
+}
+
+TEST_CASE("a follower with room is tried every two minutes", "[replica][snapshot][pause]") {
+  GroupOptions options = short_log();
+  options.timing.snapshot_patience = seconds(2);
+  DurableBehind nodes(options, std::size_t{16} << 20);
+  nodes.lose_chunks();
+  nodes.group.heal();
+  for (int copies = 0; copies < 8; ++copies) REQUIRE(nodes.copies_within(seconds(120)));
+}
+
+// The leader's disk is so slow that a copy takes much longer than its size suggests.
+TEST_CASE("a leader spends at most a tenth of its time on copies for a follower that it can spare",
+          "[replica][snapshot][pause]") {
+  GroupOptions options = short_log();
+  options.timing.snapshot_patience = seconds(2);
+  DurableBehind nodes(options, std::size_t{16} << 20);
+  GENERATE(true, false) ? nodes.lose_chunks() : nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  nodes.group.run_for(seconds(150));
+  const auto& peer =
+      nodes.group.replica(nodes.leader).core().leader_state()->peers.at(nodes.behind);
+  const auto is_copying = [&] {
+    return peer.state == core::Progress::State::snapshot && !peer.offered;
+  };
+  const Duration copy_time = seconds(20);
+  nodes.group.hold_jobs(nodes.leader);
+  REQUIRE(nodes.group.run_until(is_copying, seconds(300)));
+  nodes.group.run_for(copy_time);
+  nodes.group.release_jobs();
+  REQUIRE(nodes.copies_within(seconds(1)));
+  CHECK_FALSE(nodes.copies_within(9 * copy_time));
+}
+
+TEST_CASE("copies for a needed follower that stays full do not pile up",
+          "[replica][snapshot][pause]") {
+  DurableBehind nodes(short_log());
+  nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  const sim::SimulatedFiles& files = nodes.group.node(nodes.leader).disk.files();
+  for (int round = 0; round < 4; ++round) {
+    nodes.write_and_compact();  // The next file has another name.
+    nodes.group.isolate(nodes.other());
+    REQUIRE_FALSE(nodes.group.run_until([&] { return files.names().size() > 1; }, seconds(60)));
+    REQUIRE(nodes.group.run_until([&] { return files.names().empty(); }, seconds(1)));
+    nodes.group.heal();
+  }
+  CHECK(nodes.copies() <= 4 * 60 / 10);
+}
+
+TEST_CASE("a follower that gets room has its snapshot with the next offer",
+          "[replica][snapshot][pause]") {
+  DurableBehind nodes(short_log());
+  nodes.set_free_bytes(storage::low_space_bytes);
+  nodes.group.heal();
+  nodes.group.run_for(seconds(1));
+  if (GENERATE(true, false)) nodes.group.isolate(nodes.other());
+  nodes.group.run_for(seconds(GENERATE(40, 45, 50, 270)));
+  nodes.set_free_bytes(storage::plenty_bytes);
+  CHECK(nodes.catches_up_within(seconds(18)));
+}
+
+TEST_CASE("a needed follower waits for a fresh snapshot no longer if the state is large",
+          "[replica][snapshot][pause]") {
+  GroupOptions options;
+  options.retention.trailing_entries = 0;
+  options.timing.snapshot_patience = seconds(2);
+  NoWitness witness;
+  HandGroup group(3, options, [&](NodeId) {
+    return std::make_unique<VolatileRegister>(witness, MachineTraits{false, std::size_t{16} << 20});
+  });
+  const NodeId leader = group.leader();
+  const NodeId behind = group.follower();
+  group.isolate(behind);
+  group.propose(1);
+  group.replica(leader).take_snapshot([](const Result<void>&) {});
+  group.run_for(seconds(1));
+  for (std::uint64_t number = 2; number < 8; ++number) {
+    Command command;
+    command.bytes = encode(Operation{number, "k", std::string(500'000, 'v')});
+    group.replica(leader).propose(command, never, [](const Result<Applied>&) {});
+  }
+  group.run_for(seconds(1));
+  group.hold_jobs(leader);
+  group.reconnect();
+  group.run_for(seconds(1));
+  const bool is_needed = GENERATE(true, false);
+  if (is_needed) group.isolate(NodeId{1 + 2 + 3 - leader.value - behind.value});
+  group.run_for(milliseconds(1500));
+  CHECK(group.replica(leader).core().leader_state()->peers.at(behind).offered.has_value() ==
+        is_needed);
+}
+
+// Until then the follower reports a shortage, for which a leader that needs it refuses writes.
+TEST_CASE("a restore without space is repeated within 30 s", "[replica][snapshot][pause]") {
+  DurableBehind nodes(short_log());
+  nodes.stores[nodes.behind].set_full(true);
+  nodes.group.heal();
+  nodes.group.run_for(seconds(70));
+  REQUIRE(nodes.group.replica(nodes.behind).core().is_restoring());
+  nodes.stores[nodes.behind].set_full(false);
+  CHECK(nodes.catches_up_within(seconds(30)));
 }
 
 TEST_CASE("a comparison does not wait for a follower without room", "[replica][snapshot][space]") {

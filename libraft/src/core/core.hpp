@@ -354,6 +354,7 @@ class Core {
 
   // core_snapshot.cpp
   void request_snapshot(NodeId id, Progress& peer);
+  bool majority_needs(NodeId lagging) const;
   void release_entries(NodeId holder);
   Progress* find_needing_snapshot(NodeId id);
   void send_offer(NodeId id, Progress& peer);

@@ -2,12 +2,13 @@
 #include <algorithm>
 
 #include "core/core.hpp"
+#include "core/quorum.hpp"
 #include "util/assert.hpp"
 
 namespace raft::core {
 namespace {
 
-/// The pause after failed snapshots doubles up to 32 election timeouts, 16 s by default.
+/// The pause after failed snapshots doubles up to 32 election timeouts, or snapshot_pause_max.
 constexpr std::uint32_t doublings_max = 5;
 
 /// For so many election timeouts a silent peer may be on its way back, 10 s by default. No longer
@@ -33,15 +34,40 @@ Index oldest_snapshot_to_send(const Log& log, Index commit) {
 void Core::request_snapshot(NodeId id, Progress& peer) {
   const Index minimum = oldest_snapshot_to_send(log_, hard_.commit);
   const bool is_early = minimum > std::max(applied_index(), log_.base().last.index);
+  const bool is_needed = majority_needs(id);
+  const bool is_newly_needed = is_needed && !peer.is_needed;
+  if (is_newly_needed) peer.no_snapshot_before.reset();
   if (is_early || (peer.no_snapshot_before && now_ < *peer.no_snapshot_before)) {
     // The next answer to a heartbeat tries again.
     peer.paused = true;
     return;
   }
   note(NoteKind::peer_needs_snapshot, id, peer.next);
+  peer.is_needed = is_needed;
   peer.become_snapshot();
   peer.kept_behind = log_.base().last.index;
   ready_.snapshot_to.push_back({id, minimum});
+}
+
+/// Whether this peer, which needs a snapshot, is a voter that writes are waiting for: the voters
+/// that can write are no majority, but would be one with those that only lack a snapshot.
+bool Core::majority_needs(NodeId lagging) const {
+  const Membership& members = *membership().membership;
+  const std::map<NodeId, Progress>& peers = leader_state()->peers;
+  const auto answers = [&](NodeId id) {
+    return peers.contains(id) && !peers.at(id).is_silent(now_, options_.timing.election_timeout);
+  };
+  const auto stops_writes = [&](Space space) {
+    const auto can_write = [&](NodeId id) {
+      const bool follows = answers(id) && peers.at(id).state == Progress::State::replicate;
+      return (id == options_.id || follows) && why_cannot_write(id, space) == nullptr;
+    };
+    return !has_quorum(members, can_write) && has_quorum(members, [&](NodeId id) {
+      return can_write(id) || (answers(id) && peers.at(id).next <= log_.base().last.index);
+    });
+  };
+  return members.is_voter(lagging) && answers(lagging) &&
+         (stops_writes(Space::needed) || stops_writes(Space::not_needed));
 }
 
 /// Null unless this node leads and the peer is one that needs a snapshot.
@@ -78,6 +104,8 @@ void Core::send_offer(NodeId id, Progress& peer) {
 // An offer may get lost, so it is repeated. A peer that is already fetching ignores the repetition.
 void Core::repeat_offers() {
   for (auto& [id, peer] : leading()->peers) {
+    const bool awaits_file = peer.state == Progress::State::snapshot && !peer.offered;
+    if (awaits_file) peer.is_needed = majority_needs(id);
     if (peer.offered && now_ >= peer.offer_again) send_offer(id, peer);
   }
 }
@@ -92,7 +120,8 @@ void Core::snapshot_failed(NodeId to, Instant now) {
   ready_.doubts_snapshot = true;
   // A peer without disk space or with a slow link would fail again: each pause is longer.
   const std::uint32_t doublings = std::min(peer->snapshot_failures++, doublings_max);
-  peer->no_snapshot_before = now_ + options_.timing.election_timeout * (1u << doublings);
+  peer->no_snapshot_before =
+      now_ + std::min(options_.timing.election_timeout * (1u << doublings), snapshot_pause_max);
   peer->become_probe();
 }
 

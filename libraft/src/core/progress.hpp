@@ -11,6 +11,9 @@
 
 namespace raft::core {
 
+/// The longest time for which a leader waits before it asks for a failed snapshot again.
+inline constexpr Duration snapshot_pause_max = std::chrono::seconds(16);
+
 /// Appends on the way to a peer. Its window shrinks when answers are slow, so that on a slow link
 /// heartbeats do not queue behind more bytes than it can move in a fraction of an election timeout.
 class Inflight {
@@ -103,6 +106,7 @@ struct Progress {
   std::optional<Instant> no_snapshot_before;  ///< After a failure.
   std::uint32_t snapshot_failures = 0;        ///< In a row; doubles that pause.
   bool was_offered = false;  ///< A snapshot, since it last accepted entries. It may have a part.
+  bool is_needed = false;    ///< The majority needed this peer when it last waited for a snapshot.
 
   Instant last_heard;   ///< The last answer within this session, or its beginning.
   Instant last_sent{};  ///< The last append or heartbeat.

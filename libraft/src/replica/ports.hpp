@@ -14,6 +14,7 @@
 #include "protocol/transport.hpp"
 #include "replica/budget.hpp"
 #include "storage/disk_space.hpp"
+#include "storage/file_system.hpp"
 #include "storage/identity.hpp"
 #include "util/log.hpp"
 #include "util/unique_function.hpp"
@@ -54,6 +55,8 @@ class Storage {
   virtual bool waits_for_space() const { return false; }
   /// Of the log's disk, which all groups of the node share. It may be a second old.
   virtual storage::Space space() const { return {}; }
+  /// The least time that this disk needs for a snapshot file of this size.
+  virtual Duration time_to_write(std::uint64_t bytes) const { return storage::time_to_grow(bytes); }
   /// A commit of the state machine waits for space, which the reserve for a full disk can give.
   virtual void store_is_full() {}
 };

@@ -18,7 +18,7 @@
 
 namespace raft::replica::lifecycle {
 
-inline constexpr Duration longest_pause = std::chrono::minutes(1);
+inline constexpr Duration longest_pause = std::chrono::seconds(30);
 
 /// Returns the next longer pause before retrying an attempt that may fill the disk each time.
 constexpr Duration longer(Duration pause) {

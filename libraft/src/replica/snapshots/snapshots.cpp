@@ -111,7 +111,7 @@ void Snapshots::tick(Instant now) {
 
 void Snapshots::maintain(bool keeps_log, Instant now) {
   if (context_.machine.is_durable()) tell_durable_callers();
-  if (!is_taking() || now >= overdue_at_) sender_.offer_newest();
+  if (!is_taking() || is_overdue(now)) sender_.offer_newest();
   const lifecycle::Shortage* const lack = context_.machine.state().shortage();
   if (core_.is_restoring() && lack != nullptr) tell_callers(lack->error, context_.applied);
   const auto asking =
@@ -130,11 +130,7 @@ bool Snapshots::is_idle() const {
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
 void Snapshots::start(std::uint64_t bytes_max) {
-  constexpr std::uint64_t slowest_bytes_per_second = std::uint64_t{16} << 20;
-  if (!is_taking()) {
-    overdue_at_ = context_.ports.driver.now() + context_.options.timing.snapshot_patience +
-                  std::chrono::seconds(newest_bytes() / slowest_bytes_per_second);
-  }
+  if (!is_taking()) started_at_ = context_.ports.driver.now();
   bytes_max_ = bytes_max;
   if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
@@ -171,7 +167,8 @@ void Snapshots::stop_writing() {
 
 void Snapshots::write_on() {
   if (writing_->writer)
-    retries_.wrote(writing_->writer->bytes_written(), context_.ports.driver.now());
+    retries_.wrote(context_.ports.storage.time_to_write(writing_->writer->bytes_written()),
+                   started_at_, context_.ports.driver.now());
   const std::uint64_t bytes_max = bytes_max_.value_or(storage::plenty_bytes);
   if (writing_->exceeds(bytes_max)) {
     RAFT_LOG(context_.ports.log, info,
@@ -203,7 +200,8 @@ void Snapshots::write_on() {
         const SnapshotInfo& file = ***written;
         ++context_.counters.snapshots_taken;
         compaction_.share().wrote(file.bytes);
-        retries_.wrote(file.bytes, context_.ports.driver.now());
+        retries_.wrote(context_.ports.storage.time_to_write(file.bytes), started_at_,
+                       context_.ports.driver.now());
         RAFT_LOG(context_.ports.log, info,
                  "snapshot at " + to_string(file.meta.last) + ", " + std::to_string(file.bytes) +
                      " bytes");
@@ -308,6 +306,19 @@ bool Snapshots::is_outdated_for(const core::SnapshotSend& request) const {
   return compaction_.bytes_since(newest_->meta.last.index) > little;
 }
 
+/// Whether the snapshot that is being taken is so late that peers get the newest finished file.
+/// A large state gets more time, unless writes are waiting for one of these peers.
+bool Snapshots::is_overdue(Instant now) const {
+  constexpr std::uint64_t slowest_bytes_per_second = std::uint64_t{16} << 20;
+  const auto is_needed = [](const auto& item) {
+    return item.second.state == core::Progress::State::snapshot && item.second.is_needed;
+  };
+  const bool is_urgent =
+      core_.is_leader() && std::ranges::any_of(core_.leader_state()->peers, is_needed);
+  const std::chrono::seconds extra(is_urgent ? 0 : newest_bytes() / slowest_bytes_per_second);
+  return now >= started_at_ + context_.options.timing.snapshot_patience + extra;
+}
+
 /// Admits a snapshot that no peer strictly needs: one that is under way, or a new one that neither
 /// holds up the leader's commands nor crowds its disk or its memory.
 bool Snapshots::may_refresh() {
@@ -315,7 +326,7 @@ bool Snapshots::may_refresh() {
   constexpr std::uint64_t groups_max = 4;
   const Timing& timing = context_.options.timing;
   const Instant now = context_.ports.driver.now();
-  if (is_taking()) return bytes_max_ == storage::plenty_bytes && now < overdue_at_;
+  if (is_taking()) return bytes_max_ == storage::plenty_bytes && !is_overdue(now);
   if (!capture_took_ || context_.ports.driver.budgets().early_writes.claims() >= groups_max) {
     return false;
   }
@@ -380,7 +391,7 @@ void Snapshots::verify_newest() {
   const Instant now = context_.ports.driver.now();
   if (!newest_ || now < no_verifying_before_) return;
   read_when_verified_ = sender_.bytes_read();
-  no_verifying_before_ = now + lifecycle::longest_pause;
+  no_verifying_before_ = now + verify_pause;
   auto result = std::make_shared<Result<void>>();
   context_.files_queue.run(
       [this, result, file = *newest_] { *result = context_.ports.files.verify(file); },

@@ -16,6 +16,9 @@
 
 namespace raft::replica {
 
+/// The pause between two checks of a snapshot file that no peer has read to its end meanwhile.
+inline constexpr Duration verify_pause = std::chrono::minutes(1);
+
 /// The number of entries after a snapshot of `snapshot_bytes` at which the next one is due.
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes);
 
@@ -98,6 +101,7 @@ class Snapshots {
   void no_snapshot(const Error& error);
   bool is_due(const LogSizes& sizes) const;
   bool is_outdated_for(const core::SnapshotSend& request) const;
+  bool is_overdue(Instant now) const;
   bool may_refresh();
   bool may_write_for(NodeId peer);
   void look_for_room(Instant now);
@@ -121,9 +125,7 @@ class Snapshots {
   Instant look_for_room_at_{};
   std::uint64_t read_when_verified_ = 0;
   std::optional<Duration> capture_took_;  ///< How long the last capture since the start took.
-  /// When the snapshot that is being taken becomes overdue. Peers then get the newest finished file
-  /// instead.
-  Instant overdue_at_{};
+  Instant started_at_{};                  ///< When this node began its latest snapshot.
 };
 
 }  // namespace raft::replica

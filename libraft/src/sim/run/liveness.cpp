@@ -419,7 +419,7 @@ void Liveness::elects() {
   };
   if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), sends_rotten_file)) {
     is_led = world_.run_until([&] { return has_leader(); },
-                              replica::lifecycle::longest_pause + snapshot_pauses * timeout_);
+                              replica::verify_pause + snapshot_pauses * timeout_);
   }
   require(is_led, "V1", "no leader within 20 election timeouts");
 }
