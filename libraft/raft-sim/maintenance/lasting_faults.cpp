@@ -54,6 +54,8 @@ void LastingFaults::strike(NodeId id, Kind kind) {
       break;
     case Kind::behind:
       leave_behind(id);
+      node.disk->faults().set_free_bytes(no_room_for_snapshots);
+      stage_.its_operator.start(id);
       break;
     case Kind::healing:
       if (!damage(id)) return;
@@ -71,7 +73,6 @@ void LastingFaults::strike(NodeId id, Kind kind) {
   note(world_, id, row.name);
 }
 
-/// Keeps the node down while the others compact their logs.
 void LastingFaults::leave_behind(NodeId id) {
   world_.stop(id);
   world_.run_until([&] { return bool(stage_.leader()); }, stage_.patience());
@@ -82,9 +83,8 @@ void LastingFaults::leave_behind(NodeId id) {
     if (!stage_.await(stage_.begin_write(stage_.leader(), proposal), stage_.timeout).result) break;
   }
   for (const NodeId other : world_.up()) stage_.its_operator.take_snapshot(other);
-  world_.run_for(stage_.timeout);
-  world_.node(id).disk->faults().set_free_bytes(no_room_for_snapshots);
-  stage_.its_operator.start(id);
+  // A snapshot that is under way comes first.
+  world_.run_for(stage_.timeout + 2 * storage::time_to_grow(world_.profile().ballast_bytes));
 }
 
 /// Damages one state at a time, and only beside a voter that is well.

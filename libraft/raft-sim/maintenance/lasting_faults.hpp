@@ -1,4 +1,4 @@
-// Faults that stay until the end of a run, and what a leader can know of them.
+// Faults that stay until the maintenance ends them, and what a leader can know of them.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +29,8 @@ class LastingFaults {
 
   /// Does nothing if the node has a fault already, or the run does not allow this one.
   void strike(NodeId id, Kind kind);
+  /// Stops the node, and lets the others compact their logs beyond its last entry.
+  void leave_behind(NodeId id);
   void make_all_disks_short();
   /// A write has succeeded. Most faults show only in the answers to an append.
   void written();
@@ -54,7 +56,6 @@ class LastingFaults {
     std::optional<Duration> noticeable_at{};  ///< Absent until the next write.
   };
 
-  void leave_behind(NodeId id);
   bool damage(NodeId id);
   Duration time_to_notice() const;
   bool is_connected_with_leader(NodeId id) const;

@@ -29,6 +29,16 @@ Profile calm_profile(const Profile& drawn, core::Random& random) {
   return profile;
 }
 
+Profile large_profile(const Profile& drawn, core::Random& random) {
+  Profile profile = calm_profile(drawn, random);
+  profile.ballast_bytes = std::uint64_t{1} << 30;
+  profile.is_durable = chance(random, 70);
+  profile.machine_blocks = true;
+  // This limit is at least the size of the state.
+  profile.group.retention.log_hold_bytes_max = profile.ballast_bytes;
+  return profile;
+}
+
 /// Runs `maintain` on a new cluster, and reports its trace, notes and violation to `outer`.
 template <class Maintain>
 void run_apart(World& outer, const Profile& profile, Maintain maintain) {
@@ -75,6 +85,11 @@ void run_some(World& world) {
   } else if (may_run({membership, crash, wipe, move, partition, group_erase})) {
     run_apart(world, profile,
               [&](Cluster& cluster) { replace_directories(cluster.world, random); });
+  }
+  core::Random large(~drawn.seed * 16 + 1);
+  if (chance(large, 15) && may_run({membership, crash})) {
+    run_apart(world, large_profile(drawn, large),
+              [&](Cluster& cluster) { copy_large_states(cluster, large); });
   }
 }
 

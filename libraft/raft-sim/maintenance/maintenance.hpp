@@ -17,6 +17,9 @@ void change_members(Cluster& cluster, core::Random& random);
 /// hosts that it adds to an empty world.
 void replace_directories(World& world, core::Random& random);
 
+/// Sets the cluster up, and lets its members need snapshots and move. Checks V39 and V40.
+void copy_large_states(Cluster& cluster, core::Random& random);
+
 inline bool chance(core::Random& random, std::uint64_t percent) {
   return random.between(0, 100) < percent;
 }

@@ -138,8 +138,9 @@ class SimulatedStorageThread {
 /// The log of one group.
 class SimulatedStorage final : public replica::Storage {
  public:
-  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread)
-      : group_(group), store_(store), thread_(thread) {}
+  SimulatedStorage(GroupId group, storage::LogStore& store, SimulatedStorageThread& thread,
+                   std::uint64_t ballast_bytes = 0)
+      : group_(group), store_(store), thread_(thread), ballast_bytes_(ballast_bytes) {}
 
   void write(const PersistWork& work, Done done) override;
   void compact(const SnapshotMeta& base, Done done) override;
@@ -147,11 +148,15 @@ class SimulatedStorage final : public replica::Storage {
   std::optional<Error> shortage() const override { return thread_.shortage(); }
   bool waits_for_space() const override { return thread_.waits_for_space(); }
   storage::Space space() const override { return thread_.space(); }
+  Duration time_to_write(std::uint64_t bytes) const override {
+    return storage::time_to_grow(bytes + ballast_bytes_);
+  }
 
  private:
   const GroupId group_;
   storage::LogStore& store_;
   SimulatedStorageThread& thread_;
+  const std::uint64_t ballast_bytes_;  ///< See Profile::ballast_bytes.
 };
 
 /// The engine for the erasure of one group, whose batch the ledger must know of.

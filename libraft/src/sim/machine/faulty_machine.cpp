@@ -107,6 +107,7 @@ class FaultyMachine::Port : public Base {
       if (refused.code() == Errc::storage_full) owner_.state_ = after_refusal;
       return refused;
     }
+    ++owner_.restores_;
     Result<void> restored = named("restore()", restore);
     owner_.state_ = restored ? State::restored : after_refusal;
     if (restored) owner_.unwritten_.clear();

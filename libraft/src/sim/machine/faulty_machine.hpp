@@ -28,6 +28,7 @@ class FaultyMachine {
   std::uint64_t calls() const { return calls_; }
   /// What these calls take while the machine is slow.
   Duration spent() const { return spent_; }
+  std::uint64_t restores() const { return restores_; }
   /// Its last commit, restore or quarantine found no space.
   bool is_blocked() const { return is_blocked_; }
   bool has_failed() const { return state_ == State::failed; }
@@ -62,6 +63,7 @@ class FaultyMachine {
   State state_ = State::whole;
   bool is_blocked_ = false;
   std::uint64_t calls_ = 0;
+  std::uint64_t restores_ = 0;
   Duration spent_{0};
   Index reached_;              ///< By the last apply, commit or restore.
   LogTime time_;               ///< Of the last apply.

@@ -25,6 +25,8 @@ struct Profile {
       false;                        ///< All start with the same list; else one founds, others join.
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.
   std::uint64_t late_turns = 0;     ///< Permille of turns that take in several events.
+  /// Snapshot files and restores take as long as if the state had so many more bytes.
+  std::uint64_t ballast_bytes = 0;
 
   /// What the first group begins with.
   enum class Origin : std::uint8_t { nothing, backup, store };

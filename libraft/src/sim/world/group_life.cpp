@@ -47,7 +47,7 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       faulty_(machine(), world_, node_, id_),
       store_(node_.disk->engine(), id_),
       files_(node_.disk->files(), id_),
-      storage_(id_, store_, parts.thread),
+      storage_(id_, store_, parts.thread, world_.profile().ballast_bytes),
       watched_log_(store_, *node_.disk),
       hosted_(parts.host, options,
               {faulty_.port(), storage_, *this, store_, node_.disk->engine(), files_,
@@ -74,19 +74,28 @@ Result<SnapshotMeta> GroupLife::take_backup(const std::vector<Member>& founders)
 }
 
 // A job runs in one event. If it has called a machine that hangs or is slow, its end is delayed.
+// So is the end of a job that has copied a large state, into a file or into the machine.
 void GroupLife::run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) {
   node_.process->allocate();
   struct Job {
     util::UniqueFunction<void()> function;
     std::optional<Duration> takes{};  ///< Absent: it has not called the machine.
+    Duration copying{0};
   };
   const auto shared = std::make_shared<Job>(Job{std::move(job)});
-  auto counted = [shared, done = std::move(done)]() mutable { done(); };
+  auto counted = [this, shared, done = std::move(done)]() mutable {
+    if (shared->copying == Duration{0}) return done();
+    world_.on_node(node_.id, shared->copying,
+                   [shared, finish = std::move(done)]() mutable { finish(); });
+  };
   worker_.run(
       [this, shared] {
         const std::uint64_t calls = faulty_.calls();
         const Duration spent = faulty_.spent();
+        const std::uint64_t copies = files_finished_ + faulty_.restores();
         shared->function();
+        if (files_finished_ + faulty_.restores() > copies)
+          shared->copying = storage_.time_to_write(0);
         if (faulty_.calls() == calls) return;
         shared->takes = node_.machine_faults.costs.job + faulty_.spent() - spent;
       },
@@ -477,6 +486,7 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
   }
   const auto parsed = storage::parse_snapshot_name(from, id_);
   if (!parsed) return;
+  if (to == storage::snapshot_name(id_, parsed->last)) ++files_finished_;
   Index& received = node_.damage[id_].received;
   const std::string differs = storage::mark_name(id_, storage::StateMark::differs);
   if (to.ends_with(".damaged") && parsed->last.index == received &&

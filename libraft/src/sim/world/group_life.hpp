@@ -130,6 +130,7 @@ class GroupLife final : private replica::Worker {
   std::vector<SnapshotInfo> offered_;  ///< By leaders, to this life.
   Index told_base_;                    ///< Of the log, as the checkers know it.
   std::uint64_t ticks_ = 0;
+  std::uint64_t files_finished_ = 0;  ///< Snapshot files, written or received.
   bool is_stopping_ = false;
   bool has_offered_ = false;
   Phases phases_;
