@@ -68,7 +68,7 @@ Conditions draw_conditions(std::uint64_t seed) {
   drawn.where = places.at(random.between(0, places.size()));
   // A durable machine is captured only for a peer, and may copy its whole database then.
   if (kind == Kind::captures && profile.is_durable) drawn.slowness.each *= 4;
-  // Another one is captured for a peer if much log follows its snapshot, here 1 KiB.
+  // A volatile machine is captured for a peer if much log follows its snapshot, here 1 KiB.
   if (kind == Kind::captures && !profile.is_durable) {
     profile.group.retention.snapshot_log_bytes = std::size_t{64} << 10;
   }

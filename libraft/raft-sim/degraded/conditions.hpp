@@ -25,7 +25,7 @@ enum class Incident : std::uint8_t {
   raise_priority,  ///< A follower gets a higher priority.
   drain,           ///< The leader gets priority 0.
   // A run has at most one of the following.
-  stop,     ///< Of a follower or the leader, which waits for a long read.
+  stop,     ///< A follower or the leader shuts down during a long read.
   crash,    ///< The leader crashes.
   failure,  ///< The leader's replica fails, and its node keeps answering.
   restart,  ///< The same, and the group is started again at once.
@@ -39,14 +39,14 @@ struct Conditions {
   Demand demand = Demand::steady;
   std::vector<Incident> incidents;
   bool has_slow_followers = false;  ///< Their disks are slow too, but steadily.
-  bool has_outcast = false;         ///< One follower reaches the first leader alone.
+  bool has_outcast = false;         ///< One follower can reach only the first leader.
   bool is_far = false;              ///< Packets take up to 70 ms.
 
   bool has(Incident incident) const;
   bool is_slow(Slowness::Kind kind) const {
     return where != Where::nowhere && slowness.kind == kind;
   }
-  /// A node or a replica goes away, with the answers that it owes.
+  /// Whether a node or a replica stops during the run, so that its pending replies are lost.
   bool loses_replica() const;
   /// The kind of slowness, or "none".
   std::string name() const;

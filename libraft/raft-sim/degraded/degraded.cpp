@@ -61,7 +61,7 @@ class Run {
   NodeId any_of(const std::vector<NodeId>& ids) { return ids.at(random_.between(0, ids.size())); }
   std::vector<NodeId> followers() const;
   bool hands_over() const { return world_.profile().group.hand_over_when_slow; }
-  /// A machine hangs, and no handover gets round it.
+  /// Whether a state machine hangs, and no transfer of leadership can help.
   bool is_stuck() const {
     return drawn_.is_slow(Kind::hang) && (!hands_over() || drawn_.where == Where::everywhere);
   }
@@ -77,7 +77,7 @@ class Run {
   const std::vector<NodeId> founders_ = world_.ids();
   const NodeId first_leader_ = world_.leader();
   NodeId outcast_;
-  std::set<NodeId> impaired_;  ///< Their own callers need not be served.
+  std::set<NodeId> impaired_;  ///< Nodes whose callers need not be served.
   Load load_;
   Load bulk_;  ///< The load of another group, on slow links.
 };
@@ -85,7 +85,7 @@ class Run {
 Yield Run::play() {
   world_.jobs().are_prompt = true;
   world_.trace().event({}, "is degraded", {}, [&] { return drawn_.describe(); });
-  // A node that joins needs a snapshot then.
+  // Compacts the logs, so that a node that joins needs a snapshot.
   for (const NodeId id : founders_) operator_.take_snapshot(id);
   world_.run_for(seconds(1));
   const Term first_term = world_.checkers().newest_term();
@@ -169,7 +169,7 @@ void Run::start_load() {
     propose_large_commands();
   }
   if (!drawn_.is_slow(Kind::links)) return;
-  // As a few long frames, or as a steady queue of short ones.
+  // The load is either a few long frames or a steady queue of short ones.
   const std::size_t pieces = random_.between(0, 2) == 0 ? 1 : 10;
   const NodeId sender = world_.leader(world_.groups().back());
   for (std::size_t at = 0; at < 2 * pieces; ++at) {
@@ -183,8 +183,8 @@ void Run::read_on_leader() {
   world_.later(2 * drawn_.slowness.each, [this] { read_on_leader(); });
 }
 
-/// Commands without a session fill a follower's room for commands that wait for the leader. Another
-/// one needs that room after the handover.
+/// Fills a follower's buffer for forwarded commands with commands that have no session. A further
+/// command needs that buffer after the handover.
 void Run::propose_large_commands() {
   constexpr std::size_t large_bytes = 4'000'000;
   std::vector<NodeId> nodes = followers();
@@ -268,14 +268,15 @@ void Run::require(bool is_so, const char* invariant, const std::string& what) {
                   what + " (" + drawn_.describe() + (hands_over() ? ")" : "; no handovers)"));
 }
 
-/// V32. A snapshot that takes the place of entries has no replies.
+/// Checks V32, unless a replica was lost or a snapshot was sent: both lose replies.
 void Run::check_answers(std::size_t offered_before) {
   if (drawn_.loses_replica() || snapshots_offered() != offered_before) return;
   require(load_.lost_answer().empty(), "V32",
           "an outcome is unknown too early on " + load_.lost_answer());
 }
 
-/// V33: the callers of sound nodes wait for an election, and for the work that any leader has.
+/// Checks V33: callers on healthy nodes wait at most for an election, plus the work that any leader
+/// would have to do.
 void Run::check_service() {
   if (drawn_.demand == Demand::flood || is_stuck()) return;
   Duration::rep pieces = drawn_.where == Where::nowhere ? 0 : 4;
@@ -289,7 +290,7 @@ void Run::check_service() {
   }
 }
 
-/// V34. `before`: the counts of `time` ago.
+/// Checks V34 over the last `time`. `before` has the counts from the start of that period.
 void Run::check_overload(const Load::Counts& before, Duration time) {
   const Load::Counts& now = load_.counts();
   if (drawn_.demand != Demand::flood) {
@@ -310,8 +311,8 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
-  // Far callers write half as often. Short pauses then fill less than half of the leader's time,
-  // and a leader that is quick most of the time may stay.
+  // With a high latency, callers write half as often. Short pauses then fill less than half of the
+  // leader's time, and a leader that is quick most of the time may stay.
   const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
       drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);
@@ -324,7 +325,7 @@ void Run::check_leadership(std::uint64_t terms) {
     const bool is_raised = incident == Incident::raise_priority && !outcast_;
     if (is_raised || incident == Incident::transfer || incident == Incident::drain) ++moves;
   }
-  // Work that follows the leadership is the same on each leader.
+  // These kinds of slowness would affect any leader alike.
   const bool follows =
       drawn_.is_slow(Kind::reads) || drawn_.is_slow(Kind::captures) || drawn_.is_slow(Kind::links);
   const bool is_even = drawn_.where == Where::nowhere || follows ||
@@ -346,7 +347,7 @@ void Run::check_leadership(std::uint64_t terms) {
 
 Summary run_once(const Conditions& conditions, const Options& options, const Subject& subject,
                  Yield& yield) {
-  std::optional<Run> run;  // Its callers are in the world's events to the end.
+  std::optional<Run> run;  // It must outlive the world's events, which refer to it.
   return Simulation(conditions.profile, options, subject).run({}, [&](Cluster& cluster) {
     yield = run.emplace(cluster, conditions).play();
   });

@@ -54,8 +54,9 @@ void Load::answered(std::size_t number, const Result<Applied>& result) {
   world_.later(result ? pause : pause_after_error, [this, number] { propose(number); });
 }
 
-/// The deadline has passed, or a caller without a session has waited out a former leader. That
-/// leader is not late while the caller's own node has yet to apply its entries.
+/// Whether unknown_outcome is a valid result: the deadline has passed, or a caller without a
+/// session has waited long enough for a former leader's reply. The second case applies only once
+/// the caller's node has applied that leader's entries.
 bool Load::may_be_unknown(const Service& service) const {
   const Duration took = world_.now() - service.asked;
   if (took >= service.caller.deadline) return true;

@@ -1,4 +1,4 @@
-// Callers that each propose again once they have an answer, and what they saw.
+// Simulated callers that each propose one command after another, and record the outcomes.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ class Load {
   struct Caller {
     NodeId node;
     Duration deadline{0};
-    Duration pause_max{0};  ///< After a success.
+    Duration pause_max{0};  ///< The longest pause after a successful command.
     std::size_t bytes = 0;
     bool has_session = false;
     bool repeats = true;
@@ -27,12 +27,12 @@ class Load {
     std::uint64_t unknown = 0;
   };
 
-  /// Must stay until the world has run for the last time.
+  /// The world's events refer to this object, so it must live until the last event has run.
   Load(Cluster& cluster, GroupId group);
 
   void add(const Caller& caller);
   const Counts& counts() const { return counts_; }
-  /// The reason of the first outcome that was unknown too early; empty: there is none.
+  /// Describes the first command that ended with unknown_outcome too early. Empty if none did.
   const std::string& lost_answer() const { return lost_answer_; }
   /// The longest time for which one of the node's callers has waited for a success.
   Duration outage_of(NodeId node) const;

@@ -62,7 +62,7 @@ class MemberChanger {
   void recover() {
     note(world_, {}, "the faults end");
     faults_.end_stalls();
-    // The operator starts them again, to join.
+    // Stops the nodes that never became members, so that the operator restarts them to join.
     for (const NodeId id : world_.up()) {
       if (!world_.checkers().was_member(id, world_.node(id).instance)) world_.stop(id);
     }
@@ -94,8 +94,9 @@ class MemberChanger {
 
   Writes writes_taken() {
     if (!takes(Writes::that_free_space, 2 * stage_.patience())) return Writes::none;
-    // A leader takes a silent voter for one with space. The writes that it then accepts use up the
-    // margin of a short disk, and the removal of the silent voter may end them.
+    // A leader assumes that a silent voter has space, and so accepts writes that use up the margin
+    // of a short disk. These writes do not count here, since removing the silent voter may rightly
+    // end them.
     const auto offers_room = [&](NodeId id) {
       return faults_.has_room(id) && !faults_.is_silent(id);
     };
@@ -166,8 +167,8 @@ class MemberChanger {
     return change;
   }
 
-  /// Starts an empty directory under a new id, or under that of a removed node, at the same or at
-  /// another address. Its disk may be short. 0: there are enough nodes.
+  /// Starts a node with an empty directory, under a new id or that of a removed node. Its address
+  /// may be new, and its disk short of space. Returns its id, or 0 if there are enough nodes.
   NodeId newcomer(const Founding& founding) {
     std::vector<NodeId> removed = world_.ids();
     std::erase_if(removed, [&](NodeId id) {
@@ -208,7 +209,7 @@ class MemberChanger {
   /// V38: the leader accepts a harmless change, also while writes are under way.
   void asks_for(MembershipChange change, bool is_excused) {
     const Duration end = world_.now() + limit();
-    // The request must not wait for a leader, and take effect beside a later fault.
+    // Keeps a delayed request from taking effect after a later change, under other faults.
     change.expected_index = world_.checkers().membership().index;
     while (stage_.leader() && !stage_.has_failed()) {
       const bool must_succeed = !is_excused && is_harmless(change);

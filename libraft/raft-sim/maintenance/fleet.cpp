@@ -47,7 +47,8 @@ void Directory::receives(GroupId group, const Message& message) {
   }
 }
 
-/// C5. No log grows long enough for a snapshot, so each process applies all commands.
+/// Checks that all replicas apply the same commands (C5). No log grows long enough for a snapshot,
+/// so each process applies all commands.
 void Directory::applies(GroupId group, BytesView command) {
   if (!replicas.contains(group)) return;  // It is the last job of a group that has stopped.
   Replica& own = replicas.at(group);
@@ -74,7 +75,8 @@ void Directory::turn_ended() {
   }
 }
 
-/// E1. Also tells the fleet of the moments at which it aims its faults.
+/// Checks that each term has one leader (E1). Also reports elections and membership changes to the
+/// fleet, which injects faults at these moments.
 void Directory::follow(Replica& own, const core::Core& core) {
   Lineage& lineage = *own.lineage;
   if (core.is_leader() && std::exchange(own.led, core.term()) != core.term()) {

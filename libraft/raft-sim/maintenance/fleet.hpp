@@ -34,7 +34,7 @@ class Directory final : private Outsider::Watch {
     Lineage* lineage;
     Founding founding;
     bool is_dismissed = false;  ///< The operator has asked for its removal, so it may fail.
-    std::size_t applied = 0;    ///< Commands, in this process.
+    std::size_t applied = 0;    ///< How many commands this process has applied.
     Term led{};
     Index membership_committed{};
     bool is_named = false;
@@ -69,7 +69,7 @@ class Fleet {
   NodeId eager() const { return eager_; }
   /// The host's newest directory.
   Directory& directory(NodeId id) { return *hosts_.at(id).directories.back(); }
-  /// The newest directory that leads the highest term; null: none leads.
+  /// Returns the leader with the highest term among the hosts' newest directories, or null.
   Directory* leader(const Lineage& lineage);
 
   void start_group(Directory& directory, Lineage& lineage, const Founding& founding);
@@ -82,8 +82,7 @@ class Fleet {
   /// one may run beside it.
   void bring_back_old_directory(NodeId id);
 
-  /// The next few changes of members and elections of this group may each meet a fault. Null: none
-  /// does.
+  /// Injects faults into the next few membership changes and elections of `target`. Null ends that.
   void aim_faults(const Lineage* target);
   /// Whether no host is isolated, and no old directory runs.
   bool is_calm() const;

@@ -83,11 +83,11 @@ void LastingFaults::leave_behind(NodeId id) {
     if (!stage_.await(stage_.begin_write(stage_.leader(), proposal), stage_.timeout).result) break;
   }
   for (const NodeId other : world_.up()) stage_.its_operator.take_snapshot(other);
-  // A snapshot that is under way comes first.
+  // Allows time for two snapshots, since an earlier one may still be under way.
   world_.run_for(stage_.timeout + 2 * storage::time_to_grow(world_.profile().ballast_bytes));
 }
 
-/// Damages one state at a time, and only beside a voter that is well.
+/// Damages the node's state, unless another state is damaged or no other voter is healthy.
 bool LastingFaults::damage(NodeId id) {
   const auto is_source = [&](NodeId voter) { return voter != id && is_well(voter); };
   if (!stage_.leader() || has(Kind::healing) || stage_.members().find(id) == nullptr ||

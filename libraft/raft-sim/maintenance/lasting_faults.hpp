@@ -17,12 +17,12 @@ class LastingFaults {
     cut_off,
     stalled,         ///< Its disk confirms no write.
     full,            ///< Its disk refuses every write.
-    short_of_space,  ///< It reports that, but still appends to its log.
+    short_of_space,  ///< It reports a shortage, but still appends to its log.
     behind,          ///< It needs a snapshot, and has no room for one.
     healing,         ///< Its state cannot be read, and it has no room for a snapshot.
     undialable,      ///< It can dial, but cannot be dialled.
     slow,            ///< Its disk takes a fifth of an election timeout, which does no harm.
-    count_           ///< None.
+    count_           ///< The number of kinds.
   };
 
   explicit LastingFaults(Stage& stage) : stage_(stage), world_(stage.world) {}
@@ -32,7 +32,7 @@ class LastingFaults {
   /// Stops the node, and lets the others compact their logs beyond its last entry.
   void leave_behind(NodeId id);
   void make_all_disks_short();
-  /// A write has succeeded. Most faults show only in the answers to an append.
+  /// Notes a successful write. The leader can notice most faults only in the replies to an append.
   void written();
   /// The node gets a new disk, on a host without a fault.
   void replace(NodeId id);

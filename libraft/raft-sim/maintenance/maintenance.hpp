@@ -1,4 +1,4 @@
-// Clusters of their own, on which an operator does drawn maintenance under harsh faults.
+// Runs random maintenance under harsh faults, on clusters that are separate from the main run.
 #pragma once
 
 #include "core/random.hpp"
@@ -6,15 +6,15 @@
 
 namespace raft::sim::maintenance {
 
-/// Runs each kind of maintenance with some probability. The world only lends its seed and its
-/// options, and gets the violation.
+/// Runs each kind of maintenance with some probability, on a new cluster. Takes the seed and the
+/// options from `world`, and reports a violation to it.
 void run_some(World& world);
 
-/// changes.cpp; V37, V38. Sets the cluster up, and changes its members beside faults that last.
+/// Sets the cluster up, and changes its members during lasting faults. Checks V37 and V38.
 void change_members(Cluster& cluster, core::Random& random);
 
-/// replacements.cpp; E1, E2, C5, O5, V4. Replaces disks, moves groups and reuses their ids, on
-/// hosts that it adds to an empty world.
+/// Adds hosts to an empty world, and then replaces their disks, moves groups and reuses group ids.
+/// Checks E1, E2, C5, O5 and V4.
 void replace_directories(World& world, core::Random& random);
 
 /// Sets the cluster up, and lets its members need snapshots and move. Checks V39 and V40.

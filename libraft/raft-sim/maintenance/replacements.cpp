@@ -59,8 +59,8 @@ class Replacer {
   enum class Way : std::uint8_t { join, add_member, add_voters };
   struct Shard {
     Lineage* lineage = nullptr;
-    std::set<NodeId> hosts{};  ///< Whose newest directories are to be its voters.
-    Way way = Way::join;       ///< Of the next addition.
+    std::set<NodeId> hosts{};  ///< The hosts that should be its voters.
+    Way way = Way::join;       ///< How the next member is added.
     Index asked_under{};       ///< The membership of the last request.
     Duration ask_again_at{0};
 
@@ -127,7 +127,7 @@ class Replacer {
     meddle(id);
   }
 
-  /// Does what else may happen while a host is being replaced, or afterwards.
+  /// Runs other random procedures during or after the replacement of a host.
   void meddle(NodeId id) {
     Shard& shard = any_shard();
     if (chance(random_, 40)) bootstrap_by_mistake(shard, id);
@@ -264,7 +264,8 @@ class Replacer {
     return true;
   }
 
-  /// A late removal names only an id, so `expected_index` keeps it from hitting the successor.
+  /// A removal names only a node id. `expected_index` keeps a delayed removal from removing the new
+  /// directory with that id.
   static void ask(const Shard& shard, Directory& leader, MembershipChange change) {
     change.expected_index = shard.asked_under;
     leader.node.run(
@@ -300,7 +301,7 @@ class Replacer {
   // --- draws and waits ---
 
   void draw_way(Shard& shard) {
-    // A replica that has been started keeps its way.
+    // The way of adding a replica must not change once that replica has started.
     const auto has_started = [&](NodeId id) {
       return fleet_.directory(id).replicas.contains(shard.group());
     };

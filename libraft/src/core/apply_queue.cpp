@@ -36,7 +36,7 @@ void ApplyQueue::hand_out(EntryPtr entry, Instant now, Ready& ready) {
 
 void ApplyQueue::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant now,
                          Ready& ready) {
-  if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot takes their place.
+  if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot has replaced them.
   RAFT_ASSERT(!entries.empty(), "L3: a committed entry is nowhere: " + to_string(fetch.first));
   fetching_to_apply_ = false;
   for (EntryPtr& entry : entries) hand_out(std::move(entry), now, ready);

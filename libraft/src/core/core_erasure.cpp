@@ -7,9 +7,9 @@
 
 namespace raft::core {
 
-/// Whether the leader may count on `lacking`, an entry that this replica acknowledged and erased. A
-/// leader never sends again what a peer has acknowledged, so the replica ends that leader's term.
-/// The next leader finds out what each peer has.
+/// Starts a new term and returns true if the leader may believe that this replica still has the
+/// erased entry `lacking`. A leader never resends what a peer has acknowledged, but the next leader
+/// finds out anew what each peer has.
 bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
   const Erasure& erased = hard_.erased;
   if (message.term != erased.term || lacking > erased.last.index) return false;
@@ -25,9 +25,9 @@ EntryId* Core::awaited() {
   return first_contact_ ? &*first_contact_ : nullptr;
 }
 
-/// A replica that has never stored anything may also find its own addition and removal in the log.
-/// So a replica that begins empty returns as an erased one does, as soon as the cluster version
-/// allows a tombstone.
+/// Tracks, at each committed membership, whether a returning replica is a member again. A replica
+/// that starts empty may also find its own earlier addition and removal in the log. So it gets a
+/// tombstone like an erased replica, as soon as the cluster version allows one.
 void Core::follow_return(const LoggedMembership& committed) {
   const auto is_named_by = [this](const LoggedMembership& logged) {
     return logged.membership->names(options_.id, options_.instance);

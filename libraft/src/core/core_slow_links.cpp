@@ -1,8 +1,8 @@
-// A slow link is not a dead peer. Heartbeats share a connection with large entries and with other
-// groups, and may wait behind them for seconds. So while bytes arrive, a peer's silence is measured
-// by its own clock: up to the last message that has come from its node, for whichever group. A
-// group that has stopped on a busy node is thus missed as soon as ever. None of this promises or
-// extends a lease, or confirms a read.
+// Tells a slow link from a dead peer. Heartbeats share a connection with large entries and with
+// other groups, and may wait behind them for seconds. So while bytes arrive, a peer's silence is
+// measured by the timestamps in its messages: from this group's last message to the last message of
+// any group. A group that has stopped on a busy node is therefore still detected in time. None of
+// this promises or extends a lease, or confirms a read.
 #include <algorithm>
 
 #include "core/core.hpp"
@@ -21,9 +21,9 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
-  // stood_still() assumes that the peer's clock has run as fast as this one. If it has not, the
-  // peer's silence counts from its present clock. Just after a sleep, a full link is the likelier
-  // cause.
+  // stood_still() advances `heard` as if the peer's clock ran as fast as ours. If `heard` is now
+  // ahead of the peer's clock, set it back. Do not do so just after the group has slept, when an
+  // old timestamp more likely comes from a congested link.
   const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
     if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
       heard = std::min(heard, clock);

@@ -16,7 +16,7 @@ Duration weighed(Duration value, Duration time, Duration election_timeout) {
 }  // namespace
 
 void Pace::ended(Instant begun, Instant now, Duration election_timeout, std::size_t entries) {
-  // Writes that are confirmed together have taken the time of one.
+  // Writes that are confirmed together count as one operation.
   if (begun < now && ended_ == now) return;
   const Duration busy = now - std::max(begun, ended_);
   mean_ += weighed(busy, busy, election_timeout) - weighed(mean_, now - ended_, election_timeout);
@@ -28,7 +28,7 @@ void Pace::ended(Instant begun, Instant now, Duration election_timeout, std::siz
 Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {
   const auto [shorter, longer] = std::minmax(last_[0], last_[1]);
   const Duration median = std::clamp(last_[2], shorter, longer);
-  // The time of a pending piece is not idle, and takes nothing from the mean.
+  // The mean decays only while no operation is pending.
   const Duration idle = std::max(pending.value_or(now), ended_) - ended_;
   const bool is_recent = idle < median_counts_for * election_timeout;
   return std::max({is_recent ? std::min(median, election_timeout) : Duration{0},

@@ -64,8 +64,8 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   return best;
 }
 
-/// Only a peer that writes the same entries counts. An idle peer may share the slow disk without
-/// noticing.
+/// Whether the peer's disk is much quicker than the leader's. The peer must be receiving entries,
+/// because an idle peer may share the slow disk without noticing.
 bool has_quicker_disk(const Progress& peer, const Outlook& outlook) {
   return peer.health.sync_time > Duration{0} && peer.state == Progress::State::replicate &&
          !is_silent(peer, outlook) &&
@@ -104,7 +104,7 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
     case Trouble::slow_disk:
       return has_quicker_disk(peer, outlook);
     case Trouble::stuck_machine:
-      // Such a peer may only have finished the same backlog a little sooner.
+      // A peer with a long delay may only have finished the same backlog a little sooner.
       if (peer.health.apply_delay >= outlook.election_timeout) return false;
       [[fallthrough]];
     case Trouble::slow_machine:
@@ -116,8 +116,8 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
   }
 }
 
-/// Whether the peers have written since this disk began to hang. What they wrote before says
-/// nothing if they share it.
+/// Whether a majority without the leader has written since the leader's disk began to hang. Earlier
+/// writes prove nothing, because the peers may share that disk.
 bool are_disks_tested(const Outlook& outlook, Instant hangs_since) {
   const Instant tested = hangs_since + outlook.election_timeout / 2;
   return others_suffice(outlook,

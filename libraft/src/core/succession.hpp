@@ -25,8 +25,8 @@ struct Outlook {
   Duration election_timeout;
   Health own;
   std::optional<Instant> full_since;
-  std::optional<Instant> writing_since;   ///< The oldest batch that the disk has not confirmed.
-  std::optional<Instant> applying_since;  ///< The oldest entry that the machine has not applied.
+  std::optional<Instant> writing_since;   ///< When the oldest unconfirmed write began.
+  std::optional<Instant> applying_since;  ///< When the oldest unapplied entry was handed out.
   NodeId unwilling;  ///< The target of the last transfer, if it did not take over.
   std::span<const NodeId> avoided;
   bool hand_over_when_slow = true;
@@ -44,7 +44,7 @@ class Succession {
  public:
   struct Advice {
     std::optional<Handover> handover{};
-    bool tests_disks = false;  ///< Only a new entry can show whether the peers' disks work.
+    bool tests_disks = false;  ///< The leader should append an entry to test the peers' disks.
   };
 
   /// The leader calls this at each tick, unless it is already transferring leadership.

@@ -9,7 +9,7 @@
 
 namespace raft::replica {
 
-// The entries that will be applied again are counted then.
+// Estimates the size of the applied entries only. The others are counted when they are applied.
 void Compaction::recovered(std::uint64_t bytes) {
   const Index base = core_.log().base().last.index;
   const std::uint64_t entries =
@@ -54,7 +54,7 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
   const bool is_corrupt = error.code == Errc::corrupt;
   if (is_corrupt) {
     unreadable_ = core_.applied_index();
-    // Without an entry after the base, a start reads erased records.
+    // Appends an entry, because a restart with an empty log would read the erased, corrupt records.
     core_.record_time(now);
   } else if (now < no_read_error_before_) {
     return;
@@ -130,9 +130,9 @@ void Compaction::make_room(Index kept, Instant now) {
     snapshots_.start(*bytes_max);
 }
 
-/// Keeps the entries that a member lacks, if that member is connected or may soon be back. Its disk
-/// is probably short of space too, and then it could not receive a snapshot. Only a leader knows
-/// which entries a member lacks.
+/// Compacts the log up to `upto`, but keeps the entries that a member lacks if that member is
+/// connected or may soon be back. Its disk is probably short of space too, and then it could not
+/// receive a snapshot. Only a leader knows which entries a member lacks.
 void Compaction::drop_tail(Index upto, Instant now) {
   constexpr int absence_max = 600;  // In election timeouts.
   const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;

@@ -1,4 +1,4 @@
-// Shortens a replica's log, once a snapshot or a durable machine has what it held.
+// Compacts a replica's log once a snapshot or a durable state machine covers its entries.
 #pragma once
 
 #include "replica/context.hpp"
@@ -12,9 +12,10 @@ class Snapshots;
 class Compaction {
  public:
   struct Needs {
-    bool snapshot = false;  ///< A caller has asked for one.
+    bool snapshot = false;  ///< A caller has asked for a snapshot.
     bool space = false;
-    /// A member that is away may have the only right state: it should not need a snapshot.
+    /// Compaction should wait. An absent member may have the only correct state, and a snapshot
+    /// would overwrite that state.
     bool whole_log = false;
   };
 
@@ -23,8 +24,8 @@ class Compaction {
   /// `bytes` is the size of the whole log at the start.
   void recovered(std::uint64_t bytes);
   void applied(const Entry& entry) { sizes_.applied(entry.index, size_of(entry)); }
-  /// Asks for a snapshot or a flush if the log is long or exceeds its share of the disk, and
-  /// shortens it behind the last one.
+  /// Asks for a snapshot or a flush if the log is long or exceeds its share of the disk. Compacts
+  /// the entries that the last snapshot or flush covers.
   void maintain(const Needs& needs, Instant now);
   void request_durable(Index upto);
   /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
@@ -55,7 +56,7 @@ class Compaction {
   bool compacting_ = false;
   Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
   Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
-  /// No read error is logged before then: a peer's heartbeats make the leader read again and again.
+  /// Throttles the logging of read errors, since each heartbeat reply makes the leader read again.
   Instant no_read_error_before_{};
   Index durable_requested_;
   std::optional<Instant> member_away_since_;

@@ -8,27 +8,29 @@
 
 namespace raft::replica {
 
-/// The logs of a node may take half of their room, which is what they take now plus what can still
-/// be written before clients are refused. Beyond that, each has an equal share of that half.
+/// The room for a node's logs is their present size plus the bytes that can be written before the
+/// disk is short of space. Once the logs exceed half of that room, each log is limited to an equal
+/// share of that half.
 class DiskShare {
  public:
   DiskShare(const Storage& storage, Driver& driver) : storage_(storage), driver_(driver) {}
 
-  /// To be called now and then. `is_writing`: the write of the last begin_write() goes on.
+  /// Must be called periodically. `is_writing` says that the write which begin_write() last allowed
+  /// is still running.
   void update(std::uint64_t log_bytes, bool is_writing, Instant now);
-  /// Present if this log exceeds its share: the bytes to which it is to be shortened.
+  /// Returns the size to which this log should be compacted, if it exceeds its share.
   std::optional<std::uint64_t> log_target() const;
   bool is_disk_short() const { return storage_.space().is_short(); }
 
-  /// Asks to write a snapshot or a flush of `least` to `most` bytes before it is due. Returns how
-  /// many it may have. Absent: not now.
+  /// Reserves space for an early snapshot or flush of `least` to `most` bytes. Returns the reserved
+  /// size, or nothing if the write must wait.
   std::optional<std::uint64_t> begin_write(std::uint64_t least, std::uint64_t most, Instant now);
-  /// The write has ended with so many bytes.
+  /// Shrinks the reservation to the size that the finished write has.
   void wrote(std::uint64_t bytes);
 
-  /// Whether update() and a shorter log can wait.
+  /// Whether no space is reserved and the log is within its share.
   bool is_idle() const { return write_.bytes() == 0 && !log_target(); }
-  /// The group will neither write nor shorten its log until the next update().
+  /// Takes this group out of the node's budgets until the next update().
   void release();
 
  private:
@@ -36,7 +38,7 @@ class DiskShare {
   Driver& driver_;
 
   Budget::Claim log_;
-  Budget::Claim write_;  ///< Lasts until Storage::space() shows the write.
+  Budget::Claim write_;  ///< The reservation. It lasts until Storage::space() shows the write.
   Instant written_at_{};
   Duration pause_{};  ///< The pause after a write. It grows while writes do not help.
   bool was_short_ = false;

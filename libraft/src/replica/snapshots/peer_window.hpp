@@ -8,9 +8,10 @@
 
 namespace raft::replica {
 
-/// Judges by the time from the request of a chunk until it is written, as TCP Vegas does. While
-/// chunks take about as long as the quickest one, the window doubles in each round trip. Once they
-/// queue, on the link or at a disk, it halves. In between it has 1.5 to 3 round trips of bytes.
+/// Adapts the window to the latency from a chunk's request until it is written, as TCP Vegas does.
+/// While the latency is at most 1.5 times the lowest one seen, the window doubles in each round
+/// trip. Above 3 times the lowest, chunks are queueing on the link or at a disk, and the window
+/// halves.
 class PeerWindow {
  public:
   /// The limits of the transfer that a chunk belongs to.
@@ -19,7 +20,7 @@ class PeerWindow {
     std::uint64_t bytes_max;
   };
 
-  /// Each transfer may use its `bytes_min` also if this is less.
+  /// The size of the window. A transfer may always use its `bytes_min`, even if that is larger.
   std::uint64_t bytes() const { return bytes_; }
 
   void written(std::uint64_t chunk_bytes, Duration took, const Range& range) {
@@ -33,7 +34,7 @@ class PeerWindow {
     }
   }
 
-  /// Requests are about to be repeated. The peer may still answer the earlier ones as well.
+  /// Closes the window before requests are repeated, since the peer may still answer the old ones.
   void stalled() { bytes_ = 0; }
 
  private:

@@ -1,4 +1,4 @@
-// When a leader may write another snapshot for a peer that the earlier ones have not helped.
+// Decides when a leader may write another snapshot for a peer whose earlier transfers have failed.
 #pragma once
 
 #include <algorithm>
@@ -33,7 +33,7 @@ class RetryPace {
     Attempts& attempts = attempts_[id];
     if (attempts.match != peer.match) attempts = {peer.match};
     const bool has_got_space = std::exchange(attempts.was_full, peer.is_full) && !peer.is_full;
-    // The earlier files may not have fitted here.
+    // The earlier copies may have failed for lack of space on the leader's own disk.
     const bool has_more_room = free_bytes - free_bytes / 8 > attempts.most_free_bytes;
     const bool is_newly_needed = peer.is_needed && !attempts.was_needed;
     const bool is_due = attempts.count == 0 || now >= written_at_ + pause(attempts) ||

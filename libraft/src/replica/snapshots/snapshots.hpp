@@ -1,5 +1,4 @@
-// A replica's snapshots: when it writes one, which is the newest, when they go, their transfers,
-// and the compaction of the log behind them.
+// Writes, sends, receives and removes a replica's snapshots, and compacts the log that they cover.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +30,7 @@ class Snapshots {
   Ticket take(Done done);
   /// Advances the transfers in both directions.
   void tick(Instant now);
-  /// To be called now and then. `keeps_log`: see Compaction::Needs::whole_log.
+  /// Must be called periodically. For `keeps_log`, see Compaction::Needs::whole_log.
   void maintain(bool keeps_log, Instant now);
   /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
   /// the `bytes_max` of the last call.
@@ -42,7 +41,7 @@ class Snapshots {
   void send(const core::SnapshotSend& request);
   /// Names the peers that need a snapshot and did not get the last one. Empty: there are none.
   std::string stuck_peers() const;
-  /// The state is lost: its snapshots are neither finished nor offered.
+  /// Stops writing and offering snapshots, because the state machine's state is lost.
   void abandon();
   /// Takes a snapshot if one is due, and removes old files. Returns the index that the machine
   /// would reach at a restart without the log.
@@ -60,17 +59,17 @@ class Snapshots {
   void remove_old_files();
   /// Replaces the newest file if it is corrupt. Reads it at most once a minute.
   void verify_newest();
-  /// Verifies the newest file, and sooner than that if peers have read as much as it holds.
+  /// Calls verify_newest(). Skips its pause if peers have read a whole file since the last check.
   void transfer_failed();
 
   /// No file is being written, sent or received, and maintain() has none to remove.
   bool is_idle() const;
   /// False during the pause after a failed attempt.
   bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
-  /// From start() until the file is finished or given up.
+  /// True from start() until the file is finished or given up.
   bool is_taking() const { return bytes_max_.has_value(); }
-  /// Whether an early snapshot would hold up no snapshot that is needed. During a transfer it would
-  /// free nothing, because the file that is being sent must stay.
+  /// Whether a snapshot may be taken early to free space. It must not delay a required snapshot.
+  /// During a transfer it would free nothing, because the file that is being sent must stay.
   bool may_start_early() const { return !is_taking() && may_start() && sender_.is_idle(); }
   /// Returns a size that a snapshot of the present state is known to exceed, because an attempt was
   /// given up at that size.
@@ -89,10 +88,10 @@ class Snapshots {
   struct OwnSnapshot;
   struct GivenUp {
     Index index;
-    std::uint64_t bytes = 0;  ///< Written by then.
+    std::uint64_t bytes = 0;  ///< The size of the file when it was given up.
   };
 
-  /// An attempt has ended, for the callers that asked when at most `upto` was applied.
+  /// Gives the result to the callers of take() that asked when at most `upto` was applied.
   void tell_callers(const Result<void>& result, Index upto);
   void tell_durable_callers();
   void write_on();
@@ -114,7 +113,7 @@ class Snapshots {
   Compaction compaction_{context_, *this};
   RetryPace retries_;
 
-  std::optional<SnapshotInfo> newest_;      ///< Finished here, own or received.
+  std::optional<SnapshotInfo> newest_;      ///< The newest complete file, written or received.
   std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
   std::shared_ptr<OwnSnapshot> writing_;
   std::optional<std::uint64_t> bytes_max_;  ///< The size limit of the snapshot that is being taken.
