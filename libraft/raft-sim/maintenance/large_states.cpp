@@ -32,11 +32,12 @@ class LargeCluster {
     LastingFaults first(stage_);
     first.leave_behind(lagging);
     if (!awaits_leader()) return;
-    // A follower dials the leader to fetch a snapshot.
-    const bool cannot_fetch = chance(random_, 50);
-    if (cannot_fetch) first.strike(stage_.leader(), Kind::undialable);
     stage_.its_operator.start(lagging);
-    if (!cannot_fetch) {
+    if (chance(random_, 50) && world_.profile().allowed.contains(Fault::one_way)) {
+      // A follower dials the leader to fetch a snapshot. The leader's connections stay open.
+      world_.network().close_port(stage_.leader());
+      note(world_, stage_.leader(), "a leader's port stays closed");
+    } else {
       first.strike(lagging, one_of<Kind>(random_, {Kind::down, Kind::cut_off, Kind::stalled,
                                                    Kind::full, Kind::behind, Kind::undialable}));
     }
@@ -49,9 +50,9 @@ class LargeCluster {
     if (chance(random_, 75)) {
       note(world_, {}, "a voter fails as a fault ends");
       leave_bare_majority(second, lagging);
-      stage_.require(takes_write_within(std::chrono::seconds(30) + transfer_time()), "V39",
-                     "a sound majority takes no write" + second.describe() + "; before that" +
-                         first.describe());
+      stage_.require(
+          takes_write_within(std::chrono::seconds(30) + transfer_time()), "V39",
+          "no write succeeds while the majority needs " + node_name(lagging) + second.describe());
     }
     const Index committed = world_.checkers().committed();
     stage_.eventually("V39", std::chrono::minutes(2) + transfer_time(), [&] {

@@ -56,6 +56,9 @@ class PhasedPorts final : public Storage, public Worker {
   std::optional<Error> shortage() const override { return storage_.shortage(); }
   bool waits_for_space() const override { return storage_.waits_for_space(); }
   storage::Space space() const override { return storage_.space(); }
+  Duration time_to_write(std::uint64_t bytes) const override {
+    return storage_.time_to_write(bytes);
+  }
   void store_is_full() override { storage_.store_is_full(); }
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
 
