@@ -1,12 +1,14 @@
-// Turns a difference in layout between a program and the compiled library into a link error.
+// Causes a link error if a program and the compiled library disagree about the layout of Asio's or
+// the standard library's types.
 //
-// The functions through which such objects reach the library carry their settings in their symbols.
-// If the linker misses `raft::Node::open[abi:boost_1_83_handler_tracking]`, the program is compiled
-// with Boost 1.83 and BOOST_ASIO_ENABLE_HANDLER_TRACKING, and the library is not: compile both
-// alike. Optimisation, sanitizers, NDEBUG and the choice of g++ or clang change no layout.
+// Each function that passes such a type to the library has an ABI tag that names the compile
+// settings. If the linker cannot find `raft::Node::open[abi:boost_1_83_handler_tracking]`, the
+// program is compiled with Boost 1.83 and BOOST_ASIO_ENABLE_HANDLER_TRACKING, and the library is
+// not: compile both alike. Optimisation, sanitizers, NDEBUG and the choice of g++ or clang change
+// no layout.
 #pragma once
 
-// With _GLIBCXX_DEBUG all containers of the standard library have other layouts.
+// _GLIBCXX_DEBUG changes the layout of all containers of the standard library.
 #ifdef _GLIBCXX_DEBUG
 #define LIBRAFT_STD_ABI [[gnu::abi_tag("glibcxx_debug")]]
 #define LIBRAFT_ABI_DEBUG "_glibcxx_debug"
@@ -53,7 +55,7 @@
 #define LIBRAFT_ABI_CACHE
 #endif
 
-// For headers that include Asio, which brings the macros of Boost that this expands to.
+// Use this tag only in headers that include Asio, because it expands to Boost's macros.
 #define LIBRAFT_ASIO_ABI                                                                    \
   [[gnu::abi_tag(                                                                           \
       "boost_" BOOST_LIB_VERSION LIBRAFT_ABI_DEBUG LIBRAFT_ABI_TRACKING LIBRAFT_ABI_REACTOR \

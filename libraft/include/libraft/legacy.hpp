@@ -1,5 +1,6 @@
-// Data directories of release aa8bf2e. Node::open() converts libraft's own formats by itself, so
-// only a program that has changed its own formats since, as kvserver has, needs this header.
+// Converts data directories of release 0.1.0-preview (aa8bf2e). Node::open() converts libraft's own
+// formats by itself. A program needs this header only if its own formats have changed since that
+// release, as kvserver's have.
 #pragma once
 
 #include <functional>
@@ -22,32 +23,35 @@ class Converter {
 
   virtual ~Converter() = default;
 
-  /// Whether the directory is old. Asked only if its log has no entry that tells. `snapshot`: the
-  /// first 16 bytes that the machine wrote to a snapshot file, if there is one.
+  /// Returns whether the directory has the old formats. libraft calls this only if the log has no
+  /// entry from which it can tell. If there is a snapshot file, `snapshot` holds the first 16 bytes
+  /// that the state machine wrote to it.
   virtual bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const = 0;
 
   virtual Result<Bytes> command(BytesView old) const = 0;
-  /// Of a reply that a session remembers.
+  /// Converts a reply that is cached in a client session.
   virtual Result<Bytes> reply(BytesView old) const = 0;
   virtual Result<void> snapshot(SnapshotReader& old, const Output& output) const = 0;
 
-  /// The folder of the data directory in which a durable machine keeps its store, if it exists.
+  /// Returns the name of the subfolder of the data directory in which a durable state machine keeps
+  /// its store. The folder need not exist.
   virtual std::string store_name() const = 0;
-  /// Writes the content of that folder into the empty `new_folder` as plain files, durably, and
-  /// returns the last entry that it covers. These files then replace all of `old_folder`.
+  /// Converts the store in `old_folder`, and returns its last applied index. The new store must be
+  /// written durably into the empty `new_folder` as plain files. These files then replace
+  /// everything in `old_folder`.
   virtual Result<Index> store(const std::string& old_folder,
                               const std::string& new_folder) const = 0;
 };
 
-/// Converts a directory without starting a node, as recover() needs it; does nothing to one that is
-/// not old. `converter` may be null. Blocks. Errors: busy, corrupt, data_missing, storage_full,
-/// storage_failed.
+/// Converts a directory without starting a node, for example before recover(). Does nothing unless
+/// the directory has the old formats. `converter` may be null. Blocks. Errors: busy, corrupt,
+/// data_missing, storage_full, storage_failed.
 Result<void> convert(const std::string& directory, const Converter* converter,
                      const LogSink& log = {});
 
-// For Converter::store().
+// Helpers for implementing Converter::store().
 
-/// Converts the replies in a record that a durable machine keeps for libraft.
+/// Converts the cached replies in a session record that a durable state machine stores for libraft.
 Result<void> convert(MetaRecord& record, const Converter& converter);
 
 /// Visits the keys of a RocksDB database that are below "\xff", ascending, until `visit` fails.

@@ -1,4 +1,4 @@
-// How a handler reaches the compiled library, and how the text of an error comes back.
+// Passes a completion handler to the compiled library, and returns an error's text to that handler.
 #pragma once
 
 #include <boost/asio/any_completion_handler.hpp>
@@ -16,10 +16,11 @@ namespace raft::detail {
 template <class... Values>
 struct Completion {
   boost::asio::any_completion_handler<void(boost::system::error_code, Values...)> handler;
-  std::string* why = nullptr;  ///< Gets Error::detail before the handler runs. Null: not wanted.
+  /// If not null, the library stores Error::detail here before the handler runs.
+  std::string* why = nullptr;
 };
 
-/// Calls `handler` with one Result.
+/// Combines an operation's error code and value into one Result, and calls `handler` with it.
 template <class Handler>
 struct ResultHandler {
   void operator()(boost::system::error_code error) {
@@ -34,12 +35,13 @@ struct ResultHandler {
   }
 
   Handler handler;
-  /// On the heap, since the library keeps its address while the handler is moved.
+  /// The error's text. It is on the heap, so that the library's pointer to it stays valid when the
+  /// handler is moved.
   std::unique_ptr<std::string> why = std::make_unique<std::string>();
 };
 
-/// Finds the `why` of a ResultHandler as Asio finds a handler's executor, so also within the
-/// handlers of other adapters.
+/// Finds ResultHandler::why for a handler. It uses Asio's associators, so it also works if another
+/// adapter has wrapped the ResultHandler.
 template <class Handler, class Fallback, class = void>
 struct FindWhy {
   using type = std::string*;
@@ -74,14 +76,15 @@ std::string* why_of(const Handler& handler) {
   return FindWhy<Handler, std::string*>::get(handler, nullptr);
 }
 
-/// The token that as_result() returns. It has a constructor because of g++ 12: see node.hpp.
+/// The token that as_result() returns. Its constructor avoids a coroutine bug of g++ 12, which
+/// node.hpp describes.
 template <class Token>
 struct AsResult {
   explicit AsResult(Token inner) : token(std::move(inner)) {}
   Token token;
 };
 
-/// Starts `initiation` with a ResultHandler.
+/// Wraps the handler in a ResultHandler, and passes that to `initiation`.
 template <class Initiation>
 struct ResultInitiation {
   template <class Handler, class... Args>
@@ -92,7 +95,7 @@ struct ResultInitiation {
   Initiation initiation;
 };
 
-/// The same for an initiation that names an executor.
+/// A ResultInitiation that also exposes the executor of the wrapped initiation.
 template <class Initiation>
 struct ResultInitiationOn : ResultInitiation<Initiation> {
   using executor_type = typename Initiation::executor_type;

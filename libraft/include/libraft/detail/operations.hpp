@@ -1,4 +1,4 @@
-// The bodies of the templates that node.hpp declares, which includes this file at its end.
+// Defines the templates that node.hpp declares. node.hpp includes this file at its end.
 #pragma once
 
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -18,8 +18,8 @@
 namespace raft {
 namespace detail {
 
-/// Starts an operation of a Group or a Node. Tokens such as cancel_after make a timer on its
-/// executor.
+/// Starts an operation of a Group or a Node. It exposes that object's executor, because tokens such
+/// as cancel_after need one for their timer.
 template <class Object, class Start>
 struct Initiation : Start {
   using executor_type = boost::asio::any_io_executor;
@@ -30,7 +30,7 @@ struct Initiation : Start {
   const Object* object;
 };
 
-/// Has the token start an operation, which is `start` in the compiled library.
+/// Calls async_initiate() for an operation that the compiled member function `start` implements.
 template <class Token, class Object, class... Values, class... Args>
 auto initiate(std::remove_reference_t<Token>& token, Object* object,
               void (Object::*start)(Completion<Values...>, Args...),

@@ -1,33 +1,33 @@
-// The parts of error texts and log lines by which other code decides something, because no code
-// tells the cases apart. The writer and the reader of each text share its constant.
+// Phrases that code searches for in error texts and log lines, where no error code distinguishes
+// the cases. The code that writes a phrase and the code that searches for it share one constant.
 #pragma once
 
 namespace raft::detail::phrase {
 
-/// After a node's name, in the `conflict` that refuses a second bootstrap. Peers send this text, so
-/// it must stay as earlier releases word it.
+/// Follows a node's name in the `conflict` error that refuses a second bootstrap. Peers send this
+/// text to each other, so it must keep the wording of earlier releases.
 inline constexpr const char* belongs_to_cluster = " already belongs to cluster ";
 /// Follows a node's name in the `conflict` that refuses a membership change until that node has
 /// restored its snapshot. Peers send this text too, so it must not change.
 inline constexpr const char* is_restoring = "is restoring its state";
 /// Begins what a request or a healing replica lacks.
 inline constexpr const char* waiting_for = "waiting for ";
-/// Begins the last step of a healing.
+/// Appears in Status::damage while a healing replica restores a peer's snapshot.
 inline constexpr const char* restoring = "restoring ";
-/// The whole detail of the `timed_out` that ends a cancelled operation.
+/// The complete Error::detail of a cancelled operation that fails with `timed_out`.
 inline constexpr const char* cancelled = "cancelled";
-/// Before the folder, in each error of the log's engine.
+/// Precedes the folder's path in each error from the log's database.
 inline constexpr const char* log_database = "log database ";
-/// After a node's name, in the `conflict` that refuses to trust that node.
+/// Follows a node's name in the `conflict` error of a request to trust that node's state.
 inline constexpr const char* gave_no_digest = " gave no digest";
-/// After a follower's name, in the line that a leader logs.
+/// Follows a follower's name in a log line of the leader.
 inline constexpr const char* waits_for_fresh_snapshot = " waits for a fresh snapshot";
-/// An exception of the user's code becomes "WHO threw: TEXT".
+/// An exception from user code is reported as, for example, "the state machine threw: TEXT".
 inline constexpr const char* state_machine = "the state machine";
 inline constexpr const char* threw = " threw";
-/// After a node's name, in a violation that the simulator reports.
+/// Follows a node's name when the simulator reports that the snapshots of two nodes differ.
 inline constexpr const char* has_another_snapshot = " has another snapshot";
-/// After the name of a file in which a simulated crash has left holes.
+/// Follows the name of a file in which a simulated crash has left holes.
 inline constexpr const char* has_zeros = "has zeros";
 
 }  // namespace raft::detail::phrase

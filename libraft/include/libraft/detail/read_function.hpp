@@ -1,4 +1,4 @@
-// The function of a read takes no argument, or the index of the last applied entry.
+// Calls the user's read function, which takes either no argument or the last applied index.
 #pragma once
 
 #include <type_traits>
