@@ -9,8 +9,8 @@
 namespace raft::replica {
 
 lifecycle::Circumstances Replica::circumstances() {
-  // No more entries are applied while this many bytes of replies wait for their callers. A reply
-  // may have some MiB, however short its command is.
+  // Applying pauses while more than this many bytes of replies wait for delivery to their callers.
+  // Even a short command can have a reply of several MiB.
   constexpr std::size_t untold_bytes_max = std::size_t{16} << 20;
   return {sleep_.now(), lifecycle::may_heal(context_.options, *core_.membership().membership),
           requests_.results().bytes() <= untold_bytes_max};

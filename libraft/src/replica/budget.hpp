@@ -1,4 +1,4 @@
-// What the groups of a node use together of its disk and its links.
+// Tracks how much disk space and network capacity all groups of a node use together.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,8 @@
 
 namespace raft::replica {
 
-/// The sum of the bytes that the groups claim of one resource. Used on the host's thread only.
+/// The total number of bytes that the groups have claimed of one resource. Used on the host's
+/// thread only.
 class Budget {
   struct Sum {
     std::uint64_t bytes = 0;
@@ -19,7 +20,7 @@ class Budget {
   };
 
  public:
-  /// One group's part of a budget. It ends with its owner, which may outlive the budget.
+  /// One group's share of a budget, released by the destructor. A claim may outlive its budget.
   class Claim {
    public:
     Claim() = default;
@@ -27,7 +28,7 @@ class Budget {
     Claim& operator=(const Claim&) = delete;
     ~Claim() { release(); }
 
-    /// Replaces the earlier claim, also one of another budget.
+    /// Releases the previous amount, even from a different budget, and claims `bytes` of `budget`.
     void set(Budget& budget, std::uint64_t bytes) {
       release();
       if (bytes == 0) return;
@@ -50,7 +51,7 @@ class Budget {
   };
 
   std::uint64_t bytes() const { return sum_->bytes; }
-  /// How many groups claim more than nothing.
+  /// Returns the number of groups that claim at least one byte.
   std::uint64_t claims() const { return sum_->claims; }
 
  private:
@@ -58,9 +59,9 @@ class Budget {
 };
 
 struct Budgets {
-  Budget logs;          ///< The applied entries on the disk.
-  Budget early_writes;  ///< The snapshots and flushes that are written to free space.
-  /// For each peer, the snapshot bytes that it was asked for and that are not written yet.
+  Budget logs;          ///< The disk space of log entries that are already applied.
+  Budget early_writes;  ///< Snapshots and flushes that are written early to free disk space.
+  /// For each peer, the snapshot bytes that were requested from it and are not yet written to disk.
   std::map<NodeId, Budget> chunks;
   std::map<NodeId, PeerWindow> windows;  ///< The limit of `chunks` for each peer.
 };

@@ -1,4 +1,4 @@
-// What all parts of one replica share.
+// The state that all components of one replica share.
 #pragma once
 
 #include <cstdint>
@@ -20,16 +20,17 @@
 
 namespace raft::replica {
 
-/// The identity of this replica.
 struct Self {
   NodeId id;
   InstanceId instance;
   BootNumber boot;
-  std::uint64_t seed = 0;    ///< Another one for each start, random for each data directory.
-  std::string address = {};  ///< What others dial to reach it; empty: what the membership says.
+  std::uint64_t seed = 0;  ///< Differs at each start, and is random for each data directory.
+  /// Where peers reach this node. If empty, the membership's address applies.
+  std::string address = {};
 };
 
-/// Answers on the connection that a request came on; empty: on the control connection.
+/// Sends a reply on the connection on which the request arrived. If the function is empty, the
+/// reply goes over the control connection.
 using Reply = util::UniqueFunction<void(ServiceMessage)>;
 
 /// How long a voter of this priority lets others campaign first.
@@ -37,7 +38,7 @@ inline Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
   return priority == 0 ? 5 * timing.election_timeout : Duration{0};
 }
 
-/// Whether the membership in force or the committed one names this data directory.
+/// Whether the latest or the committed membership lists this node with this data directory.
 bool is_member(const core::Core& core, NodeId id, InstanceId directory);
 
 /// The leader's snapshot, which this replica needs and has declined for lack of space.
@@ -46,8 +47,8 @@ struct UnfitSnapshot {
   Error why;
 };
 
-/// No part keeps a flag for a failure, a healing or a stop. The machine's state has the first two,
-/// and the group's phase has the third.
+/// Components keep no flags of their own for whether the replica has failed, is healing or is
+/// stopping. They ask this struct, which derives the answers from MachineState and GroupPhase.
 struct Context {
   Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
           std::unique_ptr<Machine> state, lifecycle::FirstState& first,
@@ -55,27 +56,30 @@ struct Context {
 
   bool has_failed() const { return machine.state().failed() != nullptr; }
   std::optional<Error> failure() const;
-  /// The state is lost, whether or not the replica may fetch another one.
+  /// Whether the state machine's state is unusable. This is also true if the replica is not allowed
+  /// to fetch a replacement.
   bool is_healing() const { return machine.state().healing() != nullptr; }
   bool is_stopping() const { return ports.phase.is_stopping(); }
   /// Whether this node accepts forwarded requests.
   bool leads() const {
     return core.is_leader() && !has_failed() && !is_stopping() && !is_healing();
   }
-  /// What the machine or the log lacks for writes, or the disk for the snapshot that they need.
+  /// Returns an error if disk space is lacking for the state machine, for the log, or for a
+  /// snapshot that this replica must receive.
   std::optional<Error> shortage() const;
-  /// Whether the peer has a member's id, but is connected with another data directory than the
-  /// membership names. That connection serves other groups.
+  /// Whether the connected peer has a member's id, but not the data directory that the membership
+  /// lists for that id. Such a connection exists for the sake of other groups.
   bool is_other_directory(NodeId peer) const;
-  /// A leader exchanges no messages with such a peer, which lacks the member's log and promises.
-  /// Other replicas do, because their membership may be out of date.
+  /// A leader ignores a peer with the wrong data directory, because that peer lacks the member's
+  /// log, term and vote. Other replicas still talk to it, because their membership may be outdated.
   bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
-  /// Whether the peer has proven its id, and is connected with a member's data directory. Another
-  /// directory may have another group of the same id, and so is not believed against this log.
+  /// Whether the transport has verified the peer's id, and the peer has a member's data directory.
+  /// Only such a peer can prove this replica's log wrong, because another directory may hold an
+  /// unrelated group with the same id.
   bool is_proven_member(NodeId peer) const;
-  /// Whether the member itself is connected.
+  /// Whether the peer is connected, and does not have the wrong data directory.
   bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
-  /// The last heartbeat of the member's own node.
+  /// Returns the peer's last node-level heartbeat, or nullopt if it has the wrong data directory.
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) const;
   /// Returns how many voters this node reaches, itself included, and how many make a majority. In a
   /// joint membership, both numbers describe the half that is further from its majority. Both are 0
@@ -85,7 +89,7 @@ struct Context {
   void send(NodeId to, ServiceBody body) const {
     ports.transport.send(options.group, ServiceMessage{self.id, to, std::move(body)});
   }
-  /// Asks for another turn, unless the pump is running.
+  /// Asks the event loop to process this replica's pending work, unless it is doing so right now.
   void wake() const {
     if (!is_pumping) ports.driver.wake(options.group);
   }
@@ -98,14 +102,14 @@ struct Context {
   const GroupOptions options;
   const Ports ports;
   core::Core core;
-  SerialQueue files_queue;  ///< Runs all that changes snapshot files and marks.
+  SerialQueue files_queue;  ///< Runs every job that changes snapshot files or marker files.
   lifecycle::MachineRunner machine;
   Index applied;  ///< The last index that the machine has applied, as known on this thread.
   LoggedMembership applied_membership;
-  NodeId told_leader;  ///< The leader that Driver::leader_changed() was told last.
+  NodeId told_leader;  ///< The leader that was last reported to Driver::leader_changed().
   LeaderClock leader_clock;
   std::set<NodeId> connected;
-  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Snapshots sets and clears it.
+  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set and cleared by the class Snapshots.
   Counters counters;
   bool is_pumping = false;
 };

@@ -15,8 +15,8 @@ void Replica::receive(const Message& message) try {
   // No correct node raises its term by this much in one step. Adopting such a term could exhaust
   // the range of terms.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
-  // A peer that sends one absurd term may send thousands, so one log line in each pause reports
-  // their number.
+  // A peer that sends one absurd term may send thousands. So at most one line is logged in this
+  // interval, with the count so far.
   constexpr Duration absurd_term_log_pause = std::chrono::seconds(10);
   if (message.term.value > core_.term().value + leap_max) {
     ++context_.counters.absurd_terms;
@@ -30,7 +30,8 @@ void Replica::receive(const Message& message) try {
     return;
   }
   if (context_.has_failed()) return;
-  // The replies to the last heartbeats arrive when the leader is already asleep.
+  // Replies to the last heartbeats arrive after an idle leader has gone to sleep. They must not
+  // wake it.
   const bool is_late = std::holds_alternative<HeartbeatReply>(message.body);
   if (sleep_.since() && is_late && message.term == core_.term()) return;
   sleep_.forget_request();
@@ -47,31 +48,33 @@ void Replica::receive(const Message& message) try {
 
 void Replica::receive(ServiceMessage message, Reply reply) try {
   const NodeId from = message.from;
-  // A request to join comes on a connection of its own, and names its sender's directory.
+  // A JoinRequest is never ignored: it arrives on a separate connection, and itself states the
+  // sender's data directory.
   if (context_.ignores(from) && !std::holds_alternative<JoinRequest>(message.body)) return;
   if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
     sleep_.received(from, *sleep);
     return context_.wake();
   }
-  // Routine probes wake no group. They may come at the same interval as the attempts to sleep, and
-  // would then defeat each attempt.
+  // Routine version requests and replies do not wake the group. They may come at the same interval
+  // as its attempts to sleep, and would then keep it awake for ever.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
-  // These messages may come from a non-member. A node that asks to join is none yet, and it does
-  // not know the members that send it a snapshot or ask for its versions. A version reply may also
+  // These messages may come from an unknown node. A joining node is not a member yet, and does not
+  // know the members that send it a snapshot or ask for its versions. A version reply may also
   // arrive after its sender's removal.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
                                std::holds_alternative<Chunk>(message.body) ||
                                std::holds_alternative<VersionRequest>(message.body) ||
                                std::holds_alternative<VersionReply>(message.body);
   const bool is_stranger = !core_.knows(from) && from != core_.leader();
-  // Replicas that are compared may be far apart in the log, and so know different members.
+  // An unknown node that asks for a digest gets an empty reply, and stays connected. The two
+  // replicas may be far apart in the log, and so have different memberships.
   if (const auto* asked = std::get_if<DigestRequest>(&message.body);
       asked != nullptr && (is_stranger || context_.has_failed())) {
     context_.send(from, DigestReply{asked->index, {}});
     return context_.wake();
   }
-  // A leader that has removed itself still answers what it took.
+  // A leader that has removed itself still answers the requests that were forwarded to it.
   const bool is_answer = std::holds_alternative<ProposeReply>(message.body) ||
                          std::holds_alternative<ServiceReply>(message.body);
   if (!may_be_stranger && is_stranger && !(is_answer && requests_.awaits_answer_of(from))) {
@@ -154,8 +157,8 @@ void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
   if (core_.has_ready()) context_.wake();
 }
 
-/// A peer has refused this node's hello: this replica fails if its id is taken, or if it was
-/// removed, restored from an old copy, or is too old for the group.
+/// Handles a peer's refusal of this node's handshake. This replica fails if its id is taken, if it
+/// was removed, if its data was restored from an old copy, or if its release is too old.
 void Replica::refused(NodeId peer, const Refused& why) {
   if (!core_.knows(peer)) return;
   if (why.reason == Refusal::rolled_back) return fail({Errc::id_taken, why.detail});
@@ -163,11 +166,12 @@ void Replica::refused(NodeId peer, const Refused& why) {
     return fail({Errc::newer_format, why.detail});
   }
   if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
-  // Ignore peers with an older membership than ours. Ignore all of them while no committed entry
-  // names this node: it is still joining, and they may remember an earlier node with its id. The
-  // member that it asks to join tells it whether the id is free.
+  // Ignore a peer whose membership is older than ours. Also ignore every peer until a committed
+  // membership lists this node: it is still joining, and peers may remember an earlier node with
+  // its id. The reply to its JoinRequest says whether the id is free.
   if (why.membership < core_.membership().index || !core_.was_named()) return;
-  // A caller that has asked for the removal gets its answer first. The peer will refuse again.
+  // If a local caller has requested this node's removal, the replica answers it before failing.
+  // Waiting is safe, because the peer will also refuse the next handshake.
   if (has_removal_to_apply() && requests_.awaits_apply()) return;
   if (why.reason == Refusal::removed && requests_.awaits_own_removal()) return;
   fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});
@@ -197,15 +201,16 @@ void Replica::act_on(const core::Note& note) {
   }
 }
 
-/// Keeps the connection if another group needs it, or if a removed leader still owes answers.
+/// Disconnects a non-member. The connection stays if another group needs it, or if the peer is a
+/// removed leader that has yet to answer forwarded requests.
 void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
   if (!awaits_answer_of(peer) && !context_.ports.driver.is_needed_beside(group(), peer))
     context_.ports.transport.disconnect(peer, why);
 }
 
-/// A peer's claim contradicts what this node knows. If the peer is a proven member, one of the two
-/// disks has lost data, and the replica fails so that the damage does not spread. Else at most the
-/// connection is closed.
+/// Handles a message that contradicts this node's log or its known leader. If the sender is a
+/// verified member, one of the two disks has lost data, and the replica fails so that the damage
+/// does not spread. Any other sender is at most disconnected.
 void Replica::contradicted(NodeId by, const std::string& how) {
   const std::string what = "node " + to_string(by) + " " + how;
   if (!context_.ports.transport.is_proven(by)) return context_.ports.transport.disconnect(by, what);

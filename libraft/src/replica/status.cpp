@@ -1,4 +1,4 @@
-// What a replica tells about itself and its members.
+// Builds a replica's Status, including the health of the group's members.
 #include <algorithm>
 #include <tuple>
 #include <utility>
@@ -21,7 +21,8 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
              health.state == Health::State::healing};
 }
 
-/// Marks the slow members. A disk that has written nothing does not count as quick.
+/// Marks the members that are much slower than a majority. A sync time of 0 means that the disk has
+/// written nothing yet, so it does not count as fast.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

@@ -13,7 +13,8 @@
 namespace raft::replica {
 namespace {
 
-// SnapshotFiles::quarantine() appends the ending.
+// Returns the group to which a snapshot file or marker file belongs. That includes snapshots that
+// SnapshotFiles::quarantine() has renamed to NAME.damaged.
 std::optional<GroupId> owner_of_file(std::string name) {
   constexpr std::string_view ending = ".damaged";
   if (name.ends_with(ending)) name.resize(name.size() - ending.size());
@@ -35,7 +36,8 @@ Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_er
   return has_removed ? snapshots.sync_folder() : Result<void>();
 }
 
-/// Returns the corruption that the group's next start would still find among the erased records.
+/// Returns the error if a scan of the erased key range still hits corruption, as the group's next
+/// start then would.
 std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine) {
   const Result<void> scanned =
       engine.scan({storage::base_key(group), storage::key_behind(group, Index{~std::uint64_t{0}})},
@@ -46,9 +48,9 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// The engine purges a corrupt file when an erasure follows a read that has met the corruption. A
-// read reaches records that were compacted earlier only after the first erasure, so one erasure may
-// not be enough.
+// The erasure may have to be written twice. The engine purges a corrupt file only if a read has hit
+// the corruption before the erasure. But if the corruption is in records that log compaction has
+// deleted, reads hit it only after the first erasure.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;
@@ -57,7 +59,7 @@ Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     if (auto written = engine.write(batch, true); !written) {
       if (written.code() != Errc::corrupt) return written;
-      left = written.error();  // A compaction has met the damage, and stopped the engine.
+      left = written.error();  // A compaction hit the corruption, and stopped the engine.
       break;
     }
     left = damage_left(group, engine);
@@ -71,7 +73,8 @@ Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
 
 }  // namespace
 
-// The log goes first: a compacted log without its snapshot could not start again.
+// The log is erased before the snapshots. Otherwise a crash could leave a compacted log without its
+// snapshot, and the group could not start again.
 Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
                          IdentityKeeper& keeper) {
   Result<void> done = erase_log(group, engine);
@@ -80,7 +83,7 @@ Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::File
   return keeper.change_identity([group](storage::Identity& own) { own.joining.erase(group); });
 }
 
-// A group that is joining again may be receiving its first snapshot.
+// An erased group that is joining again keeps its files: it may be receiving its first snapshot.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
                              const storage::Identity& identity) {
   return remove_snapshots_if(snapshots, [&](GroupId group) {

@@ -12,13 +12,13 @@
 
 namespace raft::replica {
 
-/// One synced batch replaces the log by a tombstone; then the group's snapshot files are removed,
-/// and it stops joining. After a crash the log is whole or erased, and the call may be repeated.
-/// Blocks. Errors: those of LogStore::stage_erasure() and of the disk.
+/// Replaces the group's log by a tombstone in one synced batch. Then removes the group's snapshot
+/// files, and cancels a pending join. After a crash the log is either intact or erased, and the
+/// call may be repeated. Blocks. Errors: those of LogStore::stage_erasure() and of the disk.
 Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
                          IdentityKeeper& keeper);
 
-/// Removes the snapshot files that an interrupted erasure has left. For the start of a node.
+/// Removes the snapshot files that an interrupted erasure has left. Called when a node starts.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
                              const storage::Identity& identity);
 

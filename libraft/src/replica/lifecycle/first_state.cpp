@@ -11,9 +11,9 @@ namespace {
 
 using storage::StateMark;
 
-/// Refuses a store that belongs to another cluster or group, which shows in its last applied entry.
-/// That entry cannot match this log by chance, since entries carry the time in nanoseconds and
-/// memberships name random instances.
+/// Refuses a store of another cluster or group, by comparing its last applied entry with this log.
+/// They cannot match by chance, since entries carry the time in nanoseconds and memberships contain
+/// random instance ids.
 Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
                          const ReadEntry& read_entry) {
   const Index index = applied.last.index;
@@ -40,8 +40,9 @@ Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
                    to_string(index) + " than this log has; put back this node's own store"};
 }
 
-/// A durable machine that is behind the log's base has crashed before its restore. A file whose
-/// last entry is not in the log was received, but never installed.
+/// Restores the newest snapshot that matches the log. Files that do not match were received, but
+/// never installed. A durable state machine needs this only if it is behind the start of the log,
+/// which means that it crashed before it had restored a received snapshot.
 Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
   auto found = files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; },
@@ -63,27 +64,30 @@ bool needs_no_snapshot(const Machine& machine, const RecoveredLog& log) {
   return machine.is_durable() && machine.applied().last.index >= log.base.last.index;
 }
 
-/// Files that an earlier process wrote for others, or received and did not need, have no use.
+/// Removes the snapshot files that are left from before the restart. They were written for peers,
+/// or were received and not needed.
 Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   if (Result<void> removed = files.remove_below(applied.next()); !removed) return removed;
   const auto none = files.recover([](EntryId) { return false; });
   return none ? Result<void>() : none.error();
 }
 
-/// An empty store or a peer's state is not set aside, because it would overwrite the state that was
-/// set aside earlier.
+/// Chooses whether healing begins by quarantining the store. A store that is empty or holds a
+/// peer's state is not quarantined, because it would overwrite the store that was quarantined
+/// earlier.
 Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
   const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
                          machine.damage() || (!loaded && loaded.code() == Errc::corrupt);
   return has_store ? Healing::Step::quarantine : Healing::Step::restore;
 }
 
-/// Finishes what a crash has interrupted, for a state that is out of service. Only snapshots that
-/// hold that state are kept; all others may be a peer's.
+/// Finishes quarantining the snapshots of a state that was taken out of service before a crash.
+/// Only snapshots of that state are kept; all others may have come from a peer.
 Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, bool is_replaced) {
   if (is_replaced || machine.is_durable()) return remove_files(files, log.last);
-  // Removes a file that was received and not accepted. If the newest one has rotted, all are kept.
+  // Removes any snapshot that was received but never installed. If the newest snapshot is corrupt,
+  // all files are kept.
   if (log.last > log.base.last.index)
     static_cast<void>(
         files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));
@@ -145,7 +149,8 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                      : loaded.error();
   const MembershipPtr& in_force =
       (log.memberships.empty() ? log.base.membership : log.memberships.back()).membership;
-  // A store that is sound but does not fit this log may be that of another cluster or node.
+  // A store that is intact but does not match this log may belong to another cluster or node, so
+  // healing must not replace it.
   const SnapshotMeta& applied = machine.applied();
   const bool is_strange = applied.last.index > log.last ||
                           (why.code == Errc::data_missing && applied.last.index != Index{} &&

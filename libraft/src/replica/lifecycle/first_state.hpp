@@ -1,4 +1,4 @@
-// Brings a state machine to where its log can be applied from, at the start of a replica.
+// Loads or restores the state machine when a replica starts, so that the log can be applied to it.
 #pragma once
 
 #include <functional>
@@ -16,24 +16,25 @@ namespace raft::replica::lifecycle {
 
 using ReadEntry = std::function<Result<std::vector<EntryPtr>>(Index)>;
 
-/// Loads a durable machine's store, or restores the newest snapshot of this log, which is then put
-/// into `newest` first. Errors: conflict (the store is another group's), corrupt, data_missing, and
-/// those of the machine. Blocks.
+/// Loads a durable state machine's store, or restores the newest snapshot that matches the log.
+/// `newest` is set to that snapshot even if the restore fails. Errors: conflict (the store belongs
+/// to another group), corrupt, data_missing, and those of the state machine. Blocks.
 Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadEntry& read_entry,
                           storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest);
 
-/// Whether a replica of this membership replaces a damaged state, and does not fail.
+/// Whether a replica with a damaged state may fetch a peer's snapshot instead of failing.
 bool may_heal(const GroupOptions& options, const Membership& membership);
 
 struct FirstState {
   Condition condition;
-  Index applied;  ///< The last index that the machine has. The log is applied from there.
+  Index applied;  ///< The state machine's last applied index. Applying continues after it.
   std::optional<SnapshotInfo> newest;
   std::set<storage::StateMark> marks;
   std::uint64_t log_bytes = 0;
 };
 
-/// As load_machine(), but a machine that lacks space or has to heal is no error.
+/// Like load_machine(), but a full disk or a damaged state that can be healed is not an error. Both
+/// are reported in FirstState::condition.
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                                const GroupOptions& options, NodeId id, InstanceId instance,
                                const Ports& ports);

@@ -31,7 +31,7 @@ void PhasedPorts::count(Start start, Completion done) {
   start([this, done = std::move(done)](const auto&... result) mutable {
     if (phase_.work_ended()) done(result...);
   });
-  // The work is counted only now, because work that failed to start for lack of memory never ends.
+  // Counts the work after start(), because work whose start throws std::bad_alloc never ends.
   phase_.work_begun();
 }
 

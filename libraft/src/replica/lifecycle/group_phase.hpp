@@ -1,5 +1,5 @@
-// The phase of one run of a group, and the ports that follow it. Production and the simulator stop
-// and drain a group by this code alone.
+// Tracks a group's phase from start to stop, and counts its unfinished writes and jobs. Production
+// and the simulator both use this code to stop and drain a group.
 #pragma once
 
 #include <cstddef>
@@ -10,14 +10,14 @@
 
 namespace raft::replica::lifecycle {
 
-/// Phases follow each other in the order of the list. The first three may be left out.
+/// A group passes through the phases in the listed order. It may skip any of the first three.
 class GroupPhase {
  public:
   enum class Phase : std::uint8_t {
     opening,  ///< There is no replica yet.
     running,
     winding_down,  ///< New requests are refused, and pending ones go on.
-    draining,      ///< The host has let the group go; its writes and jobs end without effect.
+    draining,      ///< Detached from the host; results of writes and jobs are dropped.
     closed,        ///< Nothing uses the group's machine and files any more.
   };
 
@@ -26,22 +26,26 @@ class GroupPhase {
   /// The time at which a stopping group gives up its pending requests, if its node keeps running.
   const std::optional<Instant>& deadline() const { return deadline_; }
 
-  /// Does nothing if the group has reached that phase already. Draining ends by itself.
+  /// Does nothing if the group has already reached `next`. The phase changes from `draining` to
+  /// `closed` automatically, when the last write or job ends.
   void enter(Phase next);
-  /// Winds down, with the earliest deadline that was given.
+  /// Enters `winding_down`. If this is called several times, the earliest deadline applies.
   void stop_by(Instant deadline);
 
   void work_begun() { ++unfinished_; }
-  /// Whether the write or job is still to be confirmed.
+  /// Counts a write or job as finished. Returns whether its completion callback should still run.
   bool work_ended();
 
  private:
   Phase entered_ = Phase::opening;
   std::optional<Instant> deadline_;
-  std::ptrdiff_t unfinished_ = 0;  ///< A write may end before it is counted.
+  /// The number of writes and jobs in progress. It is signed, because a write may end before
+  /// work_begun() has counted it.
+  std::ptrdiff_t unfinished_ = 0;
 };
 
-/// Counts a group's writes and jobs, and confirms none once it drains.
+/// Wraps a group's storage and worker to count the writes and jobs in progress. Once the group is
+/// draining, their completion callbacks are dropped.
 class PhasedPorts final : public Storage, public Worker {
  public:
   PhasedPorts(GroupPhase& phase, Storage& storage, Worker& worker)

@@ -70,12 +70,14 @@ void MachineRunner::start(const Job& job) {
     is_driving_ = false;
     go_on();
   };
-  // A state in memory is captured where the machine runs, and then written like any snapshot.
+  // A `keep` job has two steps. It captures an in-memory state on the state machine's thread, and
+  // then writes the capture on `files_queue_` like any snapshot.
   const auto keep_files = [this, go_on_after_worker] {
     files_queue_.run([this] { result_ = keep(); }, go_on_after_worker);
   };
   const auto run = [this, &job] { result_ = carry_out(job); };
-  // To read or move a large state takes long, even if applying is quick.
+  // These jobs always run on a worker: reading or moving a large state is slow, even if applying
+  // entries is quick.
   const bool takes_long =
       job.kind == Kind::restore || job.kind == Kind::quarantine || job.kind == Kind::mark;
   if (takes_long || (may_block_ && job.kind != Kind::refuse_reads)) {
@@ -97,7 +99,7 @@ void MachineRunner::finish() {
   if (piece.capture && !*piece.capture) change(TroubleFound{piece.capture->error()});
 }
 
-// --- where the machine runs ---
+// --- on the state machine's thread ---
 
 Result<void> MachineRunner::carry_out(const Job& job) {
   switch (job.kind) {
@@ -138,7 +140,8 @@ Result<void> MachineRunner::carry_out(const Job& job) {
 }
 
 Result<Capture> MachineRunner::capture_for_backup() {
-  if (piece_.capture) return piece_.capture->error();  // Of an earlier read in this job.
+  // If the capture has failed for an earlier read of this job, this read gets the same error.
+  if (piece_.capture) return piece_.capture->error();
   Result<Capture> capture = machine_->capture();
   if (!capture && capture.code() != Errc::storage_full) piece_.capture = capture.error();
   return capture;
@@ -164,8 +167,8 @@ Result<void> MachineRunner::restore(const Job& job) {
   return ports_.files.set_mark(storage::StateMark::differs, false);
 }
 
-/// Saves a wrong state as a backup, from which a cluster can be bootstrapped. A state that cannot
-/// be read is not saved.
+/// Saves a state that differs from the other replicas' as a backup, from which a cluster can be
+/// bootstrapped. A state that cannot be read is not saved.
 Result<void> MachineRunner::keep() {
   if (std::optional<Result<Capture>> capture = std::exchange(piece_.capture, std::nullopt)) {
     if (!*capture) return capture->error();

@@ -34,12 +34,12 @@ class MachineRunner {
   class Listener {
    public:
     virtual Circumstances circumstances() = 0;
-    /// Fills in what the job needs.
+    /// Fills `piece` with the job's inputs before the job starts.
     virtual void prepare(const Job& job, Workpiece& piece) = 0;
-    /// The job has succeeded, and its result counts.
+    /// Called when a job has succeeded, unless its result has become obsolete.
     virtual void job_done(const Job& job, Workpiece& piece) = 0;
-    /// The machine has changed its condition, or a shortage has begun or ended. This is called
-    /// before job_done().
+    /// Called when the state machine enters another Condition, or begins or stops waiting for disk
+    /// space. This call comes before job_done().
     virtual void machine_changed(bool was_healing) = 0;
 
    protected:
@@ -50,27 +50,27 @@ class MachineRunner {
   MachineRunner(std::unique_ptr<Machine> machine, Condition first, Listener& listener,
                 const Ports& ports, SerialQueue& files_queue);
 
-  /// Jobs of a machine that does not block may run before the call returns.
+  /// Handles the event, and starts the next job. If the state machine is non-blocking, jobs may run
+  /// before this call returns.
   void handle(Event event);
   /// Begins a job that has become due.
   void go_on();
   /// Asks a durable machine how far it has flushed, and whether it has found damage.
   void look();
-  /// Whether look() would find trouble.
+  /// Whether the state machine reports corruption, which look() would then handle.
   bool has_trouble() const;
 
   const MachineState& state() const { return state_; }
   bool is_durable() const { return machine_->is_durable(); }
-  /// Returns when the running job began.
   std::optional<Instant> job_begun() const {
     return state_.job() ? std::optional(piece_.begun) : std::nullopt;
   }
   /// Returns the durable index as of the last look(), or 0 for a volatile machine.
   Index durable_index() const { return durable_index_; }
   Duration oldest_session() const { return machine_->oldest_session(); }
-  /// Only the function of a read may call this.
+  /// Call this only from within a read's callback.
   Result<Capture> capture_for_backup();
-  /// Returns the index of the last applied entry. Only the function of a read may call this.
+  /// Returns the index of the last applied entry. Call this only from within a read's callback.
   Index index_of_read() const { return machine_->applied().last.index; }
 
  private:
@@ -91,8 +91,9 @@ class MachineRunner {
   MachineState state_;
   Index durable_index_;
   Workpiece piece_;
-  Result<void> result_;      ///< The result of the running job.
-  bool is_driving_ = false;  ///< A job that is asked for meanwhile begins afterwards.
+  Result<void> result_;  ///< The result of the running job.
+  /// Prevents reentry into go_on(). A job that is requested while this is set starts afterwards.
+  bool is_driving_ = false;
 };
 
 }  // namespace raft::replica::lifecycle

@@ -134,7 +134,7 @@ bool MachineState::ended(Job& job, const Result<void>& result, const Circumstanc
   return follows_log() && (!commits || commit_ended(job, result, circumstances.now));
 }
 
-/// A full disk pauses the machine, as it does the log: no acknowledged write is lost by that.
+/// A full disk only pauses the state machine, as it does the log. No acknowledged write is lost.
 bool MachineState::commit_ended(Job& job, const Result<void>& result, Instant now) {
   auto* const blocked = std::get_if<Blocked>(&condition_);
   if (result && blocked == nullptr) return true;
@@ -173,7 +173,8 @@ bool MachineState::restore_ended(const Job& job, const Result<void>& result, Ins
     if (restoring != nullptr && !is_durable_) restoring->is_readable = false;
     return false;
   }
-  // Damage that was found meanwhile explains the error, and the store is yet to be set aside.
+  // If the store was found corrupt during the restore, that explains the error. The replica then
+  // does not fail, but quarantines the store and restores again.
   const bool has_remedy =
       is_durable_ && lost != nullptr && lost->step != Step::restore && is_damage(result.error());
   if (!has_remedy) condition_ = Failed{result.error()};
@@ -236,7 +237,7 @@ std::optional<Job> MachineState::choose(Restoring& restoring, Instant now) {
              std::exchange(restoring.reads, {})};
 }
 
-/// A store stays where it is until a snapshot is at hand.
+/// Chooses the next step of healing. The store is not quarantined until a snapshot has arrived.
 std::optional<Job> MachineState::choose(const Healing& lost, Instant now) const {
   if (is_paused(lost.shortage, now)) return std::nullopt;
   if (lost.step == Step::mark) return Job{Kind::mark};
@@ -246,7 +247,7 @@ std::optional<Job> MachineState::choose(const Healing& lost, Instant now) const 
   return Job{Kind::restore, {}, {}, {}, *lost.file, lost.is_marked};
 }
 
-// --- what follows from the state ---
+// --- queries ---
 
 PendingWork* MachineState::pending_work() {
   if (auto* serving = std::get_if<Serving>(&condition_)) return &serving->pending_work;

@@ -20,12 +20,13 @@ namespace raft::replica::lifecycle {
 
 inline constexpr Duration longest_pause = std::chrono::seconds(30);
 
-/// Returns the next longer pause before retrying an attempt that may fill the disk each time.
+/// Doubles the pause before a retry, within limits. Retries back off because each attempt may fill
+/// the disk again.
 constexpr Duration longer(Duration pause) {
   return std::clamp<Duration>(2 * pause, std::chrono::seconds(1), longest_pause);
 }
 
-/// Whether the error says that the state is bad, and not the disk or the program.
+/// Whether the error means corrupt or missing data, as opposed to a failing disk or a bug.
 inline bool is_damage(const Error& error) {
   return error.code == Errc::corrupt || error.code == Errc::data_missing;
 }
@@ -34,7 +35,7 @@ inline bool is_damage(const Error& error) {
 
 using Tickets = std::vector<std::uint64_t>;
 
-/// A job has found no space, and is repeated.
+/// A job has failed because the disk is full. It is retried at `until`.
 struct Shortage {
   Error error;
   Duration pause;
@@ -52,7 +53,8 @@ struct Serving {
   PendingWork pending_work{};
 };
 
-/// Entries are executed, but there is no space to commit them.
+/// The state machine has executed the `staged` entries, but lacks the disk space to commit them to
+/// its store.
 struct Blocked {
   PendingWork pending_work;
   std::vector<EntryPtr> staged;
@@ -63,17 +65,17 @@ struct Restoring {
   SnapshotInfo file;
   Tickets reads{};
   std::optional<Shortage> shortage{};
-  bool is_readable = true;  ///< No attempt has left the old state in pieces.
+  bool is_readable = true;  ///< False if a failed restore may have overwritten part of the state.
 };
 
-/// The state is unusable, and only a snapshot of another member helps.
+/// The state is unusable, and must be replaced by another member's snapshot.
 struct Healing {
   enum class Step : std::uint8_t { mark, keep, quarantine, restore };
 
   Error why;
   Step step;
-  bool is_marked = false;  ///< The mark `differs` is on disk, or is being written.
-  bool is_final = false;   ///< The replica may not heal: it fails once the mark is written.
+  bool is_marked = false;  ///< The marker file `differs` exists, or is being written.
+  bool is_final = false;   ///< Healing is not allowed, so the replica fails after Step::mark.
   std::optional<SnapshotInfo> file{};
   std::optional<Shortage> shortage{};
 };
@@ -88,24 +90,25 @@ using Condition = std::variant<Serving, Blocked, Restoring, Healing, Failed>;
 
 struct Job {
   enum class Kind : std::uint8_t {
-    apply,  ///< Applies and commits entries. A Compare entry is the last of its job.
+    apply,  ///< Applies entries, and commits them to the store. A Compare entry ends the batch.
     commit,
     read,
-    refuse_reads,  ///< Does not touch the machine.
+    refuse_reads,  ///< Fails the waiting reads without calling the state machine.
     capture,
     flush,
-    mark,        ///< Writes down that the state differs.
-    keep,        ///< Saves a state in memory, and sets the snapshots aside.
-    quarantine,  ///< Has a durable machine set its files aside.
+    mark,        ///< Writes the marker file `differs`.
+    keep,        ///< Writes an in-memory state to a snapshot, and quarantines the snapshots.
+    quarantine,  ///< Tells a durable state machine to move its files aside.
     restore,
   };
 
   Kind kind;
-  std::vector<EntryPtr> entries{};  ///< Once the job has ended: all that it has committed.
+  /// The entries to apply. After the job, all entries that it has committed to the store.
+  std::vector<EntryPtr> entries{};
   Tickets reads{};
   Index upto{};
   SnapshotInfo file{};
-  bool unmarks = false;  ///< The job removes the mark `differs` after the restore.
+  bool unmarks = false;  ///< The job removes the marker file `differs` after the restore.
 };
 
 // --- events ---
@@ -120,11 +123,11 @@ struct CaptureAsked {};
 struct FlushAsked {
   Index upto;
 };
-/// The snapshot takes the place of the state, and of all entries that wait.
+/// A snapshot is ready to be restored. It supersedes the entries that still wait to be applied.
 struct SnapshotArrived {
   SnapshotInfo file;
 };
-/// Found outside of a job: by a comparison, or by the machine itself.
+/// A comparison of the replicas, or the state machine itself, has reported an error outside a job.
 struct TroubleFound {
   Error why;
   bool differs = false;  ///< The state looks sound, but differs from the majority's.
@@ -145,24 +148,24 @@ struct Circumstances {
   bool takes_replies = true;  ///< False while too many replies still wait for their callers.
 };
 
-/// At most one job exists, and it is chosen from the state when the previous one has ended. So no
-/// job is ever stale, and its result is one more event.
+/// Allows at most one job at a time, and chooses the next job only when the previous one has ended.
+/// So no job can become stale in a queue. A job's result comes back as the event JobEnded.
 class MachineState {
  public:
   MachineState(Condition first, bool is_durable)
       : condition_(std::move(first)), is_durable_(is_durable) {}
 
-  /// This is the only function that changes the condition. It returns the job that the event ends,
-  /// if that job has succeeded and its result still counts.
+  /// This is the only function that changes the condition. For a JobEnded event it returns the
+  /// finished job, unless the job has failed or its result has become obsolete.
   std::optional<Job> handle(Event event, const Circumstances& circumstances);
-  /// Begins the next job. Null: one is running, or none is due.
+  /// Begins and returns the next job. Returns null if a job is running, or if none is due.
   const Job* begin_job(const Circumstances& circumstances);
 
   const Condition& condition() const { return condition_; }
   const std::optional<Job>& job() const { return job_; }
   const Healing* healing() const { return std::get_if<Healing>(&condition_); }
   const Failed* failed() const { return std::get_if<Failed>(&condition_); }
-  /// The machine has a state that follows the log.
+  /// Whether the state machine accepts committed entries, which it does while Serving or Blocked.
   bool follows_log() const { return pending_work() != nullptr; }
   /// Whether the replica is healing and has done every step that needs no snapshot.
   bool needs_snapshot() const;
@@ -187,7 +190,7 @@ class MachineState {
   Condition condition_;
   std::optional<Job> job_;
   bool is_durable_;
-  bool has_just_applied_ = false;  ///< Entries take turns with the other pending work.
+  bool has_just_applied_ = false;  ///< Makes apply jobs alternate with reads, captures and flushes.
 };
 
 }  // namespace raft::replica::lifecycle

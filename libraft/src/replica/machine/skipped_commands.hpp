@@ -1,5 +1,6 @@
-// The newest commands that were not executed, because their session had already executed them or
-// had expired. A reader of the log must leave them out. This is replicated state, since version 3.
+// Records the indexes of the newest commands that were not executed, because their session had
+// already executed them or had expired. A reader of the log must leave them out. This is replicated
+// state, since version 3.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +16,8 @@ inline constexpr std::size_t skipped_commands_max = 4096;
 
 class SkippedCommands {
  public:
-  /// Nothing is known of the entries up to there. Each change is added to `changes` as a record.
+  /// Notes that the table has no information about entries up to `index`. This function and add()
+  /// append the records that they change to `changes`.
   void begin_after(Index index, std::vector<MetaRecord>& changes);
   void add(Index index, std::vector<MetaRecord>& changes);
 

@@ -10,8 +10,9 @@
 
 namespace raft::replica {
 
-/// Checks that the right node has answered, belongs to no other cluster and can run its version.
-/// Returns the change that adds the node as a learner, with the instance that it has named.
+/// Checks that the expected node has answered, belongs to no other cluster, and supports the
+/// cluster version. Returns the change that adds it as a learner, with the instance id from its
+/// answer.
 Result<MembershipChange> change_to_add(Member member, const Introduction& introduction,
                                        ClusterId cluster, ClusterVersion version);
 

@@ -7,7 +7,7 @@
 namespace raft::replica {
 namespace {
 
-// A follower must be fit for this many election timeouts before it asks for leadership.
+// A follower must stay able to lead for this many election timeouts before it asks for leadership.
 constexpr int fit_for = 4;
 constexpr int attempts_forgotten_after = 1200;
 
@@ -36,8 +36,8 @@ void Preference::step_ended(bool has_succeeded) {
   if (!has_succeeded) fit_since_.reset();
 }
 
-/// Gives a voter its place among those of equal priority, by rendezvous hashing. So when a node
-/// leaves, only the groups that it led get another leader.
+/// Breaks ties between voters of equal priority by rendezvous hashing. So when a node leaves, only
+/// the groups that it led get another leader.
 std::uint64_t Preference::rendezvous_hash(NodeId voter) const {
   return core::Random(core::Random(options_.group.value).next() ^ voter.value).next();
 }
@@ -56,8 +56,8 @@ bool Preference::outranks_leader() const {
   return !membership.is_joint() && membership.is_voter(core_.id());
 }
 
-/// Counts the voters that go before this one. Voters of equal rank would split the votes if they
-/// asked together, so rendezvous_hash() orders them.
+/// Counts the voters that may ask for leadership before this one. Voters of equal priority would
+/// split the votes if they asked together, so rendezvous_hash() orders them.
 int Preference::voters_preferred() const {
   const Rank own{versions_.priority(), rendezvous_hash(core_.id())};
   int count = 0;

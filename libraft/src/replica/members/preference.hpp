@@ -1,4 +1,4 @@
-// Decides when a follower that is preferred to the leader asks for the leadership.
+// Decides when a follower that outranks the leader, for example by priority, asks for leadership.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +12,8 @@
 
 namespace raft::replica {
 
-/// The follower decides, since only it knows whether its machine keeps up. It proves that by
-/// linearizable reads that succeed in time, and then asks the leader for a transfer.
+/// The follower decides, since only it knows whether its state machine keeps up. It first probes
+/// with linearizable reads. If they keep succeeding in time, it asks the leader for a transfer.
 class Preference {
  public:
   enum class Step : std::uint8_t { none, probe, take_over };
@@ -23,7 +23,7 @@ class Preference {
 
   /// The replica calls this periodically. `is_fit` says that nothing keeps it from leading.
   Step next_step(bool is_fit, Instant now);
-  /// The read or the transfer of the last step has ended.
+  /// Reports the result of the probing read or the transfer that next_step() has asked for.
   void step_ended(bool has_succeeded);
   /// The connected voters of priority 0.
   std::vector<NodeId> zero_priority_voters() const;
@@ -43,7 +43,9 @@ class Preference {
   bool is_stepping_ = false;
   std::optional<Instant> fit_since_;
   Term fit_in_;
-  int doublings_ = 0;  ///< Each recent attempt doubles the time for which the follower must be fit.
+  /// Counts recent requests for leadership. Each doubles how long the follower must probe before it
+  /// asks again.
+  int doublings_ = 0;
   Instant last_attempt_{};
 };
 

@@ -8,8 +8,8 @@
 
 namespace raft::replica {
 
-/// After each start a member writes its address and attributes into the membership if they differ.
-/// What an operator changes there later stays until the next start.
+/// Once after each start, a member updates its address and attributes in the membership if they are
+/// outdated. If an operator changes them later, that change stays until the member's next start.
 void Upkeep::tell_address() {
   const Instant now = sleep_.now();
   if (is_address_told_ || now < no_address_before_ || !core_.leader_at_hand()) return;
@@ -17,7 +17,8 @@ void Upkeep::tell_address() {
   const Duration patience = 2 * context_.options.timing.election_timeout;
   no_address_before_ = now + std::max<Duration>(patience, std::chrono::seconds(1));
   if (is_address_listed()) {
-    // This node's log may lack a later change. After a linearizable read it has all of them.
+    // The address looks right, but this node's log may lack a later membership change. So it checks
+    // again after a linearizable read.
     requests_.read(ReadLevel::linearizable, now + patience, {}, [this](const Result<void>& result) {
       is_address_told_ = is_address_told_ || (result && is_address_listed());
     });
@@ -32,7 +33,8 @@ void Upkeep::tell_address() {
                 }));
 }
 
-/// This node in the latest membership; null if it is not there or that is not committed.
+/// Returns this node's record in the latest membership. Returns null if that membership lacks the
+/// node, or is not committed yet.
 const Member* Upkeep::committed_self() const {
   const LoggedMembership& current = core_.membership();
   const Member* own = current.membership->find(core_.id());

@@ -1,5 +1,5 @@
 // The periodic membership tasks of a replica: it raises the cluster version, announces its address,
-// and follows the priorities.
+// and asks for leadership if it outranks the leader.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +15,12 @@ class Upkeep {
   Upkeep(Context& context, Sleep& sleep, Requests& requests, Versions& versions)
       : context_(context), sleep_(sleep), requests_(requests), versions_(versions) {}
 
-  // These three are to be called now and then.
+  // The replica calls these three periodically.
   void tell_address();
   void maintain_version();
   void follow_preference();
 
-  /// False while this node is stopping, or follows a leader and hears no majority.
+  /// False while this node is stopping, or while it follows a leader but cannot reach a majority.
   bool may_lead() const;
   void send_versions(NodeId peer);
   void set_priority(std::uint32_t priority);
@@ -39,7 +39,8 @@ class Upkeep {
   Versions& versions_;
   Preference preference_{context_.options, core_, versions_};
   bool is_address_told_ = false;
-  Instant no_address_before_{};  ///< A read or an update is under way.
+  /// tell_address() does not retry before this time, because its last request may still be pending.
+  Instant no_address_before_{};
 };
 
 }  // namespace raft::replica

@@ -34,7 +34,7 @@ ClusterVersion accepted_version(const GroupOptions& options) {
   return older_of(newest, options.hold_version.value_or(newest));
 }
 
-// Version 1 of the library has no place for the version of the machine.
+// Library version 1 cannot record the state machine's version, which then counts as 1.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
   const std::uint32_t library = std::min(a.library, b.library);
   return {library, !has(library, Feature::versions) ? 1 : std::min(a.machine, b.machine)};
@@ -146,8 +146,8 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
-    // A replica's first status is taken off the loop, where the transport must not be used. No peer
-    // counts as connected then.
+    // A replica builds its first status outside the event loop, where it must not use the
+    // transport. `connected_` is still empty then, so of() is not called for any peer.
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
     versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
   }

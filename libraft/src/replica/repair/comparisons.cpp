@@ -29,7 +29,8 @@ Comparisons::Comparisons(Context& context, StateStanding standing)
   seek_confirmation();
 }
 
-// Entries that were not committed at the start may have been replaced by those of a later term.
+// The term is checked too, because a later leader may have overwritten entries that were still
+// uncommitted when the replica started.
 bool Comparisons::begins_at(const Entry& entry) const {
   return std::holds_alternative<Compare>(entry.body) && integrity_.compare &&
          (entry.index > last_at_start_.index || entry.term > last_at_start_.term);
@@ -53,10 +54,10 @@ void Comparisons::abandon() {
   round_.reset();
 }
 
-// --- the standing ---
+// --- whether the state is confirmed ---
 
-/// Changes the standing, and writes its marks. If a write fails, the next start knows less: it
-/// doubts a copy that was confirmed, or shows no split until the next comparison.
+/// A failure to write a marker file is only logged. After a restart, the replica then treats a
+/// confirmed state as unconfirmed, or does not report differing states until the next comparison.
 void Comparisons::handle(StandingEvent event) {
   const StateStanding former = std::exchange(standing_, next(standing_, event));
   for (const MarkChange change : mark_changes(former, standing_)) {
@@ -73,8 +74,8 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
-/// The snapshot may come from a member on the losing side of a settled split. The split then counts
-/// as open again.
+/// If `source` has lost a dispute between differing states, its snapshot may hold the losing state.
+/// The dispute then counts as unsettled again.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
   if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
@@ -93,8 +94,8 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// This replica or a connected member may be able to give a missing digest later, and no event
-/// announces that. So this replica asks again, with growing pauses.
+/// Schedules another comparison, with backoff, if this replica or a connected member gave no
+/// digest. No event announces when that member can give one, so this replica has to poll.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
@@ -113,7 +114,8 @@ void Comparisons::plan_confirmation(const Round& round, const StateComparison& r
 
 // --- starting a comparison ---
 
-// A replica that has passed a Compare entry without a digest needs a later one.
+// The request names at least the applied index, because this replica can no longer compute a digest
+// for a Compare entry that it has already applied.
 void Comparisons::want(Index after, NodeId trusted) {
   if (round_ && round_->index > after && (!trusted || trusted == round_->collected.trusted)) return;
   const CompareRequest request{std::max(after, core_.applied_index()), trusted};
@@ -133,7 +135,8 @@ void Comparisons::received(const CompareRequest& request) {
   if (request.trusted) wanted_->trusted = request.trusted;
 }
 
-/// Periods are counted by the log's clock, so that neither restarts nor elections put one off.
+/// Returns how many intervals of compare_every have passed. It uses the time in the replicated log,
+/// so that neither restarts nor elections postpone the periodic comparison.
 std::int64_t Comparisons::period_at(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Duration every = integrity_.compare_every;
@@ -147,8 +150,8 @@ bool Comparisons::is_idle(Instant now) const {
   return !wanted_ && period_at(now) == led_.period;
 }
 
-// A requested comparison may be needed for healing, so it begins even while the disks are short of
-// space.
+// Appends a Compare entry if one is requested or periodically due. A requested comparison may be
+// needed for healing, so it begins even while the disks are short of space.
 void Comparisons::lead(Instant now) {
   const core::Leader& leader = *core_.leader_state();
   if (led_.term != core_.term()) led_ = {core_.term(), period_at(leader.clock_at_start)};
@@ -156,8 +159,8 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
   const bool is_under_way = round_ || led_.appended > core_.commit();
-  // A new comparison would replace the operator's decision on members that have not acted on it
-  // yet.
+  // The leader pauses after a comparison in which the operator has chosen a state. A new comparison
+  // would cancel that choice on members that have not acted on it yet.
   const bool has_just_trusted = trust_result_.trusted && trust_result_.index == ended() &&
                                 now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_trusted || leader.transfer) return;
@@ -204,7 +207,8 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // The operator may have judged the state that this replica had before it was replaced.
+  // A replica refuses to be the trusted member if a snapshot has replaced its state during the
+  // dispute. The operator may have meant its earlier state.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -221,7 +225,7 @@ std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instan
   return std::nullopt;
 }
 
-/// Returns whether an answer is still to be expected.
+/// Asks the connected members for their digests. Returns whether to keep waiting for an answer.
 bool Comparisons::ask_others(Round& round, Instant now) {
   const Timing& timing = context_.options.timing;
   const bool asks = now >= round.ask_at;
@@ -232,7 +236,8 @@ bool Comparisons::ask_others(Round& round, Instant now) {
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  // A member that was still hashing must be asked again, which takes a heartbeat and a round trip.
+  // The wait is at least an election timeout, because polling a member that is still hashing takes
+  // a heartbeat interval and a round trip.
   const Duration patience = std::max(timing.snapshot_patience, timing.election_timeout);
   return awaits && now - round.progress_at < patience;
 }
@@ -242,12 +247,13 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
     send(from, DigestReply{request.index, core_.options().instance, state, value, about.is_copy,
                            is_split(standing_), about.is_void});
   };
-  // An entry is applied only once it is on disk.
+  // A slow sync also counts as stuck, because an entry is applied only once it is on disk.
   const Health health = core_.health();
   const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    // An older release would count the digest of a copy towards the majority.
+    // The digest of a state that was copied from a peer is withheld from older releases, which
+    // would count it towards the majority.
     const bool is_told =
         !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
@@ -283,8 +289,8 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 
 // --- results ---
 
-/// Records the losers of a comparison that this state has won. A member that gave no digest counts
-/// as one, since it may have the losing state.
+/// Updates `losers_` after a comparison has found this replica's state right. A member that gave no
+/// digest counts as a loser, since it may have the losing state.
 void Comparisons::note_losers(const CollectedDigests& collected, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());
@@ -294,7 +300,8 @@ void Comparisons::note_losers(const CollectedDigests& collected, const StateComp
   losers_ = std::move(others);
 }
 
-/// A split lasts until it is settled. It does not end because one side is absent.
+/// Updates the StateStanding from a comparison's result. A disagreement lasts until the right
+/// digest is known. It does not end just because the members of one side are absent.
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const CollectedDigests& collected = round.collected;
   const std::optional<std::uint64_t> settled = settled_digest(collected, *round.members);
@@ -330,8 +337,9 @@ bool Comparisons::is_open() const {
   return integrity_.compare && (is_split(standing_) || has_open_copies_);
 }
 
-/// Without a majority, a state is confirmed only if no voter can have another one, or if a person
-/// has named it as right.
+/// Returns why the comparison has not confirmed this replica's state, or null if it has. Without a
+/// majority, the state is confirmed only if no voter can have a different state, or if the operator
+/// has declared it right.
 const char* Comparisons::why_unconfirmed(const Round& round, const StateComparison& result) const {
   const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";

@@ -1,5 +1,6 @@
 // Compares the states of the replicas. The leader appends a Compare entry; every replica hashes its
-// state as of that entry, collects the others' digests, and judges by itself.
+// state as of that entry, collects the others' digests, and reaches its own verdict. standing.hpp
+// defines the terms "copy" and "split".
 #pragma once
 
 #include <cstdint>
@@ -22,44 +23,49 @@ class Comparisons {
     /// True if the state differs from the majority's, and false if it cannot be read.
     bool differs = false;
   };
-  /// The end of a comparison in which the operator has named a member to trust.
+  /// The result of a comparison in which the operator has declared one member's state to be right.
   struct TrustResult {
     Index index;
     NodeId trusted;
     bool has_digest = false;
-    /// The trusted member itself has declined, so no member acts on the comparison.
+    /// The trusted member has answered that it has no digest, so no member acts on the comparison.
     bool is_declined = false;
   };
   /// Why the last comparison has not confirmed this replica's state.
   struct Unconfirmed {
-    const char* why = nullptr;  ///< Null: the state is confirmed.
+    const char* why = nullptr;  ///< Null if the state is confirmed.
     int in_a_row = 0;
-    Instant rests_until{};  ///< No comparison is repeated for this reason before then.
+    /// Until this time, a healing peer's request does not trigger another comparison.
+    Instant rests_until{};
   };
 
   Comparisons(Context& context, StateStanding standing);
 
-  /// Whether the state is to be captured after this entry. Compare entries that the log already had
-  /// at the start are ignored.
+  /// Whether a comparison begins at this entry, so that the state must be captured after it.
+  /// Compare entries that were already in the log when the replica started are ignored.
   bool begins_at(const Entry& entry) const;
-  /// Replaces a comparison that is under way.
+  /// Starts a comparison of the captured state, and cancels any comparison in progress.
   void begin(Capture capture, NodeId trusted);
-  /// The state is lost or replaced, so its digest says nothing about it any more.
+  /// Cancels the comparison in progress. Its digest is useless once the state is lost or replaced.
   void abandon();
 
   StateStanding standing() const { return standing_; }
-  /// Changes the standing, and its marks on disk.
+  /// Applies the event to the StateStanding, and updates the marker files that store it.
   void handle(StandingEvent event);
   /// Reports that a snapshot from `source` has begun to arrive.
   void transfer_begun(NodeId source);
-  /// If a copy is unconfirmed, one more comparison is asked for that may confirm it.
+  /// Schedules another comparison if this replica or a peer has an unconfirmed state that came from
+  /// a snapshot transfer.
   void seek_confirmation();
 
-  /// Asks for a comparison above `after`. To be repeated until one has ended.
+  /// Asks the leader for a comparison at an index above `after`. The caller must repeat the call
+  /// until such a comparison has ended.
   void want(Index after, NodeId trusted = {});
-  /// Repeats the comparisons that this class has asked for. The replica calls it periodically.
+  /// Asks for the comparison that seek_confirmation() has scheduled, if it is due. The replica
+  /// calls this periodically.
   void maintain(Instant now);
-  /// `is_receiving`: a peer's snapshot is on its way.
+  /// Advances the comparison, and returns a Finding if this replica's state is wrong or unreadable.
+  /// `is_receiving` says whether the replica is receiving a peer's snapshot.
   std::optional<Finding> tick(bool is_receiving, Instant now);
   void received(const CompareRequest& request);
   void received(NodeId from, const DigestRequest& request);
@@ -70,7 +76,8 @@ class Comparisons {
   /// Returns the index of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
   const TrustResult& last_trust_result() const { return trust_result_; }
-  /// A split lasts, or there is a copy that no comparison could confirm yet.
+  /// Whether the replicas' states still differ without a majority, or a state that was copied from
+  /// a peer is still unconfirmed.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
   const Unconfirmed& unconfirmed() const { return unconfirmed_; }
@@ -84,21 +91,22 @@ class Comparisons {
     CollectedDigests collected{};
     /// The bytes hashed so far by each member that is not done.
     std::map<NodeId, std::uint64_t> hashed{};
-    /// These members gave no digest here, but may still give one to others.
+    /// The members that were stalled when this replica asked for their digest. They may still give
+    /// one to other members.
     std::set<NodeId> stuck{};
     Instant ask_at{};
-    Instant progress_at{};  ///< When a member, this one included, has last got further.
+    Instant progress_at{};  ///< When any member, including this one, last made progress in hashing.
   };
-  /// What this replica has appended as the leader of a term.
+  /// Tracks the Compare entries that this replica has appended as the leader of `term`.
   struct Leading {
     Term term{};
-    std::int64_t period = 0;  ///< The log's time at the last Compare entry, in compare_every.
+    std::int64_t period = 0;  ///< The value of period_at() at the last Compare entry.
     Index appended{};
     TrustResult appended_trust{};
   };
-  /// The comparison that is to confirm a copy.
+  /// Schedules the comparison that is to confirm a state copied from a peer.
   struct Confirmation {
-    std::optional<Index> after{};  ///< It must be above this; absent: none is wanted.
+    std::optional<Index> after{};  ///< Its index must exceed this; nullopt if none is scheduled.
     Instant not_before{};
     Duration pause{};
 
@@ -115,8 +123,9 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* why_unconfirmed(const Round& round, const StateComparison& result) const;
-  /// Whether this replica has an unconfirmed copy, or keeps its log for a peer's copy. Other
-  /// members may have received digests that this replica has missed.
+  /// Whether this replica or a peer has a copied state that no comparison has confirmed yet. A
+  /// peer's copy counts because this replica retains its log for it. This replica cannot rely on
+  /// the peer to ask again, since the peer may have received digests that this replica missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const CollectedDigests& collected, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
@@ -131,12 +140,14 @@ class Comparisons {
   StateStanding standing_;
   Confirmation confirmation_{};
   std::optional<Round> round_;
-  std::map<Index, OwnDigest> own_digests_;  ///< The newest few, for slower members.
+  /// This replica's latest digests by log index, kept for slower members that ask late.
+  std::map<Index, OwnDigest> own_digests_;
 
   std::optional<StateComparison> last_;
   Instant last_ended_at_{};
   bool has_open_copies_ = false;
-  /// A split is settled in this state's favour, but these members may not know that yet.
+  /// The members that may still hold the losing state after a disagreement was settled in favour of
+  /// this replica's state. They may not know the result yet.
   std::set<NodeId> losers_;
   NodeId source_;  ///< The sender of the last snapshot.
   TrustResult trust_result_{};

@@ -8,10 +8,10 @@ namespace raft::replica {
 namespace {
 
 constexpr std::size_t digest_slice_bytes = std::size_t{64} << 10;
-/// A digest that has fallen behind its rate may catch up by at most this much time.
+/// After a delay, hashing may exceed the rate limit to make up for at most this much lost time.
 constexpr Duration digest_credit_max = std::chrono::milliseconds(20);
 
-/// FNV-1a. A CRC would be blind to records that end with their own CRC.
+/// The hash is FNV-1a. A CRC would miss differences between records that end with their own CRC.
 constexpr std::uint64_t fnv_basis = 0xcbf29ce484222325;
 std::uint64_t fnv(std::uint64_t hash, BytesView bytes) {
   for (const char byte : bytes) hash = (hash ^ static_cast<std::uint8_t>(byte)) * 0x100000001b3;
@@ -25,7 +25,7 @@ struct Digest::Work {
   Driver& driver;
   const std::size_t bytes_per_second;
 
-  // Only the job uses these while it runs.
+  // While a worker's job runs, only that job may use `capture`, `hash` and `hashed`.
   std::optional<Capture> capture{};
   std::uint64_t hash = fnv_basis;
   /// The bytes that the last job has hashed; 0 at the end.

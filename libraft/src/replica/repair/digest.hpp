@@ -1,4 +1,4 @@
-// Hashes a capture on a worker, in slices and at a bounded rate.
+// Hashes a captured state on a worker thread, in slices and at a bounded rate.
 #pragma once
 
 #include <cstddef>
@@ -11,16 +11,16 @@
 
 namespace raft::replica {
 
-/// The digest covers the sessions and the machine's bytes. Used on the replica's thread.
+/// The digest covers the sessions and the state machine's data. Used on the replica's thread.
 class Digest {
  public:
   Digest(Capture capture, std::size_t bytes_per_second, Worker& worker, Driver& driver);
-  /// Lets a worker free the capture, which may take long.
+  /// Stops hashing. A worker frees the captured state, because that may take long.
   void cancel();
 
-  /// Goes on if the rate allows it. To be called at every tick.
+  /// Continues hashing if the rate limit allows it. Call this at every tick.
   void resume();
-  /// Absent: not finished.
+  /// Returns the digest or an error, or nullopt while hashing is not finished.
   const std::optional<Result<std::uint64_t>>& result() const;
   std::uint64_t bytes() const;
 

@@ -16,7 +16,8 @@ std::optional<SnapshotInfo> Healer::tick(Instant now) {
     if (now >= search_.ask_at) ask(now);
     return std::nullopt;
   }
-  // Otherwise a power cut could leave the machine ahead of its log.
+  // The restore waits until the snapshot's last entry is committed and durable in the local log.
+  // Otherwise a power cut could leave the state machine ahead of its log.
   const bool is_in_log =
       search_.file->meta.last.index <= std::min(core_.commit(), core_.log().stable());
   return is_in_log ? std::exchange(search_.file, std::nullopt) : std::nullopt;
@@ -54,8 +55,8 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
   }
   if (reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out())
     return core_.lacks_machine();
-  // A lagging source may never produce the snapshot, so the healer moves on. A source that is only
-  // slow remembers the request.
+  // A lagging member may never produce the snapshot, so the healer asks the next one. A member that
+  // is merely slow remembers the request, so its work is not lost.
   constexpr int doublings_max = 10;
   if (now - search_.asked_since > timing_.snapshot_patience * (1 << search_.overdue)) {
     search_.overdue = std::min(search_.overdue + 1, doublings_max);

@@ -9,13 +9,14 @@
 
 namespace raft::replica {
 
-/// Asks one member after the other, and stays for a while with one that prepares a snapshot. A
-/// snapshot that the leader sends meanwhile goes first, and heals as well.
+/// Asks the members in turn for a snapshot, and waits for a while if a member is preparing one. If
+/// the leader sends a snapshot meanwhile, that snapshot takes precedence and also heals the
+/// replica.
 class Healer {
  public:
   explicit Healer(const Context& context) : context_(context) {}
 
-  /// The state is lost, and a new search begins.
+  /// Starts a new search for a snapshot. Called when the state has become unusable.
   void begin();
   /// The replica calls this while its machine needs a snapshot and none is on its way. It returns
   /// the received snapshot once the machine may be restored from it.
@@ -24,7 +25,7 @@ class Healer {
   bool received(NodeId from, const HealReply& reply, Instant now);
   void transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now);
 
-  /// Says what the healer waits for, for Status::damage.
+  /// Describes what the healer is waiting for. The text appears in Status::damage.
   std::string waiting_reason() const;
 
  private:
@@ -38,7 +39,7 @@ class Healer {
     Instant heard{};
     Instant ask_at{};
     Duration pause{};                          ///< Grows while members refuse or transfers fail.
-    std::map<NodeId, std::string> refusals{};  ///< The last one of each member.
+    std::map<NodeId, std::string> refusals{};  ///< Why each member last failed to help.
     std::optional<SnapshotInfo> file{};
   };
 

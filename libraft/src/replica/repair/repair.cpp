@@ -60,7 +60,8 @@ void Repair::ask_for_comparison() {
   }
 }
 
-/// Answers the callers of trust_state() before the comparison can take this replica's state away.
+/// Answers the callers of trust_state(). This must happen before the comparison's result takes this
+/// replica's state out of service.
 void Repair::answer_trust_requests() {
   const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
@@ -87,13 +88,15 @@ void Repair::answer_trust_requests() {
 
 void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
   if (context_.options.integrity.compare) comparisons_.transfer_begun(wanted.from);
-  if (wanted.term != Term{}) received_.reset();  // The new transfer may remove its file.
+  // Forgets a snapshot that was received earlier, because the new transfer may remove its file.
+  if (wanted.term != Term{}) received_.reset();
   snapshots_.receiver().start(wanted);
 }
 
 void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result) {
   if (context_.has_failed()) return;
-  // The transfer has marked the state as a copy, also if the snapshot is never restored.
+  // The start of the transfer has marked the state as copied from a peer. So a comparison must
+  // confirm the state, even if the snapshot is never restored.
   if (!context_.is_healing()) comparisons_.seek_confirmation();
   if (wanted.term == Term{}) {
     if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
@@ -114,8 +117,8 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
   accept_received();
 }
 
-/// An accepted snapshot replaces the log, and a crash would then lose the old state. So the core
-/// learns of the file only once the old state is saved.
+/// Reports a received snapshot to the core, but not while the old state is still being saved. The
+/// core discards the log when it accepts the snapshot, so a crash would then lose the old state.
 void Repair::accept_received() {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   const bool is_being_kept =
@@ -127,7 +130,8 @@ void Repair::accept_received() {
   core_.snapshot_received(wanted, true, sleep_.now());
 }
 
-/// A disputed state may be the only right one, so it is saved just as an outvoted state is.
+/// Saves a disputed state before a snapshot overwrites it, in the same way as a state that the
+/// majority has outvoted. A disputed state may be the only right one.
 void Repair::withdraw_if_disputed() {
   if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
   const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
@@ -155,7 +159,7 @@ void Repair::tick(Instant now) {
   const Index ended = comparisons_.ended();
   const auto finding = comparisons_.tick(!snapshots_.receiver().is_idle(), now);
   answer_trust_requests();
-  // A restore that is about to begin replaces the state that was judged.
+  // The finding is ignored if a restore is about to replace the state that was compared.
   if (finding && !core_.is_restoring()) {
     context_.machine.handle(lifecycle::TroubleFound{finding->why, finding->differs});
   }
@@ -215,7 +219,8 @@ void Repair::received(NodeId from, const HealReply& reply) {
   }
 }
 
-// The answer goes first: the capture may fail the replica, which then takes no part any more.
+// The reply is sent before the snapshot starts. Capturing the state may make the replica fail, and
+// a failed replica must not send the reply.
 void Repair::received(NodeId from, const HealRequest& request) {
   const std::optional<HealReply> reply = help_to_heal(from, request);
   context_.send(from, reply.value_or(HealReply{}));
@@ -224,7 +229,8 @@ void Repair::received(NodeId from, const HealRequest& request) {
 
 /// A replica gives its state to a healing peer only after a comparison that began after the peer's
 /// first request, so that no wrong state spreads. If no comparison can confirm the state, the
-/// replica refuses, and the peer asks another member. Absent: a snapshot must be written first.
+/// replica refuses, and the peer asks another member. Returns nullopt if a snapshot must be written
+/// first.
 std::optional<HealReply> Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (core_.is_restoring()) return refuse("its own state is being replaced");

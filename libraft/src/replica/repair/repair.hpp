@@ -1,5 +1,5 @@
-// Finds out whether a replica's state is right, decides when it is overwritten, and lends it to
-// peers whose own is lost.
+// Checks a replica's state against its peers', decides when a snapshot may overwrite it, and offers
+// snapshots to peers whose state is damaged.
 #pragma once
 
 #include <map>
@@ -25,7 +25,7 @@ class Repair {
   // --- callers ---
   Ticket compare(Done done);
   Ticket trust_state(NodeId trusted, Done done);
-  /// Repeats the requests for comparisons. To be called now and then.
+  /// Repeats the pending requests for comparisons. Call this periodically.
   void ask_for_comparison();
 
   // --- a peer's snapshot ---
@@ -39,7 +39,7 @@ class Repair {
   void state_lost();
   /// See Status::damage.
   std::optional<Error> damage() const;
-  /// The error for a request that needs the state while that is lost; absent: it is not.
+  /// Returns the error with which to refuse requests, or nullopt if the state is usable.
   std::optional<Error> refusal_without_state() const;
   void received(NodeId from, const HealReply& reply);
   void received(NodeId from, const HealRequest& request);
@@ -63,10 +63,11 @@ class Repair {
   Healer healer_{context_};
   /// A snapshot from the leader, of which the core has not been told yet.
   std::optional<core::SnapshotWanted> received_;
-  /// False for the restore of a start, which has only waited for space and replaces nothing.
+  /// Whether the snapshot being restored came from a peer. It is false if the replica is retrying
+  /// the restore of its own snapshot, for which the disk had no space at startup.
   bool restores_peers_file_ = false;
-  /// For each healing peer: its HealRequest::confirmed_after, and the end of this log when the peer
-  /// first sent that value.
+  /// For each healing peer: its HealRequest::confirmed_after, and this replica's last log index
+  /// when the peer first sent that value.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 

@@ -22,7 +22,7 @@ bool is_out_of_service(StateStanding standing) {
 
 StateStanding next(StateStanding standing, StandingEvent event) {
   using enum StateStanding;
-  // No comparison judges a state that is out of service.
+  // A state that is out of service is never compared, so only a restore changes its standing.
   if (is_out_of_service(standing) && event != StandingEvent::restored) return standing;
   switch (event) {
     case StandingEvent::transfer_begun:
@@ -60,7 +60,7 @@ std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to) {
   using storage::StateMark;
   std::vector<MarkChange> changes;
   if (is_out_of_service(to)) return changes;
-  // The removal of this mark may have failed after an earlier split.
+  // Clears a stale marker `replaced`, whose removal may have failed after the previous split.
   if (is_split(to) && !is_split(from)) changes.push_back({StateMark::replaced, false});
   if (is_split(from) != is_split(to)) changes.push_back({StateMark::split, is_split(to)});
   const bool is_replaced = to == StateStanding::replaced;

@@ -1,4 +1,4 @@
-// Whether a cluster may be founded on a replica's state, as its marks on disk say.
+// Decides from a replica's marker files whether a new cluster may be recovered from its state.
 #pragma once
 
 #include <string>
@@ -10,11 +10,13 @@
 namespace raft::replica {
 
 struct Survivor {
-  /// Errors: corrupt, if the state is out of service.
+  /// Holds the error `corrupt` if the state was taken out of service.
   Result<void> is_usable{};
-  /// Errors: conflict, if another group was recovered from it. Only that recovery may be repeated.
+  /// Holds the error `conflict` if another group was already recovered from this replica. The
+  /// replica may then be used only to repeat that recovery.
   Result<void> is_unused{};
-  /// Why another survivor with the same log is the better choice; empty: none is.
+  /// If not empty, explains why the state is doubtful. Another replica with the same log is then
+  /// the better choice.
   std::string doubt{};
 };
 

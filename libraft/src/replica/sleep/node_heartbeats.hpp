@@ -1,4 +1,5 @@
-// One heartbeat for each pair of nodes, which stands in for those of all groups that sleep.
+// Tracks node-level heartbeats. One heartbeat between two nodes replaces the Raft heartbeats of all
+// their idle (sleeping) groups.
 #pragma once
 
 #include <map>
@@ -11,23 +12,23 @@ namespace raft::replica {
 
 class NodeHeartbeats {
  public:
-  /// Keeps the shortest heartbeat and election timeout of all groups.
+  /// Registers a group's timing. The shortest intervals of all registered groups apply.
   void serve(const Timing& timing);
 
-  /// The ticks that fit between two heartbeats with one to spare; at least 1.
+  /// Returns how many ticks fit into a heartbeat interval, less one as a margin, but at least 1.
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);
   /// Arriving bytes count as contact, since the peer's next heartbeat may be queued after them.
   void bytes_arrived(NodeId from, Instant at);
-  /// The connection has ended, or was replaced.
+  /// Call this when the connection to the peer has closed or was replaced.
   void forget(NodeId peer) { heard_.erase(peer); }
   /// The peer's last heartbeat on its present connection.
   std::optional<LastHeartbeat> last(NodeId peer, Instant now);
 
   /// Whether it is time to send this node's heartbeats.
   bool is_due(Instant now);
-  /// Whether it is time to tell the groups whose bytes have arrived.
+  /// Whether it is time to tell the groups about recent incoming traffic from their peers.
   bool is_inflow_due(Instant now);
   /// Whether a peer has been silent for an election timeout. Each silence is reported once.
   bool has_peer_fallen_silent(Instant now);

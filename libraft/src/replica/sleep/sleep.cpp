@@ -9,7 +9,7 @@
 namespace raft::replica {
 
 /// This is called at least once a tick, so a longer gap means that the process was suspended. The
-/// core must learn that first, or it takes the gap for silence of its peers.
+/// core is told of the gap first, or it would conclude that its peers have been silent.
 Instant Sleep::now() {
   if (asleep_since_) return context_.ports.driver.now();
   const Duration usual = context_.options.timing.tick + context_.options.timing.heartbeat;
@@ -19,15 +19,15 @@ Instant Sleep::now() {
   return now;
 }
 
-/// Whether each peer either has the whole log and sends node heartbeats, or is gone and will wake
-/// the group when it returns.
+/// Whether each peer either has the whole log and sends node heartbeats, or is unresponsive and
+/// will wake the group when it returns.
 bool Sleep::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || !has(membership.version, Feature::sleep))
     return false;
-  // The answers to a read round would be dropped, and the first read after the sleep would wait for
-  // a heartbeat.
+  // The leader stays awake while heartbeats confirm a read index. Asleep it would drop the replies,
+  // and the first read after waking would have to wait for the next heartbeat.
   if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
   for (const auto& [id, peer] : leader.peers) {
@@ -37,11 +37,12 @@ bool Sleep::may_peers_sleep(Instant now) const {
       if (context_.reaches(id) && peer.match < core_.commit()) return false;
       continue;
     }
-    // Answers that come during the sleep are dropped, and its silence goes on afterwards.
+    // The leader stays awake for a peer whose reply is overdue. Asleep it would drop the reply, and
+    // would still count the peer as silent after waking.
     if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
     const std::optional<LastHeartbeat> heard = context_.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
-    if (!versions_.priority_of(id)) return false;  // Its versions are still to be asked for.
+    if (!versions_.priority_of(id)) return false;  // The peer has not reported its versions yet.
     if (member->promote && member->role == Role::learner) return false;
   }
   return core::has_quorum(membership, [&](NodeId id) {
@@ -74,7 +75,8 @@ bool Sleep::has_outdated_health(Instant now) const {
 
 void Sleep::received(NodeId from, const SleepRequest& request) {
   if (from == core_.leader()) sleep_asked_ = request;
-  if (context_.has_failed()) to_wake_.push_back(from);  // Its leader must not count on it.
+  // A failed replica wakes the leader, which would otherwise take it for a healthy follower.
+  if (context_.has_failed()) to_wake_.push_back(from);
 }
 
 void Sleep::sleep_if_idle() {
@@ -93,7 +95,8 @@ void Sleep::sleep_if_idle() {
     }
     return;
   }
-  // A peer's backlog shows in its health for two election timeouts, and would stay for the sleep.
+  // The leader stays awake for two election timeouts after a peer last applied an entry. The peer
+  // reports a backlog for that long, and its last report would stay in force during the sleep.
   std::uint64_t work = core_.log().last_index().value;
   for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
   if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;
