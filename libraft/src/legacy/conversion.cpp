@@ -1,4 +1,4 @@
-// Of libraft's own state only the replies of sessions are translated:
+// In libraft's own records, only the replies cached in client sessions need conversion:
 //
 // records of a snapshot := count:u32 ( key:bytes value:bytes )*
 // key of a session      := "session/" client
@@ -36,7 +36,7 @@ bool has_path(const std::string& path) {
   return std::filesystem::exists(path, ignored);
 }
 
-/// The first bytes of the machine in any snapshot file whose head can be read.
+/// Returns the first bytes of the state machine's data in any snapshot file with a readable header.
 std::optional<Bytes> find_snapshot_start(const storage::FileSystem& files) {
   const Result<std::vector<std::string>> names = files.list();
   if (!names) return std::nullopt;
@@ -66,7 +66,8 @@ Result<Bytes> convert_records(BytesView old, const Converter& converter) {
   return records;
 }
 
-/// Builds the next files of a directory in work folders, and checks the old ones as a start does.
+/// Writes the converted files of a directory into work folders. It checks the old files in the same
+/// way as a starting node does.
 class Conversion {
  public:
   Conversion(std::string directory, const OldLog& old_log, storage::FileSystem& old_snapshots,
@@ -158,8 +159,9 @@ class Conversion {
     return {};
   }
 
-  /// The other files are those that a start would remove. Without a converter the file stays as it
-  /// is, and whether the machine needs one is not known.
+  /// Converts only the newest snapshot, because a starting node would remove the others. Without a
+  /// converter the file is only verified, and may be absent: it is then unknown whether the state
+  /// machine needs a snapshot.
   Result<void> convert_newest_snapshot(GroupId group, const RecoveredLog& log) {
     const storage::SnapshotFiles old_files(old_snapshots_, group);
     const bool is_needed = converter_ != nullptr && stored_ < log.base.last.index;
@@ -204,7 +206,7 @@ class Conversion {
   const Converter* const converter_;
   std::unique_ptr<storage::RocksEngine> new_log_;
   std::unique_ptr<storage::PosixFiles> new_snapshots_;
-  Index stored_;  ///< The last entry in the store of a durable machine.
+  Index stored_;  ///< The last applied index in the store of a durable state machine.
 };
 
 Error not_converted(const std::string& directory, const Error& why) {
@@ -238,7 +240,8 @@ Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& 
   }
   engine->reset();
   if (!built) {
-    static_cast<void>(settle_switch(directory));  // Else the next start removes the work folders.
+    // Removes the work folders. If that fails, the next start removes them.
+    static_cast<void>(settle_switch(directory));
     return not_converted(directory, built.error());
   }
   Result<void> switched = decide_switch(directory);
@@ -284,7 +287,7 @@ Result<void> convert(MetaRecord& record, const Converter& converter) {
 Result<void> read_database(
     const std::string& folder,
     const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
-  // The engine's errors speak of a log.
+  // The engine's errors say "log database", but this database is a state machine's store.
   const auto of_store = [](Error error) {
     constexpr std::string_view log = detail::phrase::log_database;
     const std::size_t at = error.detail.find(log);

@@ -1,4 +1,5 @@
-// Converts a data directory of release aa8bf2e into the formats of c412ef1, cluster version 1.
+// Converts a data directory of release 0.1.0-preview (aa8bf2e) into the formats of release 0.1.0,
+// which are those of cluster version 1.
 #pragma once
 
 #include <memory>
@@ -10,9 +11,9 @@
 
 namespace raft::legacy {
 
-/// Opens the log, and first converts the directory if it is old. The directory must be locked, have
-/// its snapshots folder, and have passed settle_switch(). `converter` may be null. `boot` is the
-/// boot number of the starting node; a directory on which that node could not start is not
+/// Opens the log, after converting the directory if it has the old formats. The caller must have
+/// locked the directory, created its snapshots folder, and called settle_switch(). `converter` may
+/// be null. `boot` is the node's count of its starts; if check_boot() rejects it, nothing is
 /// converted. Errors: those of the engine, of recovery and of the converter.
 Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& directory,
                                                              const storage::RocksOptions& options,

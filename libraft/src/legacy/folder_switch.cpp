@@ -13,13 +13,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The work folder while the old files are beside it, and after they are gone.
+// A work folder has the first name until the old files are removed, and the second afterwards.
 constexpr const char* building_name = "converted.tmp";
 constexpr const char* moving_name = "converted.move";
-// RocksDB's file that names the others. No release starts on a log without it.
+// RocksDB finds its other files through this one. No release starts on a log that lacks it.
 constexpr const char* current_name = "CURRENT";
 constexpr const char* decided_name = "CURRENT.aa8bf2e";
-// In the log's work folder, after the name of each other folder that has yet to be switched.
+// The log's work folder has a marker NAME.pending for each other folder that is not switched yet.
 constexpr const char* pending_ending = ".pending";
 
 fs::path pending_mark_of(const fs::path& folder) {
@@ -96,7 +96,8 @@ Result<void> move_new_files(const fs::path& folder) {
   return done ? remove_tree(work) : done;
 }
 
-/// A folder whose disk is not mounted would otherwise look as if it had been switched.
+/// Fails if a folder that is marked as pending has no work folder. Without this check, a folder
+/// whose disk is not mounted would look as if it had been switched.
 Result<void> check_pending_folders(const fs::path& log) {
   if (!is_there(log / building_name)) return {};
   const auto paths = list(log / building_name);
@@ -152,12 +153,13 @@ Result<void> settle_switch(const std::string& directory) {
   const fs::path log = fs::path(directory) / "log";
   const bool is_decided = is_switching(directory);
   if (!is_decided && !is_there(log / building_name)) return {};
-  // The process that decided may have ended before its sync.
+  // The process that committed the switch may have crashed before it synced the rename.
   if (auto synced = sync_folder(log); !synced) return synced;
   if (auto found = is_decided ? check_pending_folders(log) : Result<void>{}; !found) return found;
   auto folders = list(directory);
   if (!folders) return folders.error();
-  // The log comes last: it keeps other releases out, and tells the next start to go on.
+  // The log is switched last. Until then its renamed CURRENT file stops other releases from
+  // starting, and tells the next start to resume the switch.
   std::erase(*folders, log);
   folders->push_back(log);
   for (const fs::path& folder : *folders) {

@@ -1,4 +1,4 @@
-// Replaces the files of several folders of a data directory, all or none. README.md has the steps.
+// Atomically replaces the files in several folders of a data directory. README.md has the steps.
 #pragma once
 
 #include <string>
@@ -7,17 +7,18 @@
 
 namespace raft::legacy {
 
-/// Makes the folder in which the next files of `folder` are built. Call it for the log first.
+/// Creates the work folder in which the new files for `folder` are built. Call it for the log's
+/// folder first.
 Result<std::string> make_work_folder(const std::string& folder);
 
-/// The one rename after which the next files count. They must be durable.
+/// Commits the switch to the new files with a single rename. The new files must already be durable.
 Result<void> decide_switch(const std::string& directory);
 
-/// Whether a switch was decided and is not complete.
+/// Whether decide_switch() has committed a switch that is not complete yet.
 bool is_switching(const std::string& directory);
 
-/// Completes a switch that was decided, or removes the work folders of one that was not. May be
-/// repeated after a crash or an error.
+/// Completes a committed switch, or removes the work folders of an uncommitted one. May be repeated
+/// after a crash or an error.
 Result<void> settle_switch(const std::string& directory);
 
 }  // namespace raft::legacy

@@ -18,7 +18,8 @@
 namespace raft::legacy {
 namespace {
 
-// A new record has the index of its key at this place only if term and index exceed 2^32.
+// An old record repeats its key's index right after the term. A new record can have the same bytes
+// at that offset only if its term and index exceed 2^32.
 bool is_old_record(BytesView key, BytesView value) {
   constexpr std::size_t envelope_and_term_bytes = 5 + 8;
   util::Reader in(value);
@@ -65,7 +66,8 @@ Result<void> OldLog::scan(const storage::KeyRange& range, const Visit& visit) co
   });
 }
 
-/// Absent: the value stays as it is. So does a damaged one, whose checksum must not be renewed.
+/// Returns the record in the new format, or nullopt if the value is to stay unchanged. A corrupt
+/// record stays unchanged, so that it does not get a valid checksum.
 std::optional<Bytes> OldLog::converted(BytesView key, BytesView value) const {
   const std::optional<GroupId> group = storage::group_of(key);
   if (!group || !old_groups_.contains(*group) || !storage::entry_index(key)) return std::nullopt;

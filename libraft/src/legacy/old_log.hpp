@@ -1,4 +1,4 @@
-// Reads the log of release aa8bf2e as if it had the records of c412ef1.
+// Presents a log of release 0.1.0-preview (aa8bf2e) in the record format of release 0.1.0.
 #pragma once
 
 #include <optional>
@@ -8,14 +8,16 @@
 
 namespace raft::legacy {
 
-/// A read-only view of a log of any release. The last record of a group decides whether all records
-/// of that group are old.
+/// A read-only view of a log of any release. If a group's last record has the old format, the view
+/// converts all records of that group.
 class OldLog final : public storage::KvEngine {
  public:
-  /// A group whose last record cannot be read counts as not old: its recovery reports the damage.
+  /// If a group's last record cannot be read, the group is not converted. The recovery of its log
+  /// then reports the corruption.
   explicit OldLog(const storage::KvEngine& engine);
 
-  /// Whether aa8bf2e wrote the log. Absent: it has no entry, and is the same in both releases.
+  /// Whether release 0.1.0-preview wrote the log. Returns nullopt for a log without entries, which
+  /// looks the same in both releases.
   std::optional<bool> is_old() const;
 
   Result<std::optional<Bytes>> get(BytesView key) const override;
@@ -27,8 +29,8 @@ class OldLog final : public storage::KvEngine {
   std::optional<Bytes> converted(BytesView key, BytesView value) const;
 
   const storage::KvEngine& engine_;
-  /// These need not be all groups, because c412ef1 opens a group without entries and continues it
-  /// in its own format.
+  /// The groups whose records have the old format. A log can mix both formats, because release
+  /// 0.1.0 can open an old group that has no entries, and then appends in the new format.
   std::set<GroupId> old_groups_;
   bool has_entries_ = false;
 };

@@ -1,4 +1,4 @@
-// A folder as a stream, with numbers in little-endian order:
+// The snapshot of a folder has this format, with numbers in little-endian order:
 //
 //   stream := "RAFTFLDR" format:u32 item* end
 //   item   := kind:u8 name_size:u32 size:u64 name content
@@ -36,7 +36,8 @@ constexpr std::uint32_t folder_format = 1;
 constexpr std::size_t item_head_bytes = 13;
 constexpr std::size_t name_bytes_max = 4096;
 constexpr std::size_t slice_bytes = std::size_t{1} << 20;
-/// A sync of much data would delay the syncs of the log on the same disk.
+/// A file is synced after this many bytes, since one large sync would delay the log's syncs on the
+/// same disk.
 constexpr std::uint64_t unsynced_bytes_max = std::uint64_t{8} << 20;
 
 enum class Kind : std::uint8_t { end, folder, file };
@@ -47,9 +48,9 @@ struct Item {
   std::uint64_t size = 0;
 };
 
-/// A path to the same place whose last part is a name and no symbolic link, so that rename() can
-/// replace it. The place need not exist. ".." is left to the system: after a link it is not the
-/// folder that the text suggests.
+/// Follows symbolic links until the path ends in a plain name, which rename() can replace. The
+/// target need not exist. ".." is resolved by the file system and not lexically, because after a
+/// symbolic link the two results differ.
 Result<fs::path> resolve(const std::string& given) {
   constexpr int links_max = 40;  // As in Linux.
   fs::path path = given;
@@ -67,7 +68,7 @@ Result<fs::path> resolve(const std::string& given) {
   return posix_error(ELOOP, "resolve", given);
 }
 
-/// All that is below a folder, by name.
+/// Lists a folder recursively, sorted by relative path.
 Result<std::vector<Item>> list(const fs::path& folder) {
   std::vector<Item> items;
   std::error_code error;
@@ -98,12 +99,12 @@ Result<void> remove_path(const fs::path& path) {
 
 // --- reading ---
 
-/// A file whose size is known.
+/// Reads a file, and fails if the file does not have the expected size.
 class Source {
  public:
-  /// Without a size, the present one counts.
+  /// `size` is the expected size. It defaults to the file's current size.
   static Result<Source> open(const fs::path& path, std::optional<std::uint64_t> size) {
-    // Without O_NONBLOCK a pipe would wait for its writer.
+    // Without O_NONBLOCK, opening a named pipe would block until it has a writer.
     FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
     struct stat status {};
     if (!file || ::fstat(file.get(), &status) != 0) return posix_error(errno, "open", path);
@@ -113,9 +114,9 @@ class Source {
     return Source(path, std::move(file), size.value_or(static_cast<std::uint64_t>(status.st_size)));
   }
 
-  /// Empty at the end.
+  /// Returns the next slice, which is empty at the end of the file.
   Result<Bytes> read(std::size_t max) {
-    // At the end it asks for one more byte, to notice a file that has grown.
+    // At the expected end, this reads one more byte to detect a file that has grown.
     Bytes slice(std::clamp<std::uint64_t>(left_, 1, std::min(max, slice_bytes)), '\0');
     ssize_t got = 0;
     do {
@@ -139,7 +140,8 @@ class Source {
   std::uint64_t left_;
 };
 
-/// Gives `pending_`, then `source_`, and then the same for each item.
+/// Streams a file or a folder. For each item it returns the header in `pending_`, and then the
+/// file's content from `source_`.
 class FilesReader final : public SnapshotReader {
  public:
   FilesReader(const fs::path& path, Kind kind, AfterReading after)
@@ -207,7 +209,7 @@ class FilesReader final : public SnapshotReader {
   const fs::path path_;
   const Kind kind_;
   const AfterReading after_;
-  Result<void> state_;  ///< The first error stays.
+  Result<void> state_;  ///< Holds the first error, which every later read() returns.
   Bytes pending_;
   std::optional<Source> source_;
   std::vector<Item> items_;
@@ -251,7 +253,7 @@ Result<void> sync_tree(const fs::path& path) {
   return sync_path(path);
 }
 
-/// Copies at most `size` bytes to a new file, and returns how many there were.
+/// Copies at most `size` bytes to a new file, and returns how many it has copied.
 Result<std::uint64_t> write_file(SnapshotReader& snapshot, const fs::path& path,
                                  std::uint64_t size) {
   const FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -401,7 +403,8 @@ Result<void> replace_path(const std::string& from, const std::string& to) {
        ::renameat2(AT_FDCWD, source->c_str(), AT_FDCWD, target->c_str(), RENAME_EXCHANGE) != 0)) {
     return posix_error(errno, "move " + from + " to", to);
   }
-  // From here on the old state is gone, so no error may look like one that changed nothing.
+  // The old content is already replaced. So any error becomes storage_failed, because another code
+  // could suggest that nothing has changed.
   if (const auto synced = sync_path(target->has_parent_path() ? target->parent_path() : ".");
       !synced) {
     return Error{Errc::storage_failed, synced.error().detail};

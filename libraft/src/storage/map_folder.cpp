@@ -1,5 +1,6 @@
-// A plain folder is set aside by one rename. A mount point cannot be renamed, and to rename a link
-// would put the next map on another disk. There the files move into a folder within:
+// A plain folder is set aside by one rename. A mount point cannot be renamed, and renaming a
+// symlink would put the next map on another disk. In those two cases the files move into a
+// subfolder:
 //
 // 1. FOLDER/damaged.tmp is made and synced. From then on the map counts as empty.
 // 2. The files move into it, CURRENT first, so that no release opens a part of the map.
@@ -27,7 +28,8 @@ namespace fs = std::filesystem;
 constexpr const char* kept_within = "/damaged";
 constexpr const char* moving_within = "/damaged.tmp";
 
-// rename(2) compares the mounts before it looks for the file, which tells bind mounts apart too.
+// Detects a mount point by renaming a nonexistent file to the parent folder. rename(2) fails with
+// EXDEV before it looks for the file, and does so for bind mounts too.
 bool is_link_or_mount_point(const std::string& folder) {
   std::error_code ignored;
   if (fs::is_symlink(folder, ignored)) return true;
@@ -41,7 +43,8 @@ Result<void> set_aside_result(const std::error_code& error, const std::string& f
   return {};
 }
 
-// A folder without tables holds no data, and does not take the place of one that does.
+// Removes the earlier quarantine `kept` to make room for `folder`. If `folder` has no table files,
+// it holds no data, so the earlier quarantine stays.
 Result<void> remove_if_superseded(const std::string& kept, const std::string& folder) {
   std::error_code error;
   if (has_tables(folder)) fs::remove_all(kept, error);
@@ -58,7 +61,7 @@ Result<void> keep_unless_taken(const std::string& folder, const std::string& kep
   return set_aside_result(error, folder);
 }
 
-// The disk may hold other files too, which are not the map's to set aside.
+// Only RocksDB's files are moved aside, because the folder may also hold unrelated files.
 bool is_of_rocksdb(const std::string& name) {
   const auto begins = [&](const char* start) { return name.starts_with(start); };
   const auto ends = [&](const char* ending) { return name.ends_with(ending); };
@@ -122,7 +125,8 @@ Result<void> finish_quarantine(const std::string& folder) {
   if (!is_quarantine_unfinished(folder)) return {};
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
   if (!files) return files.error();
-  // CURRENT moves first, so a second one is that of a map which an older release has made since.
+  // CURRENT is moved first. If both folders have one, an older release has created a new map since
+  // the interruption, and that map's files must stay.
   std::error_code ignored;
   const bool is_newer = fs::exists(folder + moving_within + "/CURRENT", ignored) &&
                         fs::exists(folder + "/CURRENT", ignored);

@@ -31,7 +31,7 @@ class MemoryMap final : public OrderedMap {
   std::unique_ptr<View> view() override { return std::make_unique<btree::View>(tree_.root()); }
   std::unique_ptr<Replacement> replace() override { return std::make_unique<NewTree>(*this); }
 
-  // Both take a reference to the root, so that their visitor may write.
+  // get() and scan() hold a reference to the root, so that the visitor may write to the map.
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     const btree::PagePtr root = present_root();
@@ -81,7 +81,7 @@ class MemoryMap final : public OrderedMap {
 
    private:
     MemoryMap& map_;
-    btree::Tree tree_;  // After finish() the old content, which is freed with this object.
+    btree::Tree tree_;  // After finish(), holds the map's old content until this object is freed.
   };
 
   btree::PagePtr present_root() const {
@@ -90,7 +90,8 @@ class MemoryMap final : public OrderedMap {
   }
 
   btree::Tree tree_;
-  mutable util::Mutex replacing_;  // Orders a replacement on another thread with the reads.
+  // Guards the root against a Replacement that finishes on another thread during a read.
+  mutable util::Mutex replacing_;
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
-// RocksDB loses errors only in the code that applies range tombstones to a scan. So the scan
-// ignores them, and where one may cover a key, a point read decides whether the key still exists.
+// RocksDB loses errors only in the code that applies range tombstones to a scan. So this iterator
+// scans without range tombstones. If a tombstone may cover a key, a point read checks whether the
+// key still exists.
 #include "storage/rocks_iterator.hpp"
 
 #include <optional>
@@ -30,8 +31,8 @@ class CheckedIterator final : public rocksdb::Iterator {
     if (options.snapshot == nullptr) options.snapshot = own_snapshot_.emplace(&db).snapshot();
     point_read_.snapshot = options.snapshot;
     options.ignore_range_deletions = true;
-    // A table's key range includes its tombstones, so it is opened before any key that they cover
-    // is reached.
+    // This filter sees each table with range tombstones before the scan reaches a key that they
+    // cover, because a table's key range includes its tombstones.
     options.table_filter = [this](const rocksdb::TableProperties& table) {
       if (table.num_range_deletions > 0) may_be_erased_ = true;
       return true;
@@ -84,8 +85,9 @@ class CheckedIterator final : public rocksdb::Iterator {
   std::optional<rocksdb::ManagedSnapshot> own_snapshot_;
   rocksdb::ReadOptions point_read_;
   bool may_be_erased_;
-  rocksdb::Status status_;                  ///< Of the point reads; an error stays.
-  std::unique_ptr<rocksdb::Iterator> all_;  ///< Also shows keys under range tombstones.
+  rocksdb::Status status_;  ///< The first error of a point read.
+  /// Also yields keys that range tombstones have deleted.
+  std::unique_ptr<rocksdb::Iterator> all_;
 };
 
 }  // namespace

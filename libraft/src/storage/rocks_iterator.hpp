@@ -1,4 +1,4 @@
-// An iterator over a RocksDB database that reports every error. It brings RocksDB with it.
+// An iterator over a RocksDB database that reports every error. This header includes RocksDB's.
 #pragma once
 
 #include <cstdint>
@@ -9,11 +9,12 @@
 
 namespace raft::storage {
 
-/// Where range tombstones may be that cover keys of a scan.
+/// Says whether the range tombstones that affect a scan may also be in memtables.
 enum class RangeTombstones : std::uint8_t { in_tables_only, anywhere };
 
-/// Use this instead of DB::NewIterator(). Before 8.6, RocksDB's iterator drops the rest of a level
-/// with a good status if it cannot read the next table. It then lacks keys and shows old values.
+/// Use this instead of DB::NewIterator(). Before 8.6, if RocksDB's iterator cannot read a table, it
+/// skips the rest of that level and still reports OK. The scan then misses keys or shows old
+/// values.
 std::unique_ptr<rocksdb::Iterator> open_iterator(rocksdb::DB& db,
                                                  const rocksdb::ReadOptions& options,
                                                  RangeTombstones tombstones);

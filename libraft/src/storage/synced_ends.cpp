@@ -60,14 +60,14 @@ Result<SyncedEnds> read_synced_ends(const FileSystem& files) {
   return *bytes == encode_ends(ends) ? ends : SyncedEnds{};
 }
 
-// RocksDB syncs the folder when it opens, which makes the name durable.
+// The file's directory entry needs no sync here, because RocksDB syncs the folder when it opens.
 Result<void> SyncedEndsWriter::begin(const std::string& folder) {
   const util::MutexLock lock(mutex_);
   wal_ = manifest_ = {};
   recorded_ = {};
   if (file_) return {};
   const std::string path = folder + "/" + std::string(synced_ends_name);
-  // A copy of the directory by hard links must not follow what is written here.
+  // Breaks any hard link to the file, so that writes do not change a hard-linked backup.
   struct stat known {};
   if (::lstat(path.c_str(), &known) == 0 && known.st_nlink > 1) ::unlink(path.c_str());
   file_ = FileDescriptor(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
@@ -111,7 +111,8 @@ void SyncedEndsWriter::synced(std::string_view path) {
   Growing* const growing = follow(path);
   if (growing == nullptr) return;
   growing->synced.bytes = growing->written;
-  // A newer manifest is synced before CURRENT names it, and its number may be used again.
+  // A new manifest is not recorded until CURRENT names it. RocksDB syncs it before that, but may
+  // still abandon it and reuse its file number.
   if (growing != &manifest_ || manifest_.synced.file != recorded_.manifest.file) return;
   recorded_.manifest = manifest_.synced;
   write();
@@ -120,7 +121,8 @@ void SyncedEndsWriter::synced(std::string_view path) {
 void SyncedEndsWriter::changed_manifest() {
   {
     const util::MutexLock lock(mutex_);
-    if (recorded_.manifest.file == 0) return;  // An attempt to open that fails changes nothing.
+    // Nothing is recorded before opened(), so that a failed open leaves the file unchanged.
+    if (recorded_.manifest.file == 0) return;
     recorded_.manifest = manifest_.synced;
     write();
   }
@@ -128,7 +130,7 @@ void SyncedEndsWriter::changed_manifest() {
   sync();
 }
 
-// Null: the file is of another kind, or not the newest.
+// Returns the counters for `path`, or null unless it is the newest write-ahead log or manifest.
 SyncedEndsWriter::Growing* SyncedEndsWriter::follow(std::string_view path) {
   const std::string_view name = path.substr(path.rfind('/') + 1);
   const std::optional<std::uint64_t> of_wal = wal_number(name);

@@ -1,6 +1,6 @@
-// The file `synced` of the log's database: how far its write-ahead log and its manifest were
-// synced. RocksDB takes a file that was cut short for one that a power cut has torn, and does not
-// miss its newest write-ahead log at all.
+// The file `synced` in the log's database records how far RocksDB's write-ahead log and manifest
+// were synced. It reveals data loss that RocksDB overlooks: RocksDB treats a truncated file as torn
+// by a power cut, and does not notice if its newest write-ahead log is missing.
 #pragma once
 
 #include <atomic>
@@ -19,47 +19,49 @@ namespace raft::storage {
 
 inline constexpr std::string_view synced_ends_name = "synced";
 
-/// RocksDB's number in the name of a write-ahead log, or of a manifest. Absent: it is no such name.
+/// These return the file number in the name of a write-ahead log or a manifest, and nullopt for any
+/// other name.
 std::optional<std::uint64_t> wal_number(std::string_view name);
 std::optional<std::uint64_t> manifest_number(std::string_view name);
 
 struct SyncedEnds {
   struct End {
-    std::uint64_t file = 0;  ///< Its number; 0: nothing is known.
+    std::uint64_t file = 0;  ///< RocksDB's file number, or 0 if unknown.
     std::uint64_t bytes = 0;
   };
   End wal;
   End manifest;
 };
 
-/// Nothing is known if the file is absent or invalid, which a power cut or a full disk can cause.
+/// Returns zeros if the file is absent or invalid, which a power cut or a full disk can cause.
 /// Errors: storage_full, storage_failed.
 Result<SyncedEnds> read_synced_ends(const FileSystem& files);
 
-/// Keeps the file up to date. It is written only after the syncs that it records, so every version
-/// of it is true, however old. So it needs no sync per batch, and a failed write is no error.
-/// Any thread.
+/// Keeps the file `synced` up to date. The file is written only after the syncs that it records, so
+/// even an outdated version is a valid lower bound. It therefore needs no sync per batch, and a
+/// failed write is ignored. Any thread may use this class.
 class SyncedEndsWriter {
  public:
   /// This is called before each attempt to open the database. It creates the file if needed, and
   /// keeps its content.
   Result<void> begin(const std::string& folder) RAFT_EXCLUDES(mutex_);
-  /// The database is open: CURRENT names the new manifest, and tables hold all earlier batches.
+  /// Called once the database is open. CURRENT then names the new manifest, and all earlier batches
+  /// are in table files.
   void opened() RAFT_EXCLUDES(mutex_);
-  /// A batch is durable, together with the name of its write-ahead log.
+  /// Called once a batch is durable, and so is the directory entry of its write-ahead log.
   void acknowledged() RAFT_EXCLUDES(mutex_);
   void sync() RAFT_EXCLUDES(mutex_);
 
-  /// What RocksDB has done to any of its files.
+  /// Called after RocksDB has appended to, or synced, any of its files.
   void appended(std::string_view path, std::size_t bytes) RAFT_EXCLUDES(mutex_);
   void synced(std::string_view path) RAFT_EXCLUDES(mutex_);
-  /// CURRENT names the newest manifest, and will do so after a power cut.
+  /// Called once the file CURRENT durably names the newest manifest.
   void changed_manifest() RAFT_EXCLUDES(mutex_);
   /// Whether the open database has changed its manifest since the last call.
   bool take_manifest_change() { return has_changed_manifest_.exchange(false); }
 
  private:
-  /// The newest file of its kind.
+  /// How much of the newest write-ahead log, or of the newest manifest, is written and synced.
   struct Growing {
     SyncedEnds::End synced;
     std::uint64_t written = 0;

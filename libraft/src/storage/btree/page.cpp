@@ -18,7 +18,7 @@
 namespace raft::btree {
 
 struct Page::Slot {
-  // A page has 1 KiB, or at most three keys of 64 KiB.
+  // 24 bits suffice for an offset: a page has 1 KiB, or holds at most three keys of 64 KiB.
   static constexpr std::uint32_t begin_mask = (1U << 24) - 1;
   static constexpr std::uint32_t payload_mask = (1U << 7) - 1;
   static_assert(inline_value_bytes_max <= payload_mask);
@@ -41,7 +41,7 @@ namespace {
 constexpr std::size_t page_bytes = 1016;
 // A page with few cells is smaller: its capacity is at most this many times its content.
 constexpr std::size_t growth_max = 3;
-// An erasure does not leave a page emptier than this. A split leaves it half full.
+// A page that shrinks below this level is merged with a sibling. A split leaves pages half full.
 constexpr std::size_t fill_percent_min = 37;
 
 constexpr std::size_t address_bytes = sizeof(void*);
@@ -58,7 +58,8 @@ void store(char* to, T value) {
   std::memcpy(to, &value, sizeof(T));  // NOLINT(bugprone-sizeof-expression): T may be a pointer.
 }
 
-// Suffixes with different heads compare as their heads do.
+// Returns the first four bytes of a suffix as a number. If the numbers of two suffixes differ, they
+// have the same order as the suffixes.
 std::uint32_t head_of(BytesView suffix) {
   std::array<char, sizeof(std::uint32_t)> padded{};
   const bool is_short = suffix.size() < padded.size();
@@ -172,7 +173,7 @@ Page::Position Page::search(BytesView key) const {
   key.remove_prefix(header_.prefix_bytes);
   const std::uint32_t head = head_of(key);
   const Slot* const all = slots();
-  // A binary search of the heads without a branch, which would be mispredicted half of the time.
+  // This binary search over Slot::head is branchless, since a branch would often be mispredicted.
   std::size_t low = 0;
   for (std::size_t left = size(); left > 0; left /= 2) {
     low += static_cast<std::size_t>(all[low + left / 2].head < head) * (left - left / 2);
@@ -318,7 +319,7 @@ Page::Slot* Page::slots() {
   return reinterpret_cast<Slot*>(bytes() + slots_offset(header_.prefix_bytes));
 }
 
-/// The offset at which a cell ends. For `size()` that is the end of the gap.
+/// Returns the offset at which cell `at` ends, or the end of the free space if `at == size()`.
 std::size_t Page::end_of(std::size_t at) const {
   return at == 0 ? header_.capacity : slots()[at - 1].begin;
 }

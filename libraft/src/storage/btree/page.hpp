@@ -14,7 +14,7 @@ namespace raft::btree {
 /// Starts to load an address into the processor's cache.
 inline void fetch_line(const void* address) {
   __builtin_prefetch(address);
-  asm volatile("");  // Else g++ drops the calls of a function that only prefetches.
+  asm volatile("");  // Without this, g++ drops calls to a function that only prefetches.
 }
 
 /// The reference count of a page or blob. Any thread may hold references.
@@ -22,9 +22,10 @@ class Counted {
  public:
   /// Relaxed, because the caller already keeps the object alive.
   void retain() const { references_.fetch_add(1, std::memory_order_relaxed); }
-  /// True for the last reference. Orders this thread's reads before a later change or deletion.
+  /// Drops a reference, and returns true if it was the last. The memory order makes this thread's
+  /// reads happen before another thread changes or deletes the object.
   bool release() const { return references_.fetch_sub(1, std::memory_order_acq_rel) == 1; }
-  /// If false, all that former holders did with the object has happened before this call.
+  /// If this returns false, all accesses by former holders of a reference happen before this call.
   bool is_shared() const { return references_.load(std::memory_order_acquire) > 1; }
 
  private:
@@ -39,49 +40,50 @@ inline void intrusive_ptr_add_ref(const Counted* object) { object->retain(); }
 void intrusive_ptr_release(Blob* blob);
 void intrusive_ptr_release(Page* page);
 
-/// A longer value lies in a blob, so that a copy of its page does not copy it.
+/// Longer values are stored in a Blob, so that copying a page does not copy them.
 constexpr std::size_t inline_value_bytes_max = 64;
 
-/// The bytes of one value. Its cell knows how many there are.
+/// Holds the bytes of one long value. The length is stored in the cell that points to the blob.
 class Blob : public Counted {
  public:
   static BlobPtr make(BytesView value);
   char* bytes() { return reinterpret_cast<char*>(this + 1); }
 };
 
-/// A key with its value in a leaf, or with a child in an inner page. It owns nothing.
+/// A non-owning view of a key with its value (in a leaf) or its child (in an inner page).
 struct Cell {
   BytesView key{};
   BytesView value{};
-  Blob* blob = nullptr;  ///< Has the bytes of a value that is too long for a page.
+  Blob* blob = nullptr;  ///< Holds the value if it is too long to be stored in the page.
   Page* child = nullptr;
 };
 
-/// How many bytes at the beginning of two keys are equal.
+/// Returns the length of the common prefix of two keys.
 std::size_t common_length(BytesView one, BytesView other);
 
-/// Puts `added` in the place of `removed` cells of a page, from index `at` on. The keys stay
-/// sorted. The added cells do not point into that page.
+/// Replaces `removed` cells of a page, starting at index `at`, with `added`. The keys must stay
+/// sorted, and the added cells must not point into that page.
 struct Edit {
   std::size_t at = 0;
   std::size_t removed = 0;
   std::span<const Cell> added{};
 };
 
-/// Holds a reference to each of its blobs or children. The key of a child is a lower bound of the
-/// keys below it; the first key of an inner page equals its own key in its parent, or is empty.
+/// A page holds a reference to each of its blobs or children. A child's key is a lower bound of all
+/// keys in its subtree. An inner page's first key is either empty, or equals the key under which
+/// its parent lists the page.
 class Page : public Counted {
  public:
-  /// Each inner page has so many cells, whatever their size, which bounds a tree's height.
+  /// An inner page has at least this many cells, however large. That bounds the tree's height.
   static constexpr std::size_t cells_min = 2;
 
   struct Position {
-    std::size_t at = 0;     ///< The first cell whose key is not less.
-    bool is_equal = false;  ///< Whether that cell has the key.
+    std::size_t at = 0;     ///< The first cell whose key is not less than the searched key.
+    bool is_equal = false;  ///< Whether that cell's key equals the searched key.
   };
   enum class Fit { fits, overflows, underflows };
 
-  /// Whether sorted cells belong into one page. Those too few for two pages always do.
+  /// Whether one page can hold these sorted cells. Always true if they are too few to be split.
   static bool can_hold(std::span<const Cell> cells);
   /// Requires can_hold(). Leaves have height 0.
   static PagePtr make(std::size_t height, std::span<const Cell> cells);
@@ -93,15 +95,17 @@ class Page : public Counted {
   std::size_t size() const { return header_.size; }
 
   Position search(BytesView key) const;
-  /// The index of the child that covers a key, which this inner page must cover too.
+  /// Returns the index of the child whose key range contains `key`. The key must be within this
+  /// inner page's own range.
   std::size_t route(BytesView key) const;
 
-  /// The page stores once what all its keys begin with. A key is the prefix and its suffix.
+  /// Returns the common prefix of the page's keys, which is stored only once. A full key is
+  /// prefix() followed by suffix().
   BytesView prefix() const { return {bytes() + sizeof(Page), header_.prefix_bytes}; }
   BytesView suffix(std::size_t at) const;
   BytesView value(std::size_t at) const;
   Page* child(std::size_t at) const;
-  /// All of a cell but its key.
+  /// Returns a cell's value or child, and leaves its key empty.
   Cell content(std::size_t at) const;
 
   /// Starts to load the page into the processor's cache.
@@ -112,14 +116,15 @@ class Page : public Counted {
   /// Whether the edit inserts right after the last insertion, as ascending keys do.
   bool continues_run(const Edit& edit) const;
 
-  // Only for a page that no other tree can reach. None of these allocates.
+  // The functions below change the page, so no other tree may share it. None of them allocates.
 
   /// Requires that the edit fits.
   void apply(const Edit& edit);
   void set_child(std::size_t at, const PagePtr& page);
-  /// False if the sizes differ or the blob is shared. The new value may overlap the old one.
+  /// Overwrites a value in place. Returns false if the sizes differ or the blob is shared. The new
+  /// value may overlap the old one.
   bool try_overwrite(std::size_t at, BytesView value);
-  /// Notes that the last insertion ended before this index.
+  /// Records the index after the last inserted cell, for continues_run().
   void set_run_end(std::size_t at) { header_.run_end = static_cast<std::uint16_t>(at); }
 
  private:
@@ -128,7 +133,7 @@ class Page : public Counted {
     std::uint32_t capacity = 0;  // The bytes of the whole allocation.
     std::uint16_t prefix_bytes = 0;
     std::uint16_t size = 0;
-    std::uint16_t run_end = 0;  // 0: unknown.
+    std::uint16_t run_end = 0;  // The index after the last inserted cell, or 0 if unknown.
     std::uint8_t height = 0;
   };
 

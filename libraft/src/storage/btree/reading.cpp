@@ -7,7 +7,8 @@
 namespace raft::btree {
 namespace {
 
-// Each visiting function returns false as soon as the visitor returns false. `key` is their buffer.
+// Each visiting function returns false as soon as the visitor does. `key` is a reused buffer in
+// which the full key is assembled.
 
 bool visit_cell(const Page& leaf, std::size_t at, Bytes& key, const Visitor& visit) {
   constexpr std::size_t ahead = 4;
@@ -60,7 +61,7 @@ std::optional<BytesView> lookup(const Page& root, BytesView key) {
 }
 
 void prefetch(const Page& root, std::span<const Bytes> keys) {
-  // A lower tree stays in the processor's cache, where a second search costs more than it saves.
+  // A shallower tree fits in the CPU cache, so the extra search would cost more than it saves.
   constexpr std::size_t height_min = 3;
   if (root.height() < height_min || keys.size() < 2) return;
   std::array<const Page*, 8> pages{};
@@ -99,7 +100,8 @@ Result<bool> View::next(const Visitor& visit) {
       at_ = 0;
       unread_.pop_back();
     } else {
-      unread_.reserve(unread_.size() + page.size());  // Nothing below can fail halfway.
+      // Reserves first, so that no allocation can fail while the stack is half updated.
+      unread_.reserve(unread_.size() + page.size());
       const PagePtr parent = std::move(unread_.back());
       unread_.pop_back();
       for (std::size_t at = parent->size(); at-- > 0;) unread_.emplace_back(parent->child(at));

@@ -50,7 +50,8 @@ void Rebuild::make_pages(std::size_t begin, std::size_t end) {
     links_.push_back({.key = separator_before(begin), .child = &page});
     return;
   }
-  // Ascending keys are cut at the newest one, so that they leave full pages and not half ones.
+  // If keys are inserted in ascending order, the page is split at the newest key. That leaves full
+  // pages, where a split in the middle would leave them half empty.
   const bool cuts_run = is_ascending_ && cells.size() == cells_.size();
   const std::size_t fewest = height_ == 0 ? 1 : Page::cells_min;
   const std::size_t cut =
@@ -59,8 +60,8 @@ void Rebuild::make_pages(std::size_t begin, std::size_t end) {
   make_pages(cut, end);
 }
 
-/// The parent's key for a page that begins with this cell. For a leaf it is the shortest key that
-/// is greater than the cell before, so long keys seldom reach the inner pages.
+/// Returns the parent's key for a page that begins with cell `at`. For a leaf it is the shortest
+/// prefix that is greater than the previous key, so long keys seldom reach the inner pages.
 BytesView Rebuild::separator_before(std::size_t at) const {
   if (at == 0) return {};
   const BytesView key = cells_[at].key;

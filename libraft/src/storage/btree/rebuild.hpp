@@ -1,4 +1,4 @@
-// Makes new pages from the cells of old ones: every split, merge and change of height.
+// Builds new pages from the cells of old ones, for every split, merge and change of tree height.
 #pragma once
 
 #include <cstddef>
@@ -10,19 +10,20 @@
 
 namespace raft::btree {
 
-/// It only reads the old pages, so a failed allocation leaves their tree as it was.
+/// A Rebuild only reads the old pages, so a failed allocation leaves their tree as it was.
 class Rebuild {
  public:
   explicit Rebuild(std::size_t height) : height_(height) {}
 
-  /// Appends the cells that a page would have after an edit. Both must live until the pages are
-  /// made.
+  /// Appends the cells that a page would have after an edit. The page and the edit must stay alive
+  /// until the pages are made.
   void add(const Page& page, const Edit& edit = {});
 
-  /// Makes as many pages as the cells need, and returns the cells for their parent. The first of
-  /// those has `lower_bound` as its key. They are valid as long as this object and `lower_bound`.
+  /// Builds as many pages as the cells need, and returns one cell per page for the parent. The
+  /// first returned cell has the key `lower_bound`. The result is valid as long as both this object
+  /// and `lower_bound` are.
   std::span<const Cell> make_pages(BytesView lower_bound);
-  /// Makes a whole tree of the cells instead.
+  /// Builds a whole tree from the cells, and returns its root. Call this instead of make_pages().
   PagePtr make_root();
 
  private:
@@ -32,12 +33,12 @@ class Rebuild {
 
   const std::size_t height_;
   std::vector<Cell> cells_;
-  std::forward_list<Bytes> keys_;  // The bytes of the keys from old pages.
+  std::forward_list<Bytes> keys_;  // Owns the full keys of the cells taken from old pages.
   std::size_t run_end_ = 0;        // The index after the cells that the edit inserted, or 0.
-  bool is_ascending_ = false;      // Whether the insertion before ended where these begin.
+  bool is_ascending_ = false;      // Whether the edit inserts right after the previous insertion.
 
   std::vector<PagePtr> pages_;
-  std::vector<Cell> links_;  // One for each page.
+  std::vector<Cell> links_;  // The parent's cell for each page in `pages_`.
 };
 
 }  // namespace raft::btree

@@ -26,7 +26,7 @@ void Tree::put(BytesView value) {
   RAFT_ASSERT(value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
   if (is_found_ && owns_path() && path_[0].page->try_overwrite(path_[0].at, value)) return;
 
-  // Key and value are copied first: they may lie in the leaf, whose cells are about to move or go.
+  // Key and value are copied first, because they may point into the leaf that is about to change.
   key_copy_ = key_;
   std::array<char, inline_value_bytes_max> copy;
   const BlobPtr blob = value.size() > copy.size() ? Blob::make(value) : nullptr;
@@ -42,8 +42,9 @@ void Tree::erase() {
   apply(0, {.at = path_[0].at, .removed = 1});
 }
 
-// Both functions go from the root down. A page with one reference is still shared if its parent is,
-// and a reader takes its references to the children before it releases their parent.
+// owns_path() and own_path() must check from the root down, for two reasons. A page with one
+// reference is still shared if its parent is. And a reader takes its references to the children
+// before it releases their parent.
 
 bool Tree::owns_path() const {
   for (std::size_t height = root_->height() + 1; height-- > 0;) {
@@ -66,8 +67,8 @@ void Tree::own_path() {
   }
 }
 
-/// An edit that does not fit its page becomes new pages, and an edit of the parent that links them.
-/// Only the last step changes the tree, after all allocations.
+/// If the edit does not fit in place, builds new pages and recursively edits the parent to point to
+/// them. Only the last step changes the tree, after all allocations have succeeded.
 void Tree::apply(std::size_t height, const Edit& edit) {
   Page& page = *path_[height].page;
   const Page::Fit fit = page.fit(edit);
@@ -79,7 +80,7 @@ void Tree::apply(std::size_t height, const Edit& edit) {
     root_ = rebuild.make_root();
     return;
   }
-  // A page that underflows is joined with a sibling, and split again if that is too much.
+  // A page that underflows is merged with a sibling. The result is split again if it is too large.
   const auto [parent, at] = path_[height + 1];
   const std::size_t count = fit == Page::Fit::underflows ? 2 : 1;
   const std::size_t first = count == 2 && at > 0 ? at - 1 : at;

@@ -9,14 +9,16 @@
 
 namespace raft::btree {
 
-/// For one thread at a time. If put() or erase() throws std::bad_alloc, the content is as before.
+/// Only one thread at a time may use a Tree. If put() or erase() throws std::bad_alloc, the content
+/// is unchanged.
 class Tree {
  public:
-  /// A copy of this pointer keeps the present content, for any thread and any time.
+  /// A copy of this pointer is an immutable snapshot, which any thread may keep and read.
   const PagePtr& root() const { return root_; }
   void swap(Tree& other) noexcept { root_.swap(other.root_); }
 
-  /// As in OrderedMap: put() and erase() write the key that was looked up last, once.
+  /// As in OrderedMap, put() and erase() act on the key of the last find(). Each find() allows one
+  /// such write.
   std::optional<BytesView> find(BytesView key);
   void put(BytesView value);
   void erase();
@@ -24,7 +26,7 @@ class Tree {
  private:
   struct Step {
     Page* page = nullptr;
-    std::size_t at = 0;  // The child that leads on, or the key's index in the leaf.
+    std::size_t at = 0;  // The index of the next child on the path, or of the key in the leaf.
   };
 
   bool owns_path() const;
@@ -33,11 +35,12 @@ class Tree {
 
   PagePtr root_ = Page::make(0, {});
 
-  // The last lookup. Each level at least doubles the number of pages, so no memory holds more.
+  // The result of the last find(). `path_` cannot overflow, because each level of the tree at least
+  // doubles the number of pages.
   BytesView key_;
   bool is_found_ = false;
-  std::array<Step, 64> path_;  // By height.
-  Bytes key_copy_;             // For put(), which reuses its memory.
+  std::array<Step, 64> path_;  // Indexed by height, so the leaf comes first.
+  Bytes key_copy_;             // A buffer that put() reuses to avoid allocations.
 };
 
 }  // namespace raft::btree

@@ -1,6 +1,6 @@
-// RocksDB's manifest is a log like its write-ahead log, with these records:
+// RocksDB's manifest has the same framing as its write-ahead log, with these records:
 //
-//   record := ( tag:varint value )*        layout_of() has the value of each tag
+//   record := ( tag:varint value )*        layout_of() describes the value of each tag
 #include "storage/manifest/summary.hpp"
 
 #include <algorithm>
@@ -33,13 +33,13 @@ enum Tag : std::uint64_t {
   last_column_family = 203,
   added_blob_file = 400,
   blob_garbage = 401,
-  skippable = 8192,  // The tags with this bit have a string, and older versions skip them.
+  skippable = 8192,  // A tag with this bit has a string value, which older RocksDB can skip.
   added_wal = 8199,
   deleted_wals = 8200,
 };
 
-// 'n' is a varint, and 's' a string with a varint length. A digit is a list of tagged strings that
-// ends with this tag. Empty: the tag is unknown.
+// Returns the layout of a tag's value, or "" for an unknown tag. 'n' is a varint, and 's' a string
+// with a varint length. A digit is a list of tagged strings, terminated by the tag of that number.
 std::string_view layout_of(std::uint64_t tag) {
   switch (tag) {
     case log_number:
@@ -50,11 +50,11 @@ std::string_view layout_of(std::uint64_t tag) {
     case last_column_family:
       return "n";
     case deleted_table:
-      return "nn";  // It begins with the level and the file's number, as does the next.
+      return "nn";  // This field and added_table begin with the level and the file number.
     case added_table:
       return "nnnssnn1";
     case added_blob_file:
-      return "nnnss0";  // It begins with the file's number and a count of blobs, as does the next.
+      return "nnnss0";  // This field and blob_garbage begin with the file number and a blob count.
     case blob_garbage:
       return "nnn0";
     default:
@@ -64,11 +64,12 @@ std::string_view layout_of(std::uint64_t tag) {
 
 struct Field {
   std::uint64_t tag = 0;
-  std::array<std::uint64_t, 2> numbers{};  ///< The first two; a string counts as its first varint.
-  Bytes bytes;                             ///< All of the field, with its tag.
+  /// The first two parts of the value. For a string, this holds the varint at its beginning.
+  std::array<std::uint64_t, 2> numbers{};
+  Bytes bytes;  ///< The whole encoded field, including its tag.
 };
 
-// Takes a field from the front of `record`. Absent: it is unknown or incomplete.
+// Removes and returns the first field of `record`. Returns nullopt if it is unknown or incomplete.
 std::optional<Field> take_field(BytesView& record) {
   util::Reader in(record);
   Field field;
@@ -91,10 +92,11 @@ std::optional<Field> take_field(BytesView& record) {
   return field;
 }
 
-// The fields that are still in force. A file leaves only by a field that deletes it.
+// Replays a manifest, and keeps the fields that still apply. A file stays listed until a later
+// field deletes it.
 class LiveFields {
  public:
-  /// False: the record is unknown, or contradicts earlier ones.
+  /// Returns false if the record has an unknown field, or contradicts earlier records.
   bool apply(BytesView record) {
     while (!record.empty()) {
       const std::optional<Field> field = take_field(record);
@@ -103,13 +105,13 @@ class LiveFields {
     return true;
   }
 
-  /// Forgets the write-ahead logs that RocksDB will not read. False: none was listed.
+  /// Forgets the write-ahead logs that RocksDB will not read. Returns whether there were any.
   bool drop_flushed_wals() {
     const std::uint64_t oldest = settings_[oldest_log_number].numbers[0];
     return std::erase_if(wals_, [&](const auto& wal) { return wal.first < oldest; }) > 0;
   }
 
-  /// RocksDB needs a blob file before the tables that refer to it.
+  /// Encodes the fields. RocksDB needs each blob file listed before the tables that refer to it.
   Bytes to_manifest() const {
     Bytes settings;
     for (const auto& [tag, field] : settings_) settings += field.bytes;
@@ -150,16 +152,17 @@ class LiveFields {
         oldest_wal_ = std::max(oldest_wal_, first);
         wals_.erase(wals_.begin(), wals_.lower_bound(oldest_wal_));
         return true;
-      default:  // Of numbers the highest is in force, and of strings the last.
+      default:  // A numeric setting keeps its highest value, and a string setting its last.
         Field& known = settings_[field.tag];
         if (layout_of(field.tag) == "s" || first >= known.numbers[0]) known = field;
         return true;
     }
   }
 
-  Fields settings_;  ///< By tag; the others are by the file's number.
+  Fields settings_;  ///< Keyed by tag. The maps below are keyed by file number.
   Fields tables_;
-  Fields blob_files_;  ///< Each with its garbage, and the count of its live blobs.
+  /// A blob file's `bytes` include its blob_garbage fields; `numbers[1]` counts its live blobs.
+  Fields blob_files_;
   Fields wals_;
   std::uint64_t oldest_wal_ = 0;
 };

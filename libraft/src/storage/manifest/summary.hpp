@@ -5,8 +5,8 @@
 // The manifest is long. RocksDB's replay keeps every file that the manifest ever named, and needs
 // up to three times its size in memory.
 //
-// The manifest lists a write-ahead log that was flushed, and RocksDB would miss that file. Before
-// 7.10 this happens if a flush, a change of manifest and a write come in this order.
+// The manifest lists a write-ahead log that was flushed, and RocksDB would report it missing.
+// Before 7.10 this happens if a flush, a change of manifest and a write come in this order.
 #pragma once
 
 #include <memory>
@@ -16,10 +16,12 @@
 
 namespace raft::storage {
 
-/// Returns a manifest in memory that describes the same state as the one at `path`, without the
-/// deleted files and without a torn end. Changes nothing on disk. Null: the manifest needs no
-/// summary, is damaged or has an unknown field, so RocksDB must read the file itself. A torn
-/// manifest with an unknown field only loses its end.
+/// Returns an in-memory manifest that describes the same state as the one at `path`, without the
+/// deleted files and without a torn last record. Changes nothing on disk.
+///
+/// Returns null if the manifest needs no summary, is corrupt or has an unknown field. RocksDB must
+/// then read the file itself. As an exception, a torn manifest with an unknown field is returned
+/// with only the torn record removed.
 std::unique_ptr<rocksdb::FSSequentialFile> summarize_manifest(const std::string& path);
 
 }  // namespace raft::storage
