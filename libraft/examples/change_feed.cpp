@@ -20,7 +20,7 @@ class Feed {
   Feed(raft::Server& server, const Tickets& replicated)
       : server_(server), replicated_(replicated) {}
 
-  /// A feed that runs for ever has no `last`, and calls read_log() again after `timed_out`.
+  /// To follow the log for ever, drop `last` and call read_log() again after `timed_out`.
   void report_up_to(raft::Index last) {
     while (next_ <= last) {
       try {
@@ -63,7 +63,7 @@ int main(int argc, char** argv) try {
   raft::ServerOptions options{.id = 1, .data_dir = argc > 1 ? argv[1] : "feed-data"};
   options.node.listen = "127.0.0.1:0";
   options.group.founding = raft::bootstrap_alone();
-  // A short log, so that a long line leaves the feed behind.
+  // Keep the log short, so that after a long input line the feed finds its entries compacted.
   options.group.retention = {.snapshot_log_entries = 50, .trailing_entries = 10};
   Tickets tickets;
   raft::Server server(options, tickets);

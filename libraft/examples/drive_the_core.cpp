@@ -56,7 +56,7 @@ struct Disk {
   }
 
   raft::HardState hard_state;
-  std::vector<raft::EntryPtr> log;  // The entry with index 1 is the first.
+  std::vector<raft::EntryPtr> log;  // log[0] is the entry with index 1.
 };
 
 struct Node {
@@ -126,7 +126,7 @@ class Cluster {
     }
   }
 
-  // Returns the leader. Its entry is committed once it is applied with the same term and index.
+  // Returns the leader's id. The command is committed once its term and index appear in `apply`.
   NodeId propose(const std::string& bytes) {
     const raft::Command command{.client = {}, .sequence = 0, .bytes = bytes};
     for (auto& [id, node] : nodes_) {
@@ -147,7 +147,7 @@ class Cluster {
     if (!message) throw std::runtime_error("a message is malformed");
     auto& core = nodes_.at(message->to).core;
     if (!core) return;
-    // A leader must not hear a member that has lost its disk, and with it its log and its term.
+    // A leader must ignore a member that has lost its disk, and with it its log and its term.
     const raft::Member* member = core->membership().membership->find(message->from);
     if (core->is_leader() && member != nullptr && member->instance != packet.sender) return;
     core->receive(*message, now_);
@@ -156,7 +156,7 @@ class Cluster {
   void carry_out(Node& node, const raft::core::Ready& ready) {
     raft::core::Core& core = *node.core;
     if (!ready.accusations.empty()) throw std::runtime_error("a peer contradicts this node");
-    // These may leave before the write: the core holds back whatever depends on it.
+    // Sending before the write is safe: the core holds back messages that depend on the write.
     for (const raft::Message& message : ready.send) {
       network_.push_back({.sender = node.instance, .bytes = {}});
       raft::encode(message, network_.back().bytes, version);

@@ -91,7 +91,7 @@ class Counters final : public raft::DurableStateMachine {
     const std::string incoming = scratch_ + "/incoming";
     if (auto written = raft::restore_folder(snapshot, incoming); !written) return written;
     rocksdb::WriteBatch batch;
-    check(batch.DeleteRange(meta_prefix, first_name));  // The sender's records.
+    check(batch.DeleteRange(meta_prefix, first_name));  // Drops the sender's libraft records.
     stage(batch, applied, meta);
     check(open(incoming)->Write({}, &batch));
 
@@ -122,7 +122,7 @@ class Counters final : public raft::DurableStateMachine {
     return std::stoull(value);
   }
 
-  /// "a=1 b=2 "
+  /// Returns all counters in the form "a=1 b=2 ".
   std::string list() const {
     std::string text;
     scan(first_name, {}, [&](const std::string& name, const std::string& value) {
@@ -151,7 +151,7 @@ class Counters final : public raft::DurableStateMachine {
   }
 
  private:
-  // In the order of the keys: the index, libraft's records, and the counters.
+  // The keys sort in this order: the applied index, libraft's records, the counters.
   static inline const std::string applied_key = "\x01";
   static inline const std::string meta_prefix = "\x02";
   static inline const std::string first_name = "\x03";
@@ -203,5 +203,5 @@ class Counters final : public raft::DurableStateMachine {
   rocksdb::WriteBatchWithIndex staged_{rocksdb::BytewiseComparator(), 0, /*overwrite_key=*/true};
   std::uint64_t checkpoints_ = 0;
   std::atomic<std::uint64_t> durable_ = 0;
-  std::future<void> sync_;  ///< Last, so that its destructor waits while the database is open.
+  std::future<void> sync_;  ///< Declared last, so that the sync ends before the database closes.
 };

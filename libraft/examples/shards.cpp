@@ -34,7 +34,7 @@ struct Map final : raft::MemoryMachine {
   std::map<std::string, std::string> items;
 };
 
-struct Place {  // From "GROUP NODE...".
+struct Place {  // Parses "GROUP NODE...".
   explicit Place(const std::string& text) {
     std::istringstream in(text);
     in >> group.value;
@@ -55,7 +55,7 @@ struct Store {
     if (!node.group(id)) node.start_group({.group = id, .founding = how}, shards[id]).value();
   }
 
-  // Takes one step towards what group 0 says. A crash anywhere is made up for by the next round.
+  // Takes one step towards the placement in group 0. After a crash, the next call continues.
   void follow_places() {
     std::map<raft::GroupId, std::set<raft::NodeId>> wanted;
     for (const auto& [name, text] : server.read([&] { return places.items; })) {
@@ -92,7 +92,7 @@ struct Store {
     if (verb == "place") {
       const std::set<raft::NodeId> on = Place("0 " + rest).nodes;
       if (on.empty() || !std::ranges::includes(all_nodes, on)) return "no such nodes";
-      if (text.empty()) {  // It begins here. An index of the log is a group id that was never used.
+      if (text.empty()) {  // Bootstrap a new shard here. A fresh log index is a unique group id.
         id.value = std::stoull(server.execute(""));
         start(id, {.bootstrap = true});
       }
@@ -107,7 +107,7 @@ struct Store {
       return group->async_read(raft::ReadLevel::linearizable, 3s, find, use_future).get();
     }
     if (verb != "put") return "no such command";
-    const raft::Session session = sessions.take();  // Survives a change of the leader.
+    const raft::Session session = sessions.take();  // Allows a retry if the leader changes.
     group->async_propose(rest, {session, 3s}, use_future).get();
     sessions.give_back(session);
     return "ok";

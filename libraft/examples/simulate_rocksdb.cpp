@@ -1,7 +1,7 @@
 // Puts the counters, with their real RocksDB, through power cuts, restores and partitions.
 //
 //   simulate_rocksdb          two hundred seeds
-//   simulate_rocksdb 1..20    these
+//   simulate_rocksdb 1..20    seeds 1 to 20
 #include <libraft/sim.hpp>
 
 #include "rocksdb_counters.hpp"

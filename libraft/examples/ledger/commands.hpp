@@ -44,7 +44,7 @@ struct PayInterest {
 };
 BOOST_DESCRIBE_STRUCT(PayInterest, (), (percent))
 
-/// From version 2 on: no money leaves the account for so many seconds.
+/// Blocks transfers out of the account for `seconds`. Needs version 2.
 struct Freeze {
   static constexpr std::string_view name = "freeze";
   std::string account;
@@ -64,7 +64,7 @@ BOOST_DEFINE_ENUM_CLASS(Outcome, done, malformed, exists, no_account, bad_amount
 
 struct Reply {
   Outcome outcome = Outcome::done;
-  std::uint64_t receipt = 0;  ///< Numbers the commands that were done; 0 for a refused one.
+  std::uint64_t receipt = 0;  ///< The serial number of a successful command; 0 if it was refused.
 };
 BOOST_DESCRIBE_STRUCT(Reply, (), (outcome, receipt))
 

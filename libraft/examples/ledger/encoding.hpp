@@ -15,7 +15,7 @@ std::string to_json(const Value& value) {
   return boost::json::serialize(boost::json::value_from(value));
 }
 
-/// Throws boost::system::system_error if the text is no JSON of this type.
+/// Throws boost::system::system_error if the text is not valid JSON for this type.
 template <class Value>
 Value from_json(std::string_view text) {
   return boost::json::value_to<Value>(boost::json::parse(text));
@@ -28,7 +28,7 @@ std::string encode(const std::variant<Structs...>& value) {
                     value);
 }
 
-/// Absent: no struct of the variant has this name. Throws as from_json() for wrong fields.
+/// Returns nothing if the name matches no struct of the variant. Throws if the fields are wrong.
 template <class Variant>
 std::optional<Variant> decode(std::string_view text) {
   const std::string_view name = text.substr(0, text.find(' '));

@@ -1,4 +1,4 @@
-// The ledger's two background jobs. Each call of theirs has a short deadline, so that they notice
+// The ledger's two background jobs. They call the server with short deadlines, so that they notice
 // a request to stop within a second.
 #pragma once
 
@@ -81,7 +81,7 @@ inline void pay_interest(raft::Server& server, raft::Duration period,
       options.term = server.await_leadership(short_deadline);
       while (sleep(period)) server.propose(encode(Command(PayInterest{1})), options);
     } catch (const raft::Failure&) {
-      continue;  // This node does not lead, or no longer.
+      continue;  // This node is not the leader, or has lost leadership.
     }
   } while (sleep(short_deadline));
 }

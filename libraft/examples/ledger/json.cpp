@@ -1,2 +1,2 @@
-// Compiles Boost.JSON from its headers, so that no library of it must be installed.
+// Compiles Boost.JSON from its headers, so that its binary library need not be installed.
 #include <boost/json/src.hpp>

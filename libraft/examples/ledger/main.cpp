@@ -17,8 +17,8 @@
 
 namespace {
 
-/// The lines of the standard input. Create it before any thread, since threads inherit the blocked
-/// signals: only then no thread is killed by one.
+/// Reads lines from standard input. Create it before any thread: threads inherit its signal mask,
+/// which keeps SIGTERM and SIGINT from killing the process.
 class Input {
  public:
   Input() {
@@ -34,7 +34,7 @@ class Input {
   Input(const Input&) = delete;
   Input& operator=(const Input&) = delete;
 
-  /// Absent: the input has ended, or a signal has come.
+  /// Returns nothing once the input has ended or a signal has arrived.
   std::optional<std::string> next_line() const {
     std::string line;
     while (true) {
@@ -66,7 +66,7 @@ int serve(Flags flags) {
   options.group.machine_version = Ledger::version;
   options.node.on_failure = [](raft::GroupId, const raft::Error&) { kill(getpid(), SIGTERM); };
 
-  // These end in the reverse order: first the jobs, then the server, and last its machine.
+  // These are destroyed in reverse order: the jobs, then the server, then its state machine.
   Ledger ledger;
   raft::Server server(options, ledger);
   const std::jthread feed([&](const std::stop_token& stop) {

@@ -20,7 +20,7 @@ inline std::string submit(raft::Server& server, const std::string& text, raft::S
   return raft::to_string(applied.id.index) + ' ' + applied.reply;
 }
 
-/// With `after`, the index of the client's last command, the leader is not asked.
+/// If `after` gives the index of the client's last command, this reads without asking the leader.
 inline std::optional<Cents> query_balance(raft::Server& server, const Ledger& ledger,
                                           const std::string& account, raft::Index after) {
   const auto query = [&] { return ledger.balance_of(account); };
@@ -29,7 +29,7 @@ inline std::optional<Cents> query_balance(raft::Server& server, const Ledger& le
   return server.read(raft::ReadLevel::stale, query);
 }
 
-/// In the text format of Prometheus.
+/// Returns the metrics in the text format of Prometheus.
 inline std::string metrics_of(const raft::Status& status) {
   std::ostringstream text;
   text << "ledger_is_leader " << (status.role == raft::RoleNow::leader) << '\n'

@@ -1,4 +1,4 @@
-// Runs a client and the interest job, as they are, in a simulated cluster.
+// Runs a client and the unmodified interest job in a simulated cluster.
 #include <iostream>
 #include <libraft/test_cluster.hpp>
 #include <stdexcept>
@@ -67,7 +67,7 @@ void interest_moves_with_the_leadership(std::uint64_t seed) {
   expect(total(cluster, old) == 101, "the leader alone must have paid once");
   cluster.pause(old);
   cluster.run_for(15s);
-  cluster.resume(old);  // Its period is over, but another node leads.
+  cluster.resume(old);  // Its next payment is due, but another node leads now.
   cluster.run_for(2s);
   expect(total(cluster, old) == 102, "the new leader alone must have paid again");
   cluster.finish();

@@ -44,7 +44,7 @@ struct Coroutine::State {
   std::function<void()> function;
   std::mutex mutex;
   std::condition_variable changed;
-  Phase phase = Phase::fresh;  ///< Only the holder of the baton changes it.
+  Phase phase = Phase::fresh;  ///< Only the thread whose turn it is changes this.
   std::thread thread;
 };
 
@@ -63,7 +63,8 @@ void Coroutine::resume() {
   state_->enter(State::Phase::running);
   if (is_first) {
     state_->thread = std::thread([this, state = state_] {
-      // The function's thread_local objects are destroyed before this one, and so have the baton.
+      // `ending` is the last thread_local object to be destroyed. So the destructors of the
+      // function's thread_local objects run while resume() still waits.
       struct Ending {
         std::shared_ptr<State> state;
         ~Ending() { state->enter(State::Phase::returned); }
@@ -76,8 +77,8 @@ void Coroutine::resume() {
   state_->wait_while(State::Phase::running);
 }
 
-// An exception that meets a noexcept function calls std::terminate(). The handler belongs to the
-// whole process, so simulations on other threads take turns here.
+// An exception that leaves a noexcept function calls std::terminate(), so we install a handler.
+// That handler is process-wide, so the mutex keeps out simulations on other threads.
 void Coroutine::resume_to_unwind() {
   static std::mutex one_at_a_time;
   const std::lock_guard lock(one_at_a_time);

@@ -7,7 +7,7 @@
 namespace raft::sandbox {
 
 /// The function has a thread of its own, so that sanitizers and debuggers understand its stack.
-/// That thread and the caller of resume() pass one baton, and so never run at the same time.
+/// That thread and the caller of resume() take turns, and never run at the same time.
 class Coroutine {
  public:
   /// The function begins with the first resume(), and must not throw.
@@ -19,13 +19,14 @@ class Coroutine {
 
   /// Runs the function until it yields or ends.
   void resume();
-  /// The same for a function that is to end by an exception. If that cannot pass, because the
-  /// function has yielded within a destructor, the function is abandoned and the program goes on.
+  /// Like resume(), for a function that will now throw to unwind its stack. If it has yielded
+  /// inside a destructor, unwinding would terminate the program, so the function is abandoned
+  /// instead.
   void resume_to_unwind();
   bool has_begun() const;
   bool has_ended() const;
 
-  // --- within the function ---
+  // --- called by the function itself ---
   void yield();
   /// The function counts as ended. Its thread sleeps for ever, and its objects are never destroyed.
   [[noreturn]] void abandon();

@@ -1,4 +1,4 @@
-// Lets the calling thread read another date from the wall clock.
+// Fakes the wall clock for the calling thread.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,7 @@ class Date {
 
   bool was_read() const { return was_read_; }
 
-  /// For system_calls.cpp. Absent: this thread has the real date.
+  /// Returns the fake time for system_calls.cpp, or nothing if this thread uses the real clock.
   static std::optional<std::chrono::milliseconds> read();
 
  private:

@@ -93,15 +93,16 @@ class Folder::File {
     synced_ = {written(), false};
     mark();
   }
-  /// After sync(), for a file that an earlier process has left unsynced.
+  /// Overrides what sync() has recorded, for a file that an earlier process left unsynced.
   void set_synced(Synced synced) { synced_ = std::move(synced); }
   Synced synced() const {
     return {synced_.content, synced_.was_emptied || (mark_ != nullptr && !is_marked())};
   }
 
  private:
-  /// Changes a private copy of the first page. Linux discards that copy when the file is truncated
-  /// to nothing, which tells a file that was written anew from one that was overwritten.
+  /// Writes a marker into a private mapping of the first page. Linux discards that page when the
+  /// file is truncated to size 0, so the marker shows whether the file was emptied or only
+  /// overwritten.
   void mark() {
     unmark();
     if (synced_.content.empty()) return;
@@ -111,8 +112,8 @@ class Folder::File {
     mark_ = static_cast<char*>(page);
     marker.copy(mark_, marker.size());
   }
-  /// The kernel reads the page for us: a thread of the store may truncate the file at any moment,
-  /// and to touch the page then would raise SIGBUS.
+  /// Reads the marker through a pipe. A thread of the store may truncate the file at any moment,
+  /// and reading the page directly would then raise SIGBUS.
   bool is_marked() const {
     std::array<int, 2> pipe{};
     if (::pipe2(pipe.data(), O_CLOEXEC) != 0) fail("open a pipe");
@@ -152,7 +153,8 @@ Folder::Folder(const Image& image, bool loses, std::uint64_t seed, bool tears)
     const std::lock_guard lock(registry().mutex);
     registry().folders.push_back(this);
   }
-  // A program with its own fsync() hides ours. All data would then look unsynced.
+  // Check that our fsync() is in effect. If the program defines its own, all data would look
+  // unsynced, so power cuts must lose nothing.
   ::fsync(own);
   ::close(own);
   const std::lock_guard lock(registry().mutex);
@@ -181,7 +183,8 @@ Image Folder::after_kill() {
   if (!loses_) return image;
   std::map<const File*, int> links;
   for (const auto& [path, name] : names) ++links[name.file.get()];
-  // An image has a copy for each hard link, and a later sync would reach only one of them.
+  // Files with several hard links count as synced: an image stores a separate copy for each link,
+  // and a later sync would reach only one of them.
   for (const auto& [path, name] : names) {
     if (name.file && links[name.file.get()] == 1) image.items[path].synced = name.file->synced();
   }
@@ -209,7 +212,8 @@ std::optional<Image> Folder::after_power_cut_in(const std::function<void()>& cal
   return std::move(drawn_);
 }
 
-/// Reservoir sampling: each step is equally likely, however many follow.
+/// Called before each sync and rename, as a possible moment for the power cut. Reservoir sampling
+/// makes all moments equally likely.
 void Folder::step() {
   if (!steps_ || random_.between(0, ++*steps_) != 0) return;
   if (at_cut_) at_cut_();
@@ -246,7 +250,7 @@ void Folder::sync_names() {
   inherited_.reset();
 }
 
-/// Files without a name are found among the descriptors of the process.
+/// Also syncs files that have no name, which it finds through the process's open descriptors.
 void Folder::sync_everything() {
   sync_names();
   std::error_code gone;
@@ -259,7 +263,7 @@ void Folder::sync_everything() {
   }
 }
 
-/// Null: it is no regular file.
+/// Returns null if the descriptor is not a regular file, or the file cannot be opened.
 std::shared_ptr<Folder::File> Folder::file_behind(int descriptor) {
   constexpr std::size_t unnamed_max = 16;
   struct stat status {};
@@ -273,7 +277,7 @@ std::shared_ptr<Folder::File> Folder::file_behind(int descriptor) {
 }
 
 int Folder::rename(int base, const char* to, const std::function<int()>& real) {
-  // Held during the rename, so that no listing misses both names.
+  // The lock is held during the rename, or list() could miss both the old and the new name.
   const std::lock_guard lock(registry().mutex);
   if (registry().folders.empty()) return real();
   if (Folder* const folder = holding(fs::path(path_of(base)) / to)) folder->step();
@@ -287,7 +291,7 @@ Folder* Folder::holding(const std::string& path) {
   return nullptr;
 }
 
-/// Leaves out what another thread removes meanwhile.
+/// Lists the folder recursively, and skips files that another thread removes meanwhile.
 Folder::Names Folder::list() {
   std::erase_if(files_, [](const auto& known) { return known.second.expired(); });
   Names names;
@@ -331,7 +335,8 @@ Items Folder::written_items(const Names& names) {
 Items Folder::settled_items(const Names& names) {
   Items items = written_items(names);
   for (const auto& [path, name] : names) {
-    // Each file has its own draws, so that a store's own log file does not change the others.
+    // Each file gets its own generator, so that the varying content of a store's diagnostic log
+    // does not change what happens to the other files.
     core::Random random(random_.next());
     Bytes& content = items[path].content;
     if (name.file) content = settle(name.file->synced(), std::move(content), tears_, random);

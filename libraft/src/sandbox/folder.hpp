@@ -1,4 +1,4 @@
-// A real temporary folder that knows what was synced in it.
+// A real temporary folder that tracks which of its data has been synced.
 #pragma once
 
 #include <cstdint>
@@ -15,11 +15,12 @@
 
 namespace raft::sandbox {
 
-/// Syncs of its files do not reach the disk: the folder records what they cover. Any thread may
-/// change the files. Errors of the real disk are thrown.
+/// A sync of a file in this folder does not reach the disk; the folder only records the synced
+/// content. Any thread may change the files. Errors of the real disk are thrown as exceptions.
 class Folder {
  public:
-  /// Begins with `image`. `loses`: whether power cuts take unsynced data; `tears`: see settle().
+  /// Fills a new folder from `image`. If `loses` is set, power cuts lose unsynced data. For
+  /// `tears`, see settle().
   Folder(const Image& image, bool loses, std::uint64_t seed, bool tears = false);
   /// Removes the folder.
   ~Folder();
@@ -27,22 +28,23 @@ class Folder {
   Folder& operator=(const Folder&) = delete;
 
   const std::string& path() const { return path_; }
-  /// Draws what a power cut would leave now.
+  /// Returns a random state that a power cut could leave now.
   Image after_power_cut();
-  /// What the next process finds if this one is killed now: everything, but not all of it synced.
+  /// Returns the state that a killed process leaves: all data is there, but some is still unsynced.
   Image after_kill();
 
-  /// Draws what a power cut would leave before one of the syncs and renames that `call` causes.
-  /// Absent: the draw fell on the end of the call. `at_cut` is called at each moment that is
-  /// drawn, last at that of the result; no sync or rename of any folder proceeds meanwhile.
+  /// Runs `call`, and returns the state after a power cut just before a randomly chosen sync or
+  /// rename in it. Returns nothing if the end of the call was chosen instead. `at_cut` runs at each
+  /// provisional choice, so its last run belongs to the result. While it runs, the syncs and
+  /// renames of all folders wait.
   std::optional<Image> after_power_cut_in(const std::function<void()>& call,
                                           const std::function<void()>& at_cut = {});
 
   // --- for system_calls.cpp ---
-  /// False: the descriptor belongs to no folder.
+  // Records a sync. Returns false if the descriptor belongs to no Folder.
   static bool sync(int descriptor);
-  /// Syncs all files of the folder that a descriptor belongs to. With another descriptor of the
-  /// same file system, or with none, that is every folder. False: no folder is concerned.
+  /// Syncs all files of the Folder that contains `descriptor`. If no Folder contains it, syncs all
+  /// Folders on its file system; without a descriptor, all Folders. Returns whether any was synced.
   static bool sync_all(std::optional<int> descriptor);
   /// `to` is relative to the descriptor `base`, as for renameat().
   static int rename(int base, const char* to, const std::function<int()>& real);
@@ -72,14 +74,16 @@ class Folder {
   bool loses_;
   bool tears_;
   core::Random random_;
-  /// By inode, while they have a name now or had one at the last sync, or are in `unnamed_`.
+  /// The files by inode: those that have a name, had one at the last sync, or are in `unnamed_`.
   std::map<std::uint64_t, std::weak_ptr<File>> files_;
-  /// The last files that were synced without a name: one of O_TMPFILE gets it later.
+  /// The latest files that were synced while they had no name. An O_TMPFILE file is linked later.
   std::deque<std::shared_ptr<File>> unnamed_;
   Names synced_names_;
-  std::optional<Items> inherited_;  ///< Image::with_synced_names, until the first sync.
+  /// The initial image's `with_synced_names`. The first sync clears it.
+  std::optional<Items> inherited_;
   std::uint64_t syncs_ = 0;
-  std::optional<std::uint64_t> steps_;  ///< So far in after_power_cut_in(); absent outside it.
+  /// The number of syncs and renames so far in after_power_cut_in(). Absent outside that call.
+  std::optional<std::uint64_t> steps_;
   std::function<void()> at_cut_;
   std::optional<Image> drawn_;
 };

@@ -12,8 +12,8 @@ namespace {
 constexpr std::size_t settled_page_bytes = 4096;
 constexpr std::size_t sector_bytes = 512;
 
-/// Sectors are written in any order, and one that the disk lacks reads as zeros. The first sector
-/// keeps its bytes and the last one has set the size, so only those between can be holes.
+/// Zeroes random sectors of an append, because a disk writes sectors in any order. The first sector
+/// keeps its bytes and the last one has set the file's size, so only those between are zeroed.
 void make_holes(Bytes& file, std::size_t from, core::Random& random) {
   for (std::size_t at = (from / sector_bytes + 1) * sector_bytes; at + sector_bytes < file.size();
        at += sector_bytes) {
@@ -21,7 +21,7 @@ void make_holes(Bytes& file, std::size_t from, core::Random& random) {
   }
 }
 
-/// ext4 may record a file's new size before it has written all of the data.
+/// Zeroes the end of an append: ext4 may record a file's new size before it has written all data.
 Bytes torn(Bytes file, std::size_t from, core::Random& random) {
   const std::size_t size = file.size();
   if (from == size) return file;
@@ -42,8 +42,8 @@ std::string loss_of_content(const Bytes& before, const Bytes& after) {
 
 }  // namespace
 
-// An append is cut at any byte and may have holes, also one after a truncation. Of other changes
-// each page survives or vanishes on its own.
+// An append, including one to an emptied file, is cut at a random byte and may have holes. For any
+// other change, each page independently keeps either its old or its new content.
 Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random) {
   if (synced.content == written) return written;
   const std::uint64_t outcome = random.between(0, tears ? 6 : 4);

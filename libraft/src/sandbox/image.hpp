@@ -1,4 +1,4 @@
-// What a crash leaves of a folder.
+// The contents of a folder after a crash.
 #pragma once
 
 #include <cstdint>
@@ -14,31 +14,32 @@ namespace raft::sandbox {
 
 enum class Kind : std::uint8_t { file, folder, link };
 
-/// What the disk has of a file.
+/// The state of a file at its last sync.
 struct Synced {
   Bytes content;
-  bool was_emptied = false;  ///< The file has been truncated to nothing since.
+  bool was_emptied = false;  ///< The file was truncated to size 0 after that sync.
 };
 
 struct Item {
   Kind kind = Kind::file;
-  Bytes content;                   ///< Of a symbolic link: its target.
-  std::optional<Synced> synced{};  ///< Absent: the disk has all of `content`.
+  Bytes content;                   ///< For a symbolic link, this is its target.
+  std::optional<Synced> synced{};  ///< Absent if all of `content` is synced.
 };
 
-/// By relative path.
+/// The contents of a folder, keyed by relative path.
 using Items = std::map<std::string, Item>;
 
 struct Image {
   Items items;
-  /// After a kill: what a power cut leaves if it undoes the changes of names since the last sync.
+  /// Set after a kill. The items that remain if a later power cut undoes the creations, renames and
+  /// removals since the last sync.
   std::optional<Items> with_synced_names{};
-  /// What a power cut has taken, a sentence for each file.
+  /// Describes the data lost in a power cut, with one sentence for each file.
   std::vector<std::string> losses{};
 };
 
-/// Draws what a power cut leaves of a file whose present content is `written`. `tears`: as
-/// Subject::tears_appends.
+/// Returns random content that a power cut could leave in a file that now contains `written`. For
+/// `tears`, see Subject::tears_appends.
 Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random);
 
 /// Compares the files before and after a power cut, for Image::losses.

@@ -14,10 +14,10 @@
 namespace raft::sandbox {
 namespace {
 
-/// A call takes this long only if it spins on a lock.
+/// How long ask() waits for a thread that neither returns nor sleeps, because it spins on a lock.
 constexpr std::chrono::seconds answer_patience{1};
 
-/// The state follows the thread's name, which is in parentheses: see proc(5).
+/// In the stat file, the thread's state comes after its name in parentheses: see proc(5).
 bool is_asleep(pid_t thread) {
   std::string line;
   std::getline(std::ifstream("/proc/self/task/" + std::to_string(thread) + "/stat"), line);
@@ -31,7 +31,8 @@ struct Probe::Asking {
   std::atomic<pid_t> id{0};
   std::optional<std::uint64_t> answer;
   std::atomic<bool> has_ended{false};
-  std::jthread thread;  ///< Last, so that it ends before the fields that it writes.
+  /// Declared last, so that it is joined before the other fields are destroyed.
+  std::jthread thread;
 };
 
 Probe::Probe(std::function<std::uint64_t()> question) : question_(std::move(question)) {}
@@ -52,7 +53,8 @@ std::optional<std::uint64_t> Probe::ask() {
   wait_until([&] { return asking.has_ended || (asking.id != 0 && is_asleep(asking.id)); },
              answer_patience);
   if (!asking.has_ended) return std::nullopt;
-  // A user's ThreadSanitizer sees the join, but not the atomic of a library built without it.
+  // Join before reading the answer. If only the user's program is built with ThreadSanitizer, it
+  // sees a join as synchronisation, but not our atomic.
   asking.thread.join();
   return asking.answer;
 }

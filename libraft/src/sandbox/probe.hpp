@@ -1,4 +1,4 @@
-// Asks a store for a number in the middle of one of its own calls.
+// Queries a store while another call into that store is interrupted.
 #pragma once
 
 #include <cstdint>
@@ -9,17 +9,18 @@
 
 namespace raft::sandbox {
 
-/// Asks on another thread, because the answer may need a mutex that the interrupted call holds.
+/// Runs the query on another thread, because it may need a mutex that the interrupted call holds.
 class Probe {
  public:
   /// `question` may be called on any thread.
   explicit Probe(std::function<std::uint64_t()> question);
-  /// Waits for the questions that were blocked.
+  /// Waits for the calls of `question` that are still blocked.
   ~Probe();
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
-  /// Absent: the question has blocked or thrown, so no other thread could have an answer now.
+  /// Calls `question`. Returns nothing if it blocks or throws, since no other thread could get an
+  /// answer at this moment either.
   std::optional<std::uint64_t> ask();
 
  private:

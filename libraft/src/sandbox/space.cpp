@@ -26,7 +26,8 @@ Shortages& shortages() {
   return *one;
 }
 
-/// Every write of the program asks, also one in a signal handler, so usually no lock is taken.
+/// Lets allow() skip the lock in the usual case. Every write of the program calls allow(), even a
+/// write in a signal handler.
 std::atomic<bool> has_shortages{false};
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A disk that is full for the files of one folder.
+// Simulates a full disk for the files of one folder.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@ class Shortage {
   Shortage(const Shortage&) = delete;
   Shortage& operator=(const Shortage&) = delete;
 
-  /// For system_calls.cpp: how many of the bytes can be written at `offset`, or else where the
-  /// descriptor stands. Takes their room.
+  /// Returns how many of `bytes` can be written at `offset` (by default the file position), and
+  /// deducts the file's growth from the free space. Called by system_calls.cpp.
   static std::uint64_t allow(int descriptor, std::optional<std::uint64_t> offset,
                              std::uint64_t bytes);
 
  private:
   const std::string folder_;
-  std::uint64_t room_;  ///< One mutex guards that of all shortages.
+  std::uint64_t room_;  ///< Guarded by a mutex that all Shortage objects share.
 };
 
 }  // namespace raft::sandbox

@@ -27,7 +27,7 @@ using raft::sandbox::Date;
 using raft::sandbox::Folder;
 using raft::sandbox::Shortage;
 
-/// The definition that ours hides; null in a statically linked program.
+/// Returns the C library's function that ours overrides, or null in a statically linked program.
 template <class Function>
 Function* hidden(const char* name) {
   return reinterpret_cast<Function*>(::dlsym(RTLD_NEXT, name));
@@ -38,7 +38,7 @@ int sync_file(int descriptor, int (*real)(int), long number) {
   return real != nullptr ? real(descriptor) : static_cast<int>(::syscall(number, descriptor));
 }
 
-/// Passes to `write` the number of bytes for which there is room.
+/// Calls `write` with the number of bytes that fit on the disk, or fails with ENOSPC if none do.
 template <class Write>
 ssize_t write_if_room(int descriptor, std::optional<std::uint64_t> offset, size_t bytes,
                       Write write) {
@@ -106,7 +106,7 @@ extern "C" {
   });
 }
 
-#ifndef __USE_FILE_OFFSET64  // Else it is another name of the function above.
+#ifndef __USE_FILE_OFFSET64  // With this macro, pwrite is an alias of pwrite64.
 [[gnu::weak, gnu::visibility("default")]] ssize_t pwrite(int descriptor, const void* data,
                                                          size_t bytes, off_t offset) {
   return ::pwrite64(descriptor, data, bytes, offset);

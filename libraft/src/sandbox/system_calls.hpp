@@ -1,15 +1,16 @@
-// The functions of the C library that a program with the simulator defines itself.
+// Overrides functions of the C library in programs that link the simulator.
 #pragma once
 
 #include <string>
 
 namespace raft::sandbox {
 
-/// Does nothing. A call makes the linker take the definitions from the archive, also if only shared
-/// libraries use them.
+/// Does nothing. Calling it forces the linker to take the overrides from the static library, even
+/// if only shared libraries use them.
 void link_system_calls();
 
-/// What a descriptor or AT_FDCWD refers to. A file without a name keeps the path of its folder.
+/// Returns the path of a descriptor or of AT_FDCWD. For a file without a name, the result still
+/// begins with the path of its folder.
 std::string path_of(int descriptor);
 
 }  // namespace raft::sandbox

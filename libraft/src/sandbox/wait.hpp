@@ -1,4 +1,5 @@
-// Real time: waits for a thread of the user's state machine, and limits the search for a report.
+// Helpers that use real time: to wait for a thread of the user's state machine, and to limit the
+// time spent on explaining a failure.
 #pragma once
 
 #include <chrono>
@@ -6,7 +7,7 @@
 
 namespace raft::sandbox {
 
-/// Polls until `is_so` returns true. False: it has not within about that time.
+/// Polls until `is_so` returns true. Returns false if that takes longer than about `at_most`.
 bool wait_until(const std::function<bool()>& is_so, std::chrono::seconds at_most);
 
 /// Counts the processor time of this process, so that a busy machine does not shorten a search.
