@@ -28,7 +28,7 @@ target_link_libraries(kvserver_http
   PUBLIC kvserver_store Boost::headers Boost::program_options OpenSSL::SSL
   PRIVATE libraft_flags)
 
-# The dashboard's page is a string of the program. At most 64 KiB: clang takes no longer ones.
+# The dashboard is embedded as a string literal, which clang limits to 64 KiB.
 set(page_header ${CMAKE_CURRENT_BINARY_DIR}/generated/kvserver/ui/dashboard_page.hpp)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ui/dashboard.html)
 file(READ ui/dashboard.html page)
@@ -39,8 +39,7 @@ target_include_directories(kvserver_http PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/gen
 libraft_precompile(kvserver_store)
 libraft_compile_quickly(kvserver_http)
 
-# The compiler reads the files of a few folders together, since their headers take longer than they
-# do.
+# Unity builds: parsing the headers takes longer than compiling the sources themselves.
 foreach(target kvserver_store kvserver_http)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   get_target_property(sources ${target} SOURCES)
@@ -56,9 +55,9 @@ foreach(target kvserver_store kvserver_http)
   endforeach()
 endforeach()
 
-# Two things that g++ 12 wrongly warns of where there are coroutines: it takes files that are read
-# together for headers, whose frames must not keep local types; and it sees that Asio allocates a
-# frame with another function than `new`, but not that it frees it with the right one.
+# g++ 12 gives two false warnings for coroutines. It treats the files of a unity build as headers,
+# where a coroutine frame must not hold local types. And it sees that Asio allocates a frame without
+# `new`, but not that Asio frees it with the matching function.
 target_compile_options(kvserver_http PRIVATE
   "$<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage;-Wno-mismatched-new-delete>")
 

@@ -1,4 +1,4 @@
-// /openapi.json, from the table of operations and the schemas of their bodies.
+// Generates /openapi.json from the table of routes and the schemas of their bodies.
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <string>
@@ -88,7 +88,7 @@ json::object object_with_one(const std::string& name, json::value value) {
   return object;
 }
 
-// Names in upper case are those of `components`.
+// A type whose name has a capital letter refers to a schema in `components`.
 json::object schema_of(std::string_view type) {
   if (type == "duration") type = "Duration";
   const std::string name(type == "bytes" || type == "text" ? "string" : type);
@@ -189,14 +189,14 @@ json::object operation_of(const Route& route, const std::string& method) {
     operation["requestBody"] = object_with_one("content", content_of_body(route.takes));
   }
   operation["responses"] = responses_of(route, method == "head");
-  // Without --token-file no token is needed.
+  // The empty alternative allows requests without a token, as on a server without --token-file.
   if (route.right != Right::none) {
     operation["security"] = json::parse(R"([{"bearer": []}, {"basic": []}, {}])");
   }
   return operation;
 }
 
-// Generators of clients take an integer without a format for one of 32 bits.
+// Marks all integers as int64, because client generators otherwise assume 32 bits.
 void widen_integers(json::value& value) {
   if (json::array* const array = value.if_array()) {
     for (json::value& element : *array) widen_integers(element);

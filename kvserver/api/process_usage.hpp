@@ -1,4 +1,4 @@
-// What this process takes of its host, for the metrics that Prometheus names process_*.
+// The resource usage of this process, for Prometheus's standard process_* metrics.
 #pragma once
 
 #include <cstdint>

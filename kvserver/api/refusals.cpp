@@ -89,7 +89,8 @@ Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   if (!refusal.attempt.is_write && error.code == raft::Errc::timed_out && status.shortage) {
     error.code = raft::Errc::storage_full;
   }
-  // A node that could not become a member gives its own failure, which is not about the request.
+  // A node that failed to join returns that error for every request. Report it as `stopped`, since
+  // the request is not at fault.
   if (status.failure && status.failure->code == error.code && is_about_the_request(error.code)) {
     error = {raft::Errc::stopped, {}};
   }

@@ -1,4 +1,4 @@
-// What the cache's refusals and libraft's errors mean to an HTTP client.
+// Translates the cache's refusals and libraft's errors into HTTP errors.
 #pragma once
 
 #include "kvserver/cache/backend.hpp"
@@ -7,7 +7,7 @@
 
 namespace kv {
 
-/// The backend tells where else the client may ask.
+/// Uses `backend` to add the leader's address, so that the client can ask there.
 Problem problem_from(const Refusal& refusal, const Backend& backend);
 Problem problem_from(const raft::Error& error, const Attempt& attempt);
 

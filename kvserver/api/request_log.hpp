@@ -17,7 +17,7 @@ class Tokens;
 /// no token, key, value or query. Runs on the service's executor only.
 class RequestLog {
  public:
-  /// The writer outlives it. With `logs_all`, other requests are logged too, at the level debug.
+  /// `writer` must outlive this object. `logs_all` also logs all other requests, at debug level.
   RequestLog(const raft::LogWriter& writer, bool logs_all) : writer_(writer), logs_all_(logs_all) {}
 
   /// `tokens` is null if clients need none.
@@ -26,8 +26,8 @@ class RequestLog {
   void end_period();
 
  private:
-  /// The lines of one period. Each line is written once, and the number of different lines is
-  /// limited.
+  /// Rate-limits the log. Within one period, a repeated line is written only once, and at most
+  /// `lines_max` different lines are written.
   struct Period {
     raft::LogLevel level;
     std::string what;
@@ -40,7 +40,7 @@ class RequestLog {
 
   const raft::LogWriter& writer_;
   const bool logs_all_;
-  // They are separate, so that refusals cannot keep an administrator's request out of the log.
+  // Each has its own limit, so that refusals cannot keep an administrator's request out of the log.
   Period refused_{raft::LogLevel::warning, "refused", 20};
   Period administered_{raft::LogLevel::info, "administrative", 100};
 };

@@ -1,4 +1,4 @@
-// The parameters of one operation of the cache, and the place in the log that it has reached.
+// The parameters of one cache operation, and the log position at which it took effect.
 #pragma once
 
 #include <algorithm>
@@ -17,21 +17,22 @@ class Access {
 
   // Set by the caller.
   raft::ReadLevel level = raft::ReadLevel::linearizable;
-  raft::Session session;  ///< Makes a write exactly-once. An empty client: none.
-  /// For an opaque key: the client's name below cluster version 3, if that is another one.
+  raft::Session session;  ///< Makes a write exactly-once, unless its `client` is empty.
+  /// The session name that an opaque Idempotency-Key maps to below cluster version 3. Empty if that
+  /// is the same as in `session`.
   raft::Bytes former_client;
   raft::Duration timeout = std::chrono::seconds(5);
-  Clock::time_point begun{};    ///< The timeout counts from here. 0: from the next time_left().
-  WriteOrder* order = nullptr;  ///< Null: the client has one write under way at a time.
-  /// The `as_of` of the client's last operation, if that was a read whose barrier began after this
-  /// one had arrived. This one then needs no barrier of its own.
+  Clock::time_point begun{};    ///< The start of the timeout. If unset, time_left() sets it.
+  WriteOrder* order = nullptr;  ///< Null if the client does not pipeline its writes.
+  /// The `as_of` of the client's previous read, if that read's barrier began after this request had
+  /// arrived. This request then needs no read barrier of its own.
   std::optional<raft::Index> fresh_at;
 
   // Set by the cache.
-  std::optional<raft::EntryId> entry;  ///< The entry that has carried out the write.
-  std::optional<raft::Index> as_of;    ///< What was read shows at least all changes up to here.
+  std::optional<raft::EntryId> entry;  ///< The log entry that executed the write.
+  std::optional<raft::Index> as_of;    ///< The read reflects at least all entries up to this index.
 
-  /// The time until the deadline. Never 0, which libraft takes for its default.
+  /// Returns the time until the deadline. Never 0, which libraft would replace with its default.
   raft::Duration time_left() {
     const auto now = Clock::now();
     if (begun == Clock::time_point{}) begun = now;

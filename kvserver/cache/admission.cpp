@@ -1,5 +1,6 @@
-// Which writes a node proposes near the limit on data. From version 4 on the machine keeps the
-// limit whatever is proposed, and a refusal here saves an entry and the client's session number.
+// Decides which writes a node proposes when the data is near its size limit. From cluster version 4
+// on, the state machine enforces the limit itself; refusing here then only avoids using up a log
+// entry and a sequence number of the client's session.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -12,24 +13,25 @@
 namespace kv {
 namespace {
 
-// A measurement of the free room covers this many bytes more than its own write needs, so that
-// later writes can reuse it. It expires, because keys stop being evictable in their last minute.
+// A measurement of the free room looks for `room_margin` more bytes than its write needs, so that
+// later writes can reuse it. It expires, because keys are not evictable in the last minute of their
+// time to live.
 constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
 constexpr auto room_lifetime = std::chrono::milliseconds(100);
-// A refusal shows as "full" for longer than the usual interval of scrapes, but too briefly to raise
-// the alert by itself.
+// How long the node reports "full" after a refusal: longer than the usual interval between metric
+// scrapes, but too short for a single refusal to raise the alert.
 constexpr auto shortfall_shown = std::chrono::seconds(45);
 // The room is measured for at most this many bytes of unapplied writes, because measuring takes
 // time.
 constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
 
-// What a command would add to State::bytes; 0 if it would not grow.
+// Returns how many bytes the command would add to State::bytes, or 0 if the data would not grow.
 raft::Result<std::uint64_t> growth_in(const Store& store, const Command& command) {
   std::int64_t growth = 0;
   std::vector<const Operation*> writes;
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {
-    if (operation.kind >= Kind::get) continue;  // These add nothing.
+    if (operation.kind >= Kind::get) continue;  // These kinds add no data.
     writes.push_back(&operation);
     keys.emplace_back(operation.key);
     growth += growth_of(operation, std::nullopt);
@@ -52,7 +54,7 @@ std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
-  // Far above a limit that was lowered, a count of all that has to go would take too long.
+  // Cap the count, which would take too long if the data is far above a lowered limit.
   const std::uint64_t needed = std::min(minus(state.bytes + wanted, state.limit), 2 * wanted);
   const auto evictable = store.evictable_bytes(needed, command);
   if (!evictable) return evictable.error();
@@ -71,9 +73,9 @@ bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const Sta
          fits_into(room_, bytes);
 }
 
-// Above the limit, what adds data is refused before it costs an entry. So is an evictable key that
-// does not fit beside the keys that may not be evicted: the next entry would evict it. A write
-// waits while this node's unapplied writes may have filled the store.
+// Refuses a write that adds data while the store is over its limit, before it uses a log entry.
+// Also refuses an evictable key that does not fit beside the non-evictable keys, since the next
+// entry would evict it. Delays a write if this node's unapplied writes may have filled the store.
 Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
   State state;
@@ -93,8 +95,8 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     room.limit = state.limit;
     return {};
   };
-  // A node that lags must not refuse what an earlier deletion has made room for.
-  // Each write waits once, or later ones that never end could hold it up for good.
+  // Refuse only after a linearizable read, since a lagging node may have missed a deletion. A write
+  // waits for other writes only once, or a steady stream of them could starve it.
   for (bool is_current = false, has_waited = false;; is_current = true) {
     wanted = growth_max_of(command, shape.operations) + room_margin +
              std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);
@@ -119,7 +121,7 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
   }
   Refusal refusal(Refusal::Cause::full, why_full(state));
-  // Only the log knows whether an earlier attempt with this number was applied.
+  // This node cannot tell whether an earlier attempt with this sequence number was applied.
   refusal.may_have_written = !access.session.client.empty();
   throw std::move(refusal);
 }
@@ -132,8 +134,8 @@ bool Cache::fits_into(const Room& room, std::uint64_t bytes) const {
   return bytes + (store_.pinned_growth() - room.pinned_growth) <= room.bytes;
 }
 
-// Waits until this node's earlier writes are applied. A read barrier does not cover writes in
-// flight, but it does once a later command has been answered.
+// Proposes an empty command and waits for its reply. A read barrier does not cover writes that are
+// in flight, but after this it covers all of this node's earlier writes.
 Cache::Awaitable<> Cache::wait_for_own_writes(Access& access) {
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {false, true});
   raft::ProposeOptions options(access.time_left());

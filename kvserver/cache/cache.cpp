@@ -67,7 +67,7 @@ Facts Cache::facts() const {
   return facts;
 }
 
-// A node cannot tell by itself how far it lags: the leader must.
+// A node cannot tell by itself whether it lags, so this tries a linearizable read.
 Cache::Awaitable<Facts> Cache::confirmed_facts() {
   constexpr auto patience = std::chrono::seconds(1);
   Facts known = facts();

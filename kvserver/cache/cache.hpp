@@ -1,4 +1,4 @@
-// The rules of the cache: typed operations in, results or a Refusal out. Knows no protocol.
+// The cache's operations, independent of HTTP. Each returns its result or throws a Refusal.
 #pragma once
 
 #include <algorithm>
@@ -27,18 +27,18 @@
 namespace kv {
 
 struct CacheLimits {
-  std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data; 0: none.
+  std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
   std::size_t watchers_max = 1024;   ///< Watches and long polls together.
-  raft::Duration default_ttl{0};     ///< For writes that name none; 0: they stay for ever.
-  /// If `data_bytes_max` is a default: the larger default of version 1. Else 0.
+  raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
+  /// The larger default limit of cluster version 1, if `data_bytes_max` is a default. Otherwise 0.
   std::uint64_t former_bytes_max = 0;
-  /// Watches and long polls end when the node has been without a leader, or healing, for so long.
+  /// Watches and long polls end once the node has had no leader, or been healing, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
-  /// Large requests wait while unread replies and the values for further ones take so much.
+  /// Large requests wait while unread replies and the memory reserved for new ones reach this size.
   std::size_t reply_bytes_max = std::size_t{64} << 20;
 
-  /// What this node puts in force as the leader. A default never evicts what version 1 has
-  /// admitted.
+  /// Returns the data limit that this node sets for the cluster when it leads. The smaller default
+  /// of later versions is not applied while it would evict data that cluster version 1 accepted.
   std::uint64_t limit_for(const State& state, std::uint32_t version) const {
     if (former_bytes_max == 0) return data_bytes_max;
     if (!has(version, Feature::present_limit)) return former_bytes_max;
@@ -56,8 +56,8 @@ inline bool reads_value(const Operation& operation) {
 struct Lookup {
   Access& access;
   Bytes key;
-  std::span<const Index> known{};  ///< See Glance::known.
-  std::optional<Item> item{};      ///< The result. Absent: no such key.
+  std::span<const Index> known{};  ///< The change indexes that the client has; see Glance::known.
+  std::optional<Item> item{};      ///< The result. Absent if the key does not exist.
 };
 
 /// What a long poll waits for.
@@ -69,10 +69,10 @@ struct Poll {
   std::function<bool(std::function<void()>)> on_leaving;
 };
 
-/// Keys as of one moment.
+/// The result of reading several keys from one consistent state.
 struct Listing {
   enum class Shown : std::uint8_t { items, keys, count };
-  /// What a key takes of the limit on data, and until when.
+  /// How many bytes a key counts towards the data limit, and when it expires.
   struct Size {
     std::uint64_t bytes;
     LogTime expires;
@@ -81,60 +81,61 @@ struct Listing {
   Shown shown = Shown::items;
   std::size_t count = 0;
   std::vector<Bytes> keys;
-  std::vector<std::optional<Item>> items;  ///< One for each key if they are shown; or absent.
-  std::vector<Size> sizes;                 ///< Of a page: one for each key.
-  std::uint64_t bytes = 0;                 ///< The sum of the sizes of a page's keys.
-  std::size_t expiring = 0;                ///< How many of a page's keys have a time to live.
-  std::optional<Bytes> next;               ///< There are more keys after this one.
+  /// With Shown::items, one element for each key. It is absent if the key does not exist.
+  std::vector<std::optional<Item>> items;
+  std::vector<Size> sizes;     ///< Set by list(): one for each key.
+  std::uint64_t bytes = 0;     ///< The sum of the sizes of a page's keys.
+  std::size_t expiring = 0;    ///< How many of a page's keys have a time to live.
+  std::optional<Bytes> next;   ///< If set, the next page begins after this key.
   LogTime first_deadline{};    ///< The earliest deadline of a page's keys; 0 if none expires.
-  std::vector<Bytes> folders;  ///< Of a page with a delimiter: each stands for all keys in it.
+  std::vector<Bytes> folders;  ///< Common prefixes up to the delimiter; see Cache::list().
 };
 
 /// All data as the bytes of a file. Reading them may block.
 struct Backup {
   std::shared_ptr<raft::SnapshotReader> bytes;
-  std::shared_ptr<const void> place;  ///< Counts the backup as open while it is held.
+  std::shared_ptr<const void> place;  ///< The backup counts as open while this is held.
 };
 
-/// Used on the backend's executor only. Arguments that are references or views outlive the
-/// operation unless it says otherwise. Every operation may throw a Refusal. One whose cost is not
-/// bounded takes a Job, which then holds the memory of its result.
+/// Used on the backend's executor only. Reference and view arguments must outlive the operation,
+/// unless its comment says otherwise. Every operation may throw a Refusal. An operation of
+/// unbounded cost takes a Job, which holds the memory reservation for its result.
 class Cache {
  public:
   template <class T = void>
   using Awaitable = boost::asio::awaitable<T>;
 
-  /// The backend outlives it.
+  /// `backend` must outlive the cache.
   Cache(Backend& backend, const CacheLimits& limits);
-  /// Ends the backend's reader threads, whose looks may use the cache.
+  /// Joins the backend's reader threads, because their reads may use the cache.
   ~Cache();
 
   // Reads: reads.cpp.
 
   Awaitable<> get(Lookup& lookup, Job& job);
-  /// As get(), once the key has changed, the wait is over or the client has left. The wait does not
-  /// count against the timeout.
+  /// A long poll: waits until the key changes, `poll.wait` passes or the client disconnects, and
+  /// then reads like get(). The wait does not count against the timeout.
   Awaitable<> poll(Lookup& lookup, Job& job, const Poll& poll);
-  /// The keys by name, in their order.
+  /// Reads the given keys, and returns them in the same order.
   Awaitable<Listing> get(Access& access, Job& job, std::vector<Bytes> keys);
   /// A page of at most `limit` keys and folders, or about a mebibyte. A folder is the beginning of
   /// a key up to the first `delimiter` after the prefix; without a delimiter there are none.
   Awaitable<Listing> list(Access& access, Job& job, const Range& range, Listing::Shown shown,
                           std::size_t limit, BytesView delimiter = {});
-  /// Admits a watcher of the changes from an entry on, or from now on, and returns that entry. The
-  /// watcher then registers with watchers() and reads their history.
+  /// Checks that a new watcher may start at log index `from` (by default, now), and returns its
+  /// first index. The watcher then registers with watchers() and reads their change history.
   Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
   Awaitable<Backup> back_up(Access& access);
 
   // Writes: writes.cpp, admission.cpp for the limit on data, and proposals.cpp for their order.
 
-  /// The time to live for a put or an increment. An explicit 0 stays: it means for ever.
+  /// Returns the time to live for a put or an increment. An explicit 0 is kept and means no expiry.
   raft::Duration ttl_of(std::optional<raft::Duration> asked) const {
     return asked.value_or(limits_.default_ttl);
   }
-  /// Carries out all operations or none, and returns a reply for each. Keys and values are copied
-  /// before this call returns. `any_of`: if there are several, the first operation's condition
-  /// holds when the key's last change is one of them.
+  /// Executes all operations or none, and returns a reply for each. Keys and values are copied
+  /// before this call returns. If `any_of` has several indexes, the first operation's condition
+  /// holds when its key was last changed at any of them.
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
   /// Reserves memory for the values that the command will read, by their present size.
@@ -149,23 +150,23 @@ class Cache {
 
   // The node and its cluster: cache.cpp.
 
-  /// The members, with every change that was complete before.
+  /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
-  /// Waits for a change of the cluster until the deadline.
+  /// Awaits `change`, and throws a Refusal with `unknown_outcome` if the deadline passes first.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
-  /// The limit on data that this node puts in force as the leader.
+  /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
   Facts facts() const;
-  /// The same with Facts::is_current, which takes a round trip to the leader.
+  /// Like facts(), but also sets Facts::is_current, which takes a round trip to the leader.
   Awaitable<Facts> confirmed_facts();
 
-  /// Whether this node has not been able to learn of changes for a while, so that its watchers
-  /// should ask another one.
+  /// Whether this node has had no leader, or has been healing, for `cut_off_after`. Its watchers
+  /// get no changes then, and should ask another node.
   bool is_cut_off() const;
   /// To be called several times a second. Wakes the watchers of a node that is cut off.
   void check_contact();
 
-  /// The node is going to stop: watches and long polls end, the rest goes on as long as it can.
+  /// Prepares for shutdown: ends watches and long polls. Other operations keep working.
   void drain();
   bool draining() const { return watchers_.is_closed(); }
 
@@ -181,18 +182,20 @@ class Cache {
   using Look = Backend::Look;
   using Read = std::function<raft::Result<void>(const Store&, Glance&)>;
 
-  /// What has to be known of an encoded command to propose it and to read its replies.
+  /// The properties of an encoded command that are needed to propose it and to read its replies.
   struct Shape {
     std::uint32_t version = 1;
     std::size_t operations = 0;
     std::bitset<operations_max> increments;
-    std::vector<std::pair<std::size_t, Bytes>> reads;  ///< Place and key of each get and touch.
-    bool is_evictable = false;                         ///< It writes a key that may be evicted.
-    /// The most that it adds to the data that may not be evicted. 0 if that is not counted.
+    /// The position in the command and the key of each get and touch.
+    std::vector<std::pair<std::size_t, Bytes>> reads;
+    bool is_evictable = false;  ///< The command writes a key that may be evicted.
+    /// The most non-evictable bytes that the command can add, or 0 if they are not tracked.
     std::uint64_t pinned_bytes = 0;
     bool frees_space = false;
-    bool lets_next_begin = true;  ///< It takes one entry, and its reply is small.
-    Fingerprint fingerprint;      ///< If the client has named a session.
+    /// The client's next write may overlap this one, which takes one entry and has a small reply.
+    bool lets_next_begin = true;
+    Fingerprint fingerprint;  ///< A hash of the request. Set if the client has named a session.
     bool sends_fingerprint = false;
     std::optional<Index> begun;
 
@@ -201,7 +204,7 @@ class Cache {
     }
   };
 
-  /// A lower bound of the room that eviction can make, so that few writes have to measure it.
+  /// A cached lower bound of the space available after eviction. It spares most writes a count.
   struct Room {
     std::uint64_t bytes = 0;
     std::uint64_t limit = 0;          ///< The limit on data at the time of the measurement.
@@ -267,24 +270,29 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
-  std::size_t glanced_bytes_ = 0;  // Of large values on disk, since the last turn of short work.
+  // The bytes of large on-disk values that were read on the executor since the scheduler last ran
+  // its queue of short requests.
+  std::size_t glanced_bytes_ = 0;
   ReadMarks read_marks_;
-  // Evictable keys that entries up to `last_reader_` have read, until they are in `read_marks_`.
+  // Evictable keys that were read by log entries up to `last_reader_`, and have yet to be added to
+  // `read_marks_`.
   std::vector<Bytes> unmarked_;
   Index last_reader_;
   bool is_marking_ = false;
   raft::SessionPool sessions_;
-  std::optional<raft::Duration> renamed_by_;  // A log time at which version 3 was in force.
+  // The log time at which this node first saw cluster version 3, which renames sessions.
+  std::optional<raft::Duration> renamed_by_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Room room_;
   const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
   // The first commit index that facts() has seen while there was a leader.
   mutable std::optional<Index> first_commit_;
-  const std::shared_ptr<Scheduler> scheduler_;  // The last, so that its workers end first.
+  // Declared last, so that its worker threads end before the other fields are destroyed.
+  const std::shared_ptr<Scheduler> scheduler_;
 };
 
-/// For a person: why writes that add data are refused, and what helps.
+/// Returns a message that explains why writes that add data are refused, and what to do.
 std::string why_full(const State& state);
 
 }  // namespace kv

@@ -18,15 +18,17 @@ struct Facts {
   State state;
   std::uint64_t data_bytes_max = 0;  ///< See Cache::own_limit().
   std::uint64_t hits = 0;            ///< Reads on this node that found their key.
-  std::uint64_t misses = 0;          ///< Reads on this node that did not.
+  std::uint64_t misses = 0;          ///< Reads on this node that did not find their key.
   std::uint64_t watchers = 0;
   std::uint64_t watch_overflows = 0;
-  std::optional<std::uint64_t> free_bytes{};  ///< On the fuller disk of the log and the store.
+  /// The free space on the log's disk or the store's disk, whichever has less.
+  std::optional<std::uint64_t> free_bytes{};
   raft::Duration uptime{0};
   bool draining = false;
-  bool is_replaying = false;  ///< After a start the store's totals are lower than they were before.
-  bool is_current = false;    ///< It has just applied what the leader had committed.
-  bool lacks_room = false;    ///< See Cache::lacks_room().
+  /// The node is replaying its log after a start, so the store's totals are still too low.
+  bool is_replaying = false;
+  bool is_current = false;  ///< A linearizable read has just succeeded on this node.
+  bool lacks_room = false;  ///< See Cache::lacks_room().
 
   /// Whether writes are refused for want of room below the limit.
   bool is_full() const { return state.full != 0 || lacks_room; }

@@ -26,7 +26,7 @@ constexpr auto backlog_age = std::chrono::milliseconds(10);
 constexpr auto as_results = asio::as_tuple(asio::deferred);
 constexpr Attempt a_read{.is_write = false};
 
-// Anything but an error of libraft, such as a cancelled operation, leaves the outcome open.
+// An error from outside libraft, such as a cancellation, becomes `unknown_outcome`.
 raft::Result<void> result_of(error_code error, std::string why = {}) {
   if (!error) return {};
   const bool is_known = error.category() == raft::raft_category();
@@ -41,8 +41,8 @@ GroupBackend::GroupBackend(raft::Node& node, Store& store)
 
 Position GroupBackend::position() const {
   const auto now = Clock::now();
-  // The position is refreshed while it has no leader, so that a request which has waited for one is
-  // not told that there is none.
+  // Never reuse a cached position without a leader. Otherwise a request that has just waited for a
+  // leader could be told that there is none.
   if (!position_.leader || now - position_taken_ >= position_age_max) {
     const raft::Status status = this->status();
     position_ = {
@@ -59,8 +59,8 @@ std::string GroupBackend::client_address(raft::NodeId id) const {
   return member != nullptr ? member->attributes : std::string();
 }
 
-// While a member reads its log and restores its store, requests wait as they do for a leader.
-// Returns what is left of the time.
+// Waits up to `limit` while a starting member reads its log and restores its store. Returns the
+// remaining time.
 asio::awaitable<raft::Duration> GroupBackend::wait_for_group(raft::Duration limit) {
   const raft::NodeIdentity identity = node_.identity();
   const auto until = Clock::now() + limit;
@@ -106,7 +106,7 @@ struct GroupBackend::Pending {
   Pending(const Look& what, const asio::any_io_executor& executor, Clock::time_point until)
       : look(what), timer(executor, until) {}
 
-  const Look& look;  // Valid for the thread that sets `is_taken`.
+  const Look& look;  // Only the thread that sets `is_taken` first may use this.
   const Clock::time_point queued = Clock::now();
   asio::steady_timer timer;
   std::atomic_flag is_taken{};
@@ -115,8 +115,9 @@ struct GroupBackend::Pending {
   std::exception_ptr thrown{};
 };
 
-// Only a look tells whether its values are large. After a burst of large ones, every other look is
-// the newest, so that later small reads do not wait for the whole burst.
+// Picks the next queued read. Its size is unknown until it runs, so under a backlog this alternates
+// between the oldest and the newest. Small reads then need not wait for a whole burst of large
+// ones.
 std::shared_ptr<GroupBackend::Pending> GroupBackend::next_look() {
   const std::lock_guard lock(looks_mutex_);
   takes_newest_ = !takes_newest_ && Clock::now() - looks_.front()->queued > backlog_age;
@@ -126,8 +127,8 @@ std::shared_ptr<GroupBackend::Pending> GroupBackend::next_look() {
   return pending;
 }
 
-/// Runs the look on a thread that may wait for the disk. A look that has not begun by the deadline
-/// is given up.
+/// Runs `look` on a thread that may wait for the disk. Returns `timed_out` if it has not started by
+/// the deadline.
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
   const auto pending = std::make_shared<Pending>(look, executor_, until);

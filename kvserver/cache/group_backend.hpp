@@ -14,10 +14,10 @@ namespace kv {
 
 class GroupBackend final : public Backend {
  public:
-  /// Node and store outlive it.
+  /// `node` and `store` must outlive the backend.
   GroupBackend(raft::Node& node, Store& store);
 
-  /// From now on there is a group, which outlives this as well.
+  /// Sets the group once it has started. It must outlive the backend.
   void attach(raft::Group& group) { group_ = &group; }
 
   boost::asio::any_io_executor executor() const override { return executor_; }
@@ -53,17 +53,18 @@ class GroupBackend final : public Backend {
 
   raft::Node& node_;
   raft::Group* group_ = nullptr;  // Null until attach().
-  // A barrier has passed, so the store has all that this node knew to be committed at its start.
-  // From then on stale reads need none.
+  // Set after the first read barrier. The store then has all entries that this node knew to be
+  // committed when it started, so stale reads no longer need a barrier.
   bool has_replayed_ = false;
   Store& store_;
   const boost::asio::any_io_executor executor_;
 
-  std::mutex looks_mutex_;                      // For the next two.
-  std::deque<std::shared_ptr<Pending>> looks_;  // Each has a task in `readers_`. Oldest first.
+  std::mutex looks_mutex_;  // Guards `looks_` and `takes_newest_`.
+  // The queued reads, oldest first. One task is posted to `readers_` for each.
+  std::deque<std::shared_ptr<Pending>> looks_;
   bool takes_newest_ = false;
   boost::asio::thread_pool readers_{2};
-  // A whole Status is several kilobytes: too much to copy for the four numbers in a reply's head.
+  // Cached, because a Status has several kilobytes: too much to copy for the headers of each reply.
   mutable Position position_;
   mutable Clock::time_point position_taken_{};
 };

@@ -24,20 +24,21 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr raft::Duration look_interval = std::chrono::milliseconds(100);
-// Keys expire only with new entries. So the pause is limited, or one stall of the disk would keep
-// keys alive for long.
+// The longest pause between proposals. Keys expire only when an entry is applied, and the pause
+// grows with the last proposal's latency, so one disk stall would otherwise delay expiry for long.
 constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
 constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
-// Less dead space is not worth a rewrite.
+// The files are not rewritten to free less than this.
 constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
-// If a disk with this much free space reports a shortage, the node lacks file descriptors.
+// A shortage despite this much free space means that the node lacks file descriptors.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
-// While the data still shrinks, a rewrite waits for so many looks.
+// While the data is still shrinking, a rewrite is put off for this many calls of look().
 constexpr unsigned shrinking_looks_max = 10;
 
-// Where the gaps are small, the first pass only joins them and the second one frees pages.
+// The limit on repacking passes that free nothing. With small gaps, the first pass only merges them
+// and the second frees pages.
 constexpr unsigned futile_passes_max = 2;
 
 }  // namespace
@@ -47,7 +48,8 @@ bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
   note_peak(bytes);
   const bool is_worth_it = (is_short || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
   looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
-  // Overwritten values are dead too, which the size of the data does not show.
+  // Always rewrite when the disk becomes short of space: overwritten values waste space too, which
+  // the data size does not show.
   const bool has_become_short = !std::exchange(was_short_, is_short) && is_short;
   if (!has_become_short && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
   peak_ = bytes;
@@ -63,8 +65,8 @@ std::uint64_t SpareMemory::measure() const {
   return bytes - std::min(bytes, store_.state().bytes);
 }
 
-// A trim locks the heap, so it comes after each margin's worth and not once at the end. What trims
-// do not return lies in gaps of less than a page, which repacking closes.
+// Trimming locks the heap, so it is done after every `margin_` bytes instead of once at the end. It
+// cannot release gaps smaller than a page; repacking closes those.
 SpareMemory::Next SpareMemory::step() {
   if (has_data_shrunk()) return Next::trim;
   const std::uint64_t spare = measure();
@@ -92,7 +94,8 @@ SpareMemory::Next SpareMemory::step() {
   return next;
 }
 
-// One trim of a whole allowance would lock the heap for tens of milliseconds.
+// Triggers a trim after each small drop in the data size. Trimming `allowance_` bytes at once would
+// lock the heap for tens of milliseconds.
 bool SpareMemory::has_data_shrunk() {
   const std::uint64_t bytes = store_.state().bytes;
   data_peak_ = std::max(data_peak_, bytes);
@@ -125,8 +128,8 @@ asio::awaitable<void> Housekeeper::rest(raft::Duration pause) {
   co_await timer.async_wait(asio::as_tuple(asio::deferred));
 }
 
-// Keys expire and are evicted with the entries of the log. Where nothing is written, or not enough,
-// the leader adds empty ones. They take a tenth of the time as a rule, however many keys are due.
+// Keys expire and are evicted only when entries are applied, so the leader proposes empty entries
+// if clients write too little. These normally take a tenth of the time, however many keys are due.
 asio::awaitable<void> Housekeeper::tick() {
   const Store& store = backend_.store();
   raft::ProposeOptions options(proposal_deadline);
@@ -146,11 +149,13 @@ asio::awaitable<void> Housekeeper::tick() {
     const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    // A default depends on how much the cache holds, which a store that lags does not show.
+    // The default limit depends on the data size, so a new leader first waits for its store to
+    // catch up.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
     auto command = next_tick(state, store.now(), limit);
-    // The log's clock may be ahead of the store's, which stood still while this node was down.
+    // A new leader proposes once to advance the store's clock, which may lag behind the log's
+    // because it stood still while this node was down.
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
@@ -159,9 +164,9 @@ asio::awaitable<void> Housekeeper::tick() {
   }
 }
 
-// Far from the limit, the node keeps its read marks until the data comes near it. Near the limit,
-// proposing them takes at most a twentieth of the time, or a sixtieth if there are so many that
-// they would slow the reads. A lost mark only makes a key look less used.
+// Reports in the log which keys were read here, but only while the data is near its limit. These
+// proposals take at most 1/20 of the time, or 1/60 under a backlog that would slow the reads. A
+// lost report only makes its keys look less used.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);
@@ -173,7 +178,7 @@ asio::awaitable<void> Housekeeper::propose_marks() {
     if (has_stopped_) co_return;
     if (!backend_.store().state().is_near_limit() ||
         backend_.status().version.machine < options.machine_version) {
-      if (marks.is_full()) marks.take();  // Later reads say more.
+      if (marks.is_full()) marks.take();  // Make room for more recent reads.
       commands.clear();
       continue;
     }
@@ -199,9 +204,10 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
   }
 }
 
-// Repacking takes a tenth of this thread's time at most, and trims run on another one.
+// Repacking takes at most a tenth of this thread's time. The heap is trimmed on a worker thread.
 asio::awaitable<void> Housekeeper::reclaim_memory() {
-  if (backend_.store().machine().may_block()) co_return;  // On disk, caches bound the memory.
+  // A store on disk needs none of this, since its caches have a fixed size.
+  if (backend_.store().machine().may_block()) co_return;
   SpareMemory spare(backend_.store());
   const auto is_trimming = std::make_shared<std::atomic<bool>>(false);
   raft::Duration pause = look_interval;
@@ -231,7 +237,8 @@ asio::awaitable<void> Housekeeper::watch_contact() {
   }
 }
 
-// Whether the disk is short and has room for a rewrite: a store in memory writes all its data.
+// Whether the disk is low on space but still has room for a rewrite. An in-memory store needs room
+// for a snapshot of all its data.
 bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
   const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
   if (free >= ample_bytes || !backend_.status().shortage) return false;

@@ -1,6 +1,6 @@
-// What a node does for the cache without a client: it proposes which keys were read here and, as
-// the leader, the entries that let keys expire and put its limit in force; it frees the disk
-// space and the memory of deleted keys; and it notices when the node is cut off.
+// The cache's background tasks. Each node reports in the log which keys were read on it, frees the
+// disk space and memory of deleted keys, and notices when it is cut off. The leader also proposes
+// the entries that expire keys and set the data limit.
 #pragma once
 
 #include <algorithm>
@@ -12,26 +12,28 @@
 
 namespace kv {
 
-/// Says when most of the data on a disk is dead, from the size of the live data once a second.
+/// Detects that the store's files are mostly garbage, by sampling the live data size every second.
 class DeadSpace {
  public:
-  /// `stored`: what the files hold at the start.
+  /// `stored` is the size of the files at startup.
   explicit DeadSpace(std::uint64_t stored) : peak_(stored) {}
 
-  /// The data has had this size at some time since the last look.
+  /// Records a size that the data has reached since the last call of look().
   void note_peak(std::uint64_t bytes) { peak_ = std::max(peak_, bytes); }
-  /// True: rewrite the files now. On a disk that `is_short`, any dead space is worth it.
+  /// Takes the live data size, and returns true if the files should be rewritten now. If the disk
+  /// `is_short` of space, that is worthwhile even when most of the data is live.
   bool look(std::uint64_t bytes, bool is_short = false);
 
  private:
   std::uint64_t peak_;  // The largest size since the files were last rewritten.
   std::uint64_t last_ = 0;
-  unsigned looks_dead_ = 0;  // How many looks in a row have found most of the data dead.
+  unsigned looks_dead_ = 0;  // Consecutive calls of look() that found a rewrite worthwhile.
   bool was_short_ = false;
 };
 
-/// Keeps the memory of the process near the size of a store in memory. Freed records leave gaps in
-/// the heap, which larger values do not fit and which the allocator does not return by itself.
+/// Keeps the process's memory close to the data size of an in-memory store. Freed records leave
+/// gaps in the heap, which are too small for larger values and which the allocator does not
+/// release.
 class SpareMemory {
  public:
   enum class Next : std::uint8_t {
@@ -44,9 +46,9 @@ class SpareMemory {
   explicit SpareMemory(Store& store, std::uint64_t allowance = std::uint64_t{160} << 20)
       : store_(store), allowance_(allowance), margin_(allowance / 5) {}
 
-  /// The memory of the process, without mapped files, beyond the size of the data. 0 if unknown.
+  /// Returns the spare memory: resident memory minus mapped files and the data size. 0 if unknown.
   std::uint64_t measure() const;
-  /// Works for less than a millisecond, on the thread that applies.
+  /// Does less than a millisecond of work. Call it on the thread that applies entries.
   Next step();
 
  private:
@@ -55,21 +57,20 @@ class SpareMemory {
 
   Store& store_;
   const std::uint64_t allowance_;
-  const std::uint64_t margin_;  // A smaller change is not worth any work.
-  // The least that was spare since the last trim. Absent: that trim is the last thing that
-  // happened.
+  const std::uint64_t margin_;  // Smaller changes of the spare memory are ignored.
+  // The lowest spare memory since the last trim. Absent right after a trim.
   std::optional<std::uint64_t> lowest_ = 0;
   std::optional<Bytes> cursor_;  // Where the present pass of repacking continues.
   std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
   std::uint64_t settled_ = 0;    // The spare memory when it last changed by the margin.
-  unsigned passes_ = 0;          // The passes that have begun since that change.
+  unsigned passes_ = 0;          // The repacking passes begun since `settled_` changed.
   std::uint64_t data_peak_ = 0;  // The largest size since has_data_shrunk() last returned true.
 };
 
-/// Used on the backend's executor only, which runs no handler after this is destroyed.
+/// Used on the backend's executor only. That executor must run no handler after this is destroyed.
 class Housekeeper {
  public:
-  /// The cache outlives it. `stored_bytes`: the size of the store's and the snapshots' files.
+  /// `cache` must outlive this. `stored_bytes` is the size of the store's and the snapshots' files.
   Housekeeper(Cache& cache, std::uint64_t stored_bytes);
 
   void start();

@@ -1,4 +1,4 @@
-// One request's use of the scheduler.
+// The handle through which one request gets time and memory from the Scheduler.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
@@ -17,33 +17,33 @@ class Job {
  public:
   using Use = Scheduler::Use;
 
-  /// So many bytes of values need neither a reservation nor a turn.
+  /// Work on up to this many bytes of values bypasses the scheduler.
   static constexpr std::size_t small_bytes = std::size_t{16} << 10;
 
-  /// Both outlive its use. The job waits for memory until the deadline of `access`.
+  /// Both arguments must outlive the job's use. It waits for memory until the deadline of `access`.
   Job(Scheduler& scheduler, Access& access) : scheduler_(scheduler), access_(access) {}
   Job(Job&&) = default;
 
-  /// How many bytes of values it may hold now.
+  /// Returns how many bytes of values the job may hold now.
   std::size_t bytes() const { return reservation_ ? reserved_ : small_bytes; }
-  /// Waits until it may hold so many, or `values_read_max`, and then for a turn, unless they are
-  /// `small_bytes` at most. It gives up another reservation first, so that two jobs never wait for
-  /// each other. Throws a Refusal.
+  /// Waits until `wanted` bytes (capped at `values_read_max`) are reserved, and then for a time
+  /// slice. Does nothing for up to `small_bytes`. Releases any earlier reservation before it waits
+  /// for memory, so that two jobs cannot deadlock. Throws a Refusal at the deadline.
   boost::asio::awaitable<void> reserve(std::size_t wanted, Use use);
-  /// The same without waiting, and without a turn. False: there is no room now.
+  /// Like reserve(), but never waits. Returns false if the memory is not available now.
   bool try_reserve(std::size_t wanted, Use use);
-  /// Exchanges the reservation for one of fewer bytes, if their lane has room.
+  /// Reduces the reservation to `wanted` bytes, if the scheduler can grant that size at once.
   void shrink(std::size_t wanted);
   void release() { reservation_.reset(); }
-  /// To be held until the client has read the reply; see Scheduler::count_reply(). Null: the job
-  /// has no reservation.
+  /// Returns a token to hold until the client has read the reply (see Scheduler::count_reply()), or
+  /// null if the job has no reservation.
   std::shared_ptr<const void> count_reply() {
     return reservation_ ? scheduler_.count_reply(reserved_, use_) : nullptr;
   }
 
-  /// Completes in a turn of short or long work, by bytes().
+  /// Waits for a time slice. bytes() decides whether the job queues as short or as long work.
   boost::asio::awaitable<void> turn() { return scheduler_.turn(Scheduler::queue_for(bytes())); }
-  /// Counts bytes that were copied, encoded or decoded. True: wait for a turn() before more.
+  /// Counts bytes copied, encoded or decoded. Returns true if the caller must now await turn().
   [[nodiscard]] bool spend(std::size_t count);
 
   /// Calls `work` on a thread where it may block.
@@ -53,9 +53,9 @@ class Job {
   Scheduler& scheduler_;
   Access& access_;
   Scheduler::Reservation reservation_;
-  std::size_t reserved_ = 0;  // By `reservation_`, if there is one,
-  Use use_ = Use::read;       // and for what.
-  std::size_t spent_ = 0;     // Since spend() last returned true.
+  std::size_t reserved_ = 0;  // The size of `reservation_`, if there is one.
+  Use use_ = Use::read;       // The purpose of `reservation_`.
+  std::size_t spent_ = 0;     // The bytes counted since spend() last returned true.
 };
 
 }  // namespace kv

@@ -41,7 +41,7 @@ Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape)
   co_return !replies || !replies->empty();
 }
 
-// The command must be with libraft before the caller suspends, so nothing here waits first.
+// This must not suspend before libraft has the command, or the next write could overtake it.
 Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {
   // A late write is refused, because its client may have given up and written a newer value through
   // another node.
@@ -62,7 +62,8 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
   return backend_.propose(std::move(command), std::move(options));
 }
 
-// The client knows nothing of a session that it did not name, so one that has expired is replaced.
+// Proposes with a session from this node's pool. The client does not know of that session, so if it
+// has expired, this retries with a new one.
 Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
                                             raft::ProposeOptions options) {
   const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
@@ -75,7 +76,7 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
     sessions_ = raft::SessionPool();  // The idle sessions of the pool have expired too.
 
     // libraft may have sent the command twice. The first attempt can have been applied only if
-    // there was time for the session to be forgotten between the two.
+    // enough entries have followed for the cluster to forget the session.
     try {
       co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     } catch (const Refusal&) {
@@ -96,7 +97,8 @@ void Cache::count_answer(const Access& access) {
   std::exchange(order->on_all_answered, nullptr)();
 }
 
-// A barrier covers only what has been answered. The earlier writes end by their own deadlines.
+// Waits for the client's earlier writes first, because a read barrier covers only answered writes.
+// The wait needs no timeout, since those writes have their own deadlines.
 Cache::Awaitable<> Cache::read_after_earlier_writes(Access& access, const Look& look) {
   if (access.order != nullptr && access.order->unanswered != 0) {
     boost::asio::steady_timer timer(backend_.executor(), Access::Clock::time_point::max());

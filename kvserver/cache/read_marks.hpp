@@ -9,8 +9,8 @@
 
 namespace kv {
 
-/// Its memory is bounded. If more keys are read than can be reported, it keeps a sample, in which a
-/// key that is read more often is more likely to be.
+/// Uses bounded memory. If more keys are read than can be reported, it keeps a sample that favours
+/// frequently read keys.
 class ReadMarks {
  public:
   void add(const Bytes& key, LogTime expires);

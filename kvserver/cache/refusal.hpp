@@ -22,15 +22,15 @@ struct Attempt {
 struct Refusal : std::exception {
   enum class Cause : std::uint8_t {
     cluster,     ///< libraft or the store reported `error`.
-    condition,   ///< The condition of `operation` does not hold, or its value is no number.
-    too_large,   ///< With `operation` the values read exceed values_read_max.
+    condition,   ///< The condition of `operation` fails, or it increments a non-number.
+    too_large,   ///< At `operation`, the total size of the values read exceeds values_read_max.
     malformed,   ///< The store could not apply the command.
     full,        ///< The data is above its limit, and no key may be evicted.
     crowded,     ///< Too many watchers, lists or backups are open.
     forgotten,   ///< The history no longer has the changes that were asked for.
     draining,    ///< This node is shutting down.
-    reused,      ///< Another request was carried out under this session number.
-    reply_gone,  ///< The request was carried out before, and a value that it has read is gone.
+    reused,      ///< A different request has already used this session and sequence number.
+    reply_gone,  ///< A retried request was already executed, and a value that it read is gone.
     /// A key has passed its deadline, but a full disk keeps this node from applying its expiry.
     overdue,
   };
@@ -41,11 +41,12 @@ struct Refusal : std::exception {
   const char* what() const noexcept override { return detail.c_str(); }
 
   Cause cause = Cause::cluster;
-  std::string detail;  ///< For a person. With `cluster` it adds to what `error` says.
+  std::string detail;  ///< A readable message. For Cause::cluster, it supplements `error`.
   raft::Error error;
   Attempt attempt;
-  std::size_t operation = 0;  ///< Its place in the command, from 0.
-  /// condition: the key's last change, 0 if it is absent. forgotten: the oldest change held.
+  std::size_t operation = 0;  ///< The position of the failed operation in the command, from 0.
+  /// For Cause::condition, the index of the key's last change, or 0 if the key does not exist. For
+  /// Cause::forgotten, the index of the oldest change in the history.
   raft::Index index;
   /// An earlier attempt or an earlier part of the operation may have changed data.
   bool may_have_written = false;

@@ -16,13 +16,15 @@ constexpr auto turn_length = std::chrono::milliseconds(1);
 constexpr auto long_step_pause_max = std::chrono::milliseconds(3);
 constexpr auto check_interval = std::chrono::milliseconds(5);
 
-constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;  // Of its largest reservation.
-// Of all reservations for one use. Their text takes as much again, and six times as much at worst.
+// The largest reservation that goes into the first lane.
+constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;
+// The limit on all reservations of one Use. Encoding the values as text takes as much memory again,
+// or six times as much at worst.
 constexpr std::size_t use_bytes = std::size_t{8} << 20;
-// A lane may always hold so much, or one reservation, whatever the other lanes hold.
+// A lane may always hold this many bytes, or one reservation, whatever the other lanes hold.
 constexpr std::size_t lane_bytes_min = std::size_t{512} << 10;
 
-// Completes when the step that `keep` receives is run.
+// Suspends the coroutine, and passes `keep` the step that resumes it.
 template <class Keep>
 asio::awaitable<void> suspend(Keep keep) {
   return asio::async_initiate<const asio::use_awaitable_t<>&, void()>(
@@ -69,7 +71,8 @@ void Scheduler::run_turn(Turns& turns) {
     if (const auto self = weak.lock()) self->run_turn(turns);
   };
   if (taken < 2 * turn_length) return asio::post(pause.get_executor(), next);
-  // A small request takes several handlers. Without a pause, each would wait for one long step.
+  // Pause after a long step. A small request needs several handlers on the executor, and each of
+  // them would otherwise wait for another long step.
   pause.expires_after(std::min<Clock::duration>(taken / 2, long_step_pause_max));
   pause.async_wait(next);
 }
@@ -119,7 +122,7 @@ Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
             if (!self) return;
             lane.reserved -= bytes;
             of_use -= bytes;
-            // In a step, since the reply of the work that has just ended is not counted yet.
+            // Admit waiters later, since the finished work's reply is not counted as unread yet.
             if (self->is_check_due_)
               self->post(Queue::short_requests, [at = self.get()] { at->admit_waiters(); });
           }};
@@ -139,7 +142,7 @@ void Scheduler::admit_waiters() {
   }
 }
 
-// No event tells that a client has read its reply, since that happens on any thread.
+// Polls for free memory. Replies are sent on other threads, which do not notify the scheduler.
 void Scheduler::check_waiters_soon() {
   if (std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.waiting.empty(); })) return;
   if (std::exchange(is_check_due_, true)) return;

@@ -18,13 +18,13 @@
 
 namespace kv {
 
-/// Time: work runs in steps on the executor that also serves Raft. A turn is a millisecond of
-/// steps, and everything else on the executor runs between two turns. Short work has turns of its
-/// own, so it waits for one step of long work at most.
+/// Time: work runs in steps on the executor that also serves Raft. A turn is a time slice of one
+/// millisecond, and everything else on the executor runs between two turns. Short work has turns of
+/// its own, so it waits for at most one step of long work.
 ///
-/// Memory: work reserves the bytes of the values that it holds. Each use has a lane for each power
-/// of two, in which reservations wait in the order of arrival. The lanes share their limits, but
-/// each may always hold a minimum, so that no size and no use starves another.
+/// Memory: work reserves the bytes of the values that it holds. Reservations wait in FIFO queues
+/// called lanes, one for each Use and power-of-two size. The lanes share their limits, but each is
+/// guaranteed a minimum, so that no size or Use starves another.
 ///
 /// Used on one executor, and owned by a shared_ptr. A request uses it through its Job.
 class Scheduler : public std::enable_shared_from_this<Scheduler> {
@@ -34,7 +34,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   /// Holds its bytes until it is destroyed. It may outlive the scheduler.
   using Reservation = std::shared_ptr<const void>;
 
-  /// Work on so many bytes takes about a millisecond.
+  /// Processing this many bytes takes about a millisecond.
   static constexpr std::size_t step_bytes = std::size_t{256} << 10;
 
   /// Long requests and watchers get turns alternately, so that a thousand watchers do not slow down
@@ -50,11 +50,11 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
     write_reply,  ///< The values in the reply to a write. They are reserved while it waits for
                   ///< Raft.
     proposal,     ///< A write with a small reply. It does not wait for unread replies.
-    scan,         ///< A read with a small reply, which takes as long as so many bytes.
+    scan,         ///< A read with a small reply. Its reserved bytes stand for work, not memory.
   };
 
-  /// While reservations and unread replies together take `bytes_max`, a lane for replies gets only
-  /// its minimum.
+  /// Once reservations and unread replies total `bytes_max`, the lanes of Use::read and
+  /// Use::write_reply get only their guaranteed minimum.
   Scheduler(const boost::asio::any_io_executor& executor, std::size_t bytes_max);
 
   /// `bytes` is the size of all unread replies. Any thread may change it.
@@ -62,18 +62,18 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
 
   /// Runs the step in a turn, never within this call.
   void post(Queue queue, Step step);
-  /// Completes in a turn.
+  /// Suspends the caller, and resumes it in a turn of `queue`.
   boost::asio::awaitable<void> turn(Queue queue);
   /// Whether a step waits in Queue::requests.
   bool has_long_requests() const { return !long_turns_.queues[0].empty(); }
 
-  /// Null: the caller would have to wait. A reservation has at most `values_read_max`.
+  /// Returns null if the caller would have to wait. `bytes` must not exceed `values_read_max`.
   Reservation try_reserve(std::size_t bytes, Use use);
-  /// Completes in a turn. Null: there was no room until the deadline.
+  /// Waits for the memory, and resumes in a turn. Returns null if the deadline passes first.
   boost::asio::awaitable<Reservation> reserve(std::size_t bytes, Use use,
                                               Clock::time_point deadline);
-  /// Counts an unread reply towards the minimum of its reservation's lane, until any thread
-  /// destroys the result.
+  /// Returns a token that counts one unread reply against the guaranteed minimum of its lane. Any
+  /// thread may destroy the token.
   std::shared_ptr<const void> count_reply(std::size_t bytes, Use use) {
     return lane_for(bytes, use).replies;
   }
@@ -91,13 +91,14 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   };
   struct Lane {
     std::size_t reserved = 0;
-    std::shared_ptr<const void> replies = std::make_shared<char>();  // Each further owner is one.
+    // Each unread reply holds a copy, so the use count gives their number.
+    std::shared_ptr<const void> replies = std::make_shared<char>();
     std::list<Waiter> waiting;
   };
   struct Turns {
     boost::asio::steady_timer pause;
-    std::array<std::deque<Step>, 2> queues{};  // Of requests, and of watchers.
-    std::size_t last_queue = 0;                // It had the last turn.
+    std::array<std::deque<Step>, 2> queues{};  // [0] holds requests, [1] watchers.
+    std::size_t last_queue = 0;                // The queue that had the last turn.
     bool is_due = false;                       // A turn runs, or will run.
   };
 
@@ -116,13 +117,14 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
 
   const std::size_t bytes_max_;
   const std::atomic<std::uint64_t>* unread_ = nullptr;
-  std::array<std::size_t, uses> reserved_{};  // In all lanes of each use.
+  std::array<std::size_t, uses> reserved_{};  // The bytes reserved for each Use.
   std::array<Lane, uses * sizes> lanes_;
-  std::size_t next_lane_ = 0;  // It gets the next room that several can use.
+  std::size_t next_lane_ = 0;  // The lane that is served next, in round-robin order.
   bool is_check_due_ = false;
   boost::asio::steady_timer check_;
 
-  boost::asio::thread_pool workers_{3};  // The two longest scans leave one free.
+  // At most two scans of the largest size run at once, which leaves one thread free.
+  boost::asio::thread_pool workers_{3};
 };
 
 }  // namespace kv

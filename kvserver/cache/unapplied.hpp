@@ -1,4 +1,4 @@
-// Counts what a node's own writes may add to the data before its store shows them.
+// Counts the bytes of this node's writes that its store has not applied yet.
 #pragma once
 
 #include <algorithm>
@@ -12,14 +12,15 @@
 
 namespace kv {
 
-/// Below cluster version 4 the machine executes every write, and a follower answers a write without
-/// having applied it. A node that lags would thus admit writes by a store that never fills.
+/// Below cluster version 4 the state machine executes every write, and a follower answers a write
+/// before it applies it. Without this count, a lagging node would keep admitting writes, because
+/// its store would not look full.
 class Unapplied {
  public:
-  /// A write that is counted. It is under way while this exists.
+  /// Counts one write as in flight for the lifetime of this object.
   class Write {
    public:
-    /// `earliest`: the first entry that it can become. It stands for one whose outcome is unknown.
+    /// `earliest` is the lowest log index that the write can get. It is used if no answer arrives.
     Write(std::shared_ptr<Unapplied> owner, std::uint64_t bytes, raft::Index earliest)
         : owner_(std::move(owner)), bytes_(bytes), entry_(earliest) {
       owner_->bytes_ += bytes_;
@@ -49,7 +50,8 @@ class Unapplied {
     raft::Index entry{};
     std::uint64_t bytes = 0;
   };
-  static constexpr std::size_t ended_max = 4096;  // Further writes share the last place.
+  // Beyond this size, writes are merged into the last element of `ended_`.
+  static constexpr std::size_t ended_max = 4096;
 
   void end(raft::Index entry, std::uint64_t bytes) {
     if (ended_.size() < ended_max) ended_.push_back({});

@@ -1,4 +1,4 @@
-// The writes of one client that sends the next one before it has the answer to the last.
+// Keeps the pipelined writes of one client in order.
 #pragma once
 
 #include <cstddef>
@@ -11,10 +11,10 @@ namespace kv {
 /// begins only when this one is proposed, and a write is proposed again only while it is the
 /// newest.
 struct WriteOrder {
-  /// The number of writes so far, which is also the number of the newest.
+  /// The number of writes proposed so far, which also identifies the newest.
   std::uint64_t proposed = 0;
   std::size_t unanswered = 0;  ///< How many of those writes have no answer yet.
-  /// The next write may begin, as soon as the present one suspends.
+  /// Called to let the next write begin as soon as the present one suspends.
   std::function<void()> let_next_begin{};
   /// Set by a write that waits until `unanswered` is 0.
   std::function<void()> on_all_answered{};

@@ -13,16 +13,18 @@
 namespace kv {
 namespace {
 
-// The machine's refusal may come from a state that this node has yet to reach.
+// The message gives no sizes, since this node may lag behind the state that refused the write.
 Refusal no_room(bool has_session) {
   Refusal refusal(Refusal::Cause::full,
                   "the data has reached --max-data, and too little of it can be evicted; delete "
                   "keys, give them a ttl, or raise the limit");
-  refusal.may_have_written = has_session;  // Another attempt may find room.
+  // Another attempt of the same request may find room, and be applied.
+  refusal.may_have_written = has_session;
   return refusal;
 }
 
-// An increment may meet a key that is not evictable, whatever time to live it names.
+// Returns how many non-evictable bytes the operation may add. An increment always counts, since its
+// key may already be non-evictable, whatever ttl it names.
 std::uint64_t pinned_bytes_of(const Operation& operation) {
   const bool stores = operation.kind == Kind::put || operation.kind == Kind::touch;
   const bool pins =
@@ -30,11 +32,11 @@ std::uint64_t pinned_bytes_of(const Operation& operation) {
   return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
 }
 
-// A key that an entry erases by its prefix counts as so many bytes, so that only about a thousand
-// are erased in a row.
+// A prefix deletion reserves this many bytes in the scheduler for each key, so that only about a
+// thousand keys are erased in a row.
 constexpr std::size_t erasure_bytes = std::size_t{8} << 10;
 
-// The last reply says why nothing has changed.
+// Builds the refusal for a failed command from its last reply, which holds the reason.
 Refusal refusal_of(const Replies& replies) {
   const Reply reply = replies.empty() ? Reply{} : replies.back();
   if (!has_failed(reply.outcome) || reply.outcome == Outcome::malformed) {
@@ -70,7 +72,8 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
-// Both versions are committed ones, so the leader need not check the command's.
+// Both sources give a committed cluster version, so the leader need not check the version of a
+// command that uses the feature.
 bool cluster_has(Backend& backend, Feature feature) {
   return has(backend.store().state().version, feature) ||
          has(backend.status().version.machine, feature);
@@ -135,8 +138,8 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
   if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
-  // This node may not have heard yet that the version was raised. Without space it cannot learn
-  // that, but still forwards writes.
+  // This node may not know yet that the cluster version was raised, so catch up first. A node with
+  // a full disk cannot catch up, but must still forward writes.
   if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
@@ -168,7 +171,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // See keeps_former_name(): the key has been used under another name.
+  // An empty command of keeps_former_name() has used up this sequence number, so the
+  // Idempotency-Key was used under another session name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }
@@ -176,8 +180,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }
-  // A repeated command has an entry of its own, but the first one carried it out. A reply that
-  // reports a change names that entry; one that reports a read names an older one.
+  // A retry gets a new log entry, but the client needs the index of the attempt that was executed.
+  // Replies to changes hold that index; replies to reads hold an older one.
   for (std::size_t at = 0; at < replies->size(); ++at) {
     const Reply& reply = (*replies)[at];
     if (reply.outcome < Outcome::found || shape.increments[at]) {
@@ -191,7 +195,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   co_return *std::move(replies);
 }
 
-// The present value tells which of several changes the condition can name.
+// A condition can name only one index. This reads the key, and picks the index of `any_of` that
+// matches its last change.
 Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, const Shape& shape,
                                            std::span<const Index> any_of) {
   Command decoded = decode_command(command).value();
@@ -240,7 +245,7 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   try {
     std::size_t keys = co_await keys_to_erase(job, prefix);
     for (Index left{1}; left != Index{}; keys = erased_at_once) {
-      // The proposal is no work on the executor, so it needs no turn.
+      // try_reserve() avoids waiting for a time slice, which a mere proposal does not need.
       const std::size_t bytes = keys * erasure_bytes;
       if (!job.try_reserve(bytes, Job::Use::proposal)) {
         co_await job.reserve(bytes, Job::Use::proposal);
@@ -270,7 +275,7 @@ Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
     co_await job.turn();
     if (is_readable()) count();
   } else if (!job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) {
-    // On a disk the count may pass over many tombstones, so it waits for room like other scans.
+    // On disk, counting may pass over many tombstones, so it is scheduled like other scans.
     co_await job.reserve(2 * Scheduler::step_bytes, Job::Use::scan);
     if (is_readable()) co_await job.run_on_worker(count);
     job.release();

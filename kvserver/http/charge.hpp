@@ -1,4 +1,4 @@
-// One holder's part of a total that all connections share.
+// One connection's or request's contribution to a server-wide counter.
 #pragma once
 
 #include <atomic>
@@ -7,7 +7,7 @@
 
 namespace kv {
 
-/// Adds its amount to the total until it is destroyed. One thread at a time; the total outlives it.
+/// Adds its amount to `total` until it is destroyed. Not thread-safe; `total` must outlive it.
 class Charge {
  public:
   explicit Charge(std::atomic<std::uint64_t>& total, std::uint64_t amount = 0) : total_(total) {

@@ -22,12 +22,14 @@ using boost::system::error_code;
 constexpr std::size_t read_bytes = std::size_t{8} << 10;
 constexpr std::size_t tls_record_bytes = std::size_t{16} << 10;
 constexpr std::size_t bulk_read_bytes = std::size_t{64} << 10;
-// Further reads of unconsumed input get the time of the last of these, so no deadline is extended.
+// The limit on recorded arrival times. Further input takes the last recorded time, so that no
+// deadline is extended.
 constexpr std::size_t arrivals_max = 128;
-// The kernel may hold this many bytes of a reply beyond those that the client has room for.
+// The limit on unsent bytes in the kernel's send buffer (TCP_NOTSENT_LOWAT).
 constexpr int kernel_bytes_max = 128 << 10;
 
-// Whether a handshake has failed on bytes that are no TLS, of which OpenSSL knows some as HTTP.
+// Whether the TLS handshake failed because the client sent plain text. OpenSSL recognises some of
+// that as HTTP, and reports the rest as a wrong version.
 bool is_plain_text(const error_code& error) {
   const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
   return error.category() == asio::error::get_ssl_category() &&
@@ -47,7 +49,7 @@ struct ClientSocket::Tls : asio::ssl::stream<tcp::socket&> {
 ClientSocket::ClientSocket(tcp::socket socket, HttpShared& shared)
     : socket_(std::move(socket)), shared_(shared) {
   error_code ignored;
-  // Replies are small and whole: waiting for more to send would only add delay.
+  // Replies are small and written in one piece, so Nagle's algorithm would only add delay.
   socket_.set_option(tcp::no_delay(true), ignored);
   socket_.non_blocking(true, ignored);
   ::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kernel_bytes_max,
@@ -91,13 +93,13 @@ void ClientSocket::receive(bool is_body) {
   socket_.async_read_some(room, std::move(done));
 }
 
-// Moves the input to the front of a buffer with so much room after it. A large buffer is given up
-// when it is not needed, since thousands of connections at rest keep theirs.
+// Moves the unconsumed input to the front of the buffer, and leaves `bytes` free after it. Frees a
+// large buffer that is no longer needed, since thousands of idle connections each keep a buffer.
 void ClientSocket::make_room(std::size_t bytes) {
   const std::string_view kept = input();
   const std::size_t needed = kept.size() + bytes;
   if (needed > capacity_ || (needed <= small_bytes_max && capacity_ > small_bytes_max)) {
-    // The buffer grows in whole steps, or a head that trickles in would be copied for each byte.
+    // Grow in multiples of `read_bytes`, or headers that trickle in would be copied for each byte.
     capacity_ = (needed + read_bytes - 1) / read_bytes * read_bytes;
     auto fresh = std::make_unique_for_overwrite<char[]>(capacity_);
     std::ranges::copy(kept, fresh.get());
@@ -112,7 +114,8 @@ void ClientSocket::make_room(std::size_t bytes) {
 void ClientSocket::received(const error_code& error, std::size_t bytes) {
   input_error_ = error;
   held_ += bytes;
-  // A pipeline that fills a small buffer would else be served as two runs.
+  // If the read has filled a small buffer, read on at once, so that pipelined requests are not
+  // split into two batches.
   if (!error && !tls_ && held_ == capacity_ && capacity_ < bulk_read_bytes && !are_uploads_many()) {
     make_room(bulk_read_bytes);
     const auto room = asio::buffer(in_.get() + held_, capacity_ - held_);
@@ -150,7 +153,7 @@ std::string& ClientSocket::output() {
   return out_;
 }
 
-// After an error the kernel has taken nothing, and flush() meets the error again.
+// A write error can be ignored here: nothing was sent, and flush() will get the same error.
 void ClientSocket::append_body(std::string body, std::shared_ptr<const void> charge) {
   if (!tls_ && !is_sending_ && body.size() > small_bytes_max) {
     const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(std::as_const(body))};
@@ -167,7 +170,7 @@ void ClientSocket::append_body(std::string body, std::shared_ptr<const void> cha
   } else {
     out_.append(body);
   }
-  // The pipeline's charge for a large body ends now.
+  // Count a large body as unsent right away, because the pipeline now stops counting it.
   if (is_large) unsent_.set(unsent());
   if (unsent() != 0) body_charge_ = std::move(charge);
 }
@@ -176,8 +179,8 @@ void ClientSocket::flush() {
   if (is_closed()) return;
   if (is_sending_ || out_.empty()) return unsent_.set(unsent());
   std::swap(sending_, out_);
-  // Nearly always the kernel takes it all at once, without a turn through the event loop. TLS must
-  // not meet a socket that takes only a part.
+  // Try a direct write first, since the send buffer nearly always has room. TLS always writes
+  // asynchronously, because it cannot handle a partial write here.
   while (!tls_ && sent_ < sending_.size()) {
     error_code error;
     const std::size_t bytes = socket_.write_some(asio::buffer(sending_) + sent_, error);
@@ -219,7 +222,7 @@ void ClientSocket::all_sent() {
   sent_ = 0;
   unsent_.set(unsent());
   if (out_.empty()) body_charge_.reset();
-  // The next reply of any connection takes the same memory: it is in the processor's cache.
+  // Keep the buffer for the next reply on any connection, since it is still in the CPU cache.
   if (sending_.capacity() <= small_bytes_max) sending_.swap(shared_.spare_bytes);
   std::string().swap(sending_);
 }
@@ -228,7 +231,7 @@ bool ClientSocket::is_reader_slow(int periods) {
   return is_sending_ && pace_.is_slow(shared_.now, sent_, periods);
 }
 
-// --- the end ---
+// --- closing ---
 
 void ClientSocket::shut_down() {
   const auto stop_sending = [this] {

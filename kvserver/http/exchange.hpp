@@ -14,7 +14,8 @@
 
 namespace kv {
 
-/// Belongs to the session until that submits its run, then to the pipeline until that delivers it.
+/// The HttpSession uses it until it submits the Run. From then on only the Pipeline uses it, until
+/// it delivers the reply.
 struct Exchange {
   enum class Outcome : std::uint8_t {
     open,
@@ -30,7 +31,7 @@ struct Exchange {
         pipelined(counters.requests_pipelined),
         reply_bytes(counters.reply_bytes_unsent) {}
 
-  /// The reply is formatted: frees the request, and counts it no more.
+  /// Frees the request and takes it off the server's counters. Called once the reply is formatted.
   void release() {
     reader.next();
     body_bytes.set(0);
@@ -38,7 +39,7 @@ struct Exchange {
     reply_bytes.set(0);
   }
 
-  /// For the next request, after release().
+  /// Resets the exchange for the next request. Call release() first.
   void clear() {
     problem.reset();
     is_head = is_http_1_0 = is_write = keeps_alive = false;
@@ -47,23 +48,24 @@ struct Exchange {
 
   // Set by the session.
   RequestReader reader;
-  std::optional<Problem> problem;  ///< There is no request, and this is the reply.
+  /// If set, there is no valid request, and this error is the reply.
+  std::optional<Problem> problem;
   bool is_head = false;
   bool is_http_1_0 = false;
-  bool is_write = false;     ///< See Pipelining. Set only if other requests came with it.
-  bool keeps_alive = false;  ///< The pipeline may withdraw that.
+  bool is_write = false;     ///< See Pipelining::write. Set only for pipelined requests.
+  bool keeps_alive = false;  ///< The pipeline may clear this to close the connection.
   Charge body_bytes;
   Charge pipelined;
 
   // Set by the pipeline.
   Outcome outcome = Outcome::open;
-  Response response;  ///< Without its stream.
+  Response response;  ///< Its `stream` is null, because the pipeline keeps the stream.
   RaftFields position;
   Charge reply_bytes;
 };
 
-/// The requests of one connection that have arrived together. The session changes the vector only
-/// when the pipeline has delivered all of them.
+/// A batch of requests that arrived together on one connection. The HttpSession changes the vector
+/// only after the Pipeline has delivered all replies.
 using Run = std::vector<std::unique_ptr<Exchange>>;
 
 }  // namespace kv

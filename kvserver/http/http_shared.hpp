@@ -23,7 +23,7 @@ using HttpLog = std::function<void(raft::LogLevel, const std::string&)>;
 /// The same for all connections of a server, and never changed.
 struct HttpSetup {
   Responder& service;
-  boost::asio::any_io_executor executor;  ///< The service's.
+  boost::asio::any_io_executor executor;  ///< The executor on which `service` runs.
   HttpCounters& counters;
   HttpLimits limits;
   HttpLog log;
@@ -35,11 +35,12 @@ struct HttpShared {
 
   std::shared_ptr<const HttpSetup> setup;
   std::shared_ptr<Mailbox> to_service;
-  std::shared_ptr<Mailbox> from_service;  ///< Only to be passed on to the service's executor.
-  HttpTls tls{};                          ///< Of connections that begin from now on.
+  /// Pipelines send through it, and only on the service's executor.
+  std::shared_ptr<Mailbox> from_service;
+  HttpTls tls{};  ///< The TLS context for new connections.
   bool is_draining = false;
-  Clock::time_point now = Clock::now();  ///< Taken once per sweep: exact enough, and free.
-  std::string common_fields{};           ///< Of every reply.
+  Clock::time_point now = Clock::now();  ///< Updated once per sweep, to save clock reads.
+  std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;
   std::string spare_bytes{};  ///< Memory for the next reply.
 };

@@ -22,7 +22,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
       : sweep_timer_(executor),
         shared_(std::make_shared<HttpShared>(std::move(shared))),
         spares_max_(spares_max) {
-    // Unique enough to find a request in the logs of several nodes and lives.
+    // A random start keeps request ids distinct in the logs, across nodes and restarts.
     shared_->next_request_id = std::uint64_t{std::random_device{}()} << 32;
   }
 
@@ -105,7 +105,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   bool is_closed_ = false;
   HttpShared::Clock::time_point warned_{};
   std::time_t second_ = 0;
-  /// Open ones, those that are being refused, and closed ones until the next sweep.
+  /// All sessions, including those being refused. Closed sessions stay until the next sweep.
   std::vector<std::shared_ptr<HttpSession>> sessions_;
   /// The sessions beyond the limit on connections, oldest first.
   std::vector<std::shared_ptr<HttpSession>> spares_;
@@ -123,7 +123,7 @@ IoLoop::IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t thread
       std::make_shared<Connections>(executor, std::move(shared), std::max<std::size_t>(spares, 1));
   connections_->sweep();
   if (!context_) return;
-  // It ends by itself when the timer is cancelled and the last operation has ended.
+  // The thread exits once the sweep timer is cancelled and the last socket operation has completed.
   thread_ = std::thread([context = context_.get()] {
     ::pthread_setname_np(::pthread_self(), "kv-io");
     context->run();
@@ -137,7 +137,7 @@ IoLoop::~IoLoop() {
   if (thread_.joinable()) thread_.join();
 }
 
-// A socket belongs to its executor's reactor, so only the descriptor travels.
+// An Asio socket is bound to its executor, so only the descriptor is passed to the loop's thread.
 void IoLoop::admit(asio::ip::tcp::socket socket) {
   boost::system::error_code error;
   const asio::ip::tcp protocol = socket.local_endpoint(error).protocol();

@@ -13,10 +13,11 @@ namespace kv {
 /// All functions are called on the service's executor.
 class IoLoop {
  public:
-  /// The server has `threads` loops with a thread each. 0: this is its only one, and it runs on the
-  /// service's executor.
+  /// `threads` is the server's number of I/O threads, each with its own loop. If it is 0, this is
+  /// the only loop, and it runs on the service's executor.
   IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads);
-  /// Closes all connections and joins the thread. Their pipelines hear of it in the next turn.
+  /// Closes all connections and joins the thread. Their pipelines are closed in the next iteration
+  /// of the service's event loop.
   ~IoLoop();  // NOLINT(bugprone-exception-escape): only a lack of memory throws.
   IoLoop(const IoLoop&) = delete;
   IoLoop& operator=(const IoLoop&) = delete;

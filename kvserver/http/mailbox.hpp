@@ -1,4 +1,4 @@
-// Carries tasks from one thread to another, all those of a turn with one wake-up.
+// Passes tasks to another thread, in one batch for each iteration of the sender's event loop.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -26,8 +26,8 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
     tasks_.emplace_back(std::move(task));
   }
 
-  /// Hands over what has been sent. Later tasks for another executor are dropped, so that executor
-  /// may end.
+  /// Flushes the queued tasks and drops later ones, so that the receiver's executor can be
+  /// destroyed. Has no effect if sender and receiver are the same.
   void close() {
     flush();
     receiver_ = nullptr;

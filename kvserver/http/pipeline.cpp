@@ -11,19 +11,19 @@ namespace {
 
 namespace asio = boost::asio;
 
-// A stream holds one part until its client has read it. With 1,024 stalled watchers that is half of
-// the limit on unread replies, so streams need not wait for room, and leave some to replies.
+// A stream buffers one part of this size until its client has read it. Even 1,024 stalled watchers
+// then use only half of the limit on unread replies, so streams need not reserve memory.
 constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
 // Replies are delivered in groups of this many, so that the client reads while the next ones are
 // made.
 constexpr std::size_t replies_at_once = 24;
 
-// Completes when the handler that it leaves in `sleeper` is called.
+// Suspends the coroutine, and stores the handler that resumes it in `sleeper`.
 auto sleep_in(asio::any_completion_handler<void()>& sleeper) {
   return asio::async_initiate<const asio::deferred_t&, void()>(
       [&sleeper](auto handler) {
-        // Assigning to a handler never returns with Boost 1.81.
+        // Use swap(), because assigning to an any_completion_handler hangs with Boost 1.81.
         asio::any_completion_handler<void()>(std::move(handler)).swap(sleeper);
       },
       asio::deferred);
@@ -100,7 +100,7 @@ asio::awaitable<void> Pipeline::serve_overlapped(std::size_t place,
   self->answer(place, std::move(response));
 }
 
-// The write proceeds to its proposal before anything that is posted here runs.
+// The wake-up is posted, so that the present write is proposed before the next one begins.
 void Pipeline::let_next_write_begin() {
   lets_write_begin_ = true;
   if (sleeper_) asio::post(setup_->executor, [self = shared_from_this()] { self->wake(); });
@@ -123,7 +123,8 @@ Response Pipeline::explain(std::size_t place, const std::exception_ptr& thrown) 
 
 void Pipeline::answer(std::size_t place, Response response) {
   const Dialog::Receipt receipt = dialog_->receipt(place);
-  // A browser would ask for a password itself, and send it with other sites' requests.
+  // Do not offer Basic authentication to a browser. It would prompt for a password, and then attach
+  // it to cross-site requests too.
   if (response.status == 401 && !is_browser(at(place).reader.request().headers)) {
     response.add("WWW-Authenticate", "Basic realm=\"kvserver\"");
   }
@@ -183,7 +184,7 @@ void Pipeline::deliver() {
   });
 }
 
-// Replies to requests that came together leave together, unless the next one takes long.
+// Posts the delivery, so that replies which are ready soon after each other are sent together.
 void Pipeline::deliver_soon() {
   if (std::exchange(will_deliver_, true)) return;
   asio::post(setup_->executor, [self = shared_from_this()] {
@@ -227,7 +228,7 @@ void Pipeline::beat() {
   if (!part.empty()) deliver_part(std::move(part), BodyStream::More::later);
 }
 
-// After the last part of the run's last request there is nothing to resume.
+// Pauses until the client has room again, unless this is the last part of the run's last reply.
 void Pipeline::deliver_part(std::string part, BodyStream::More more) {
   is_paused_ = stream_ || begun_ < size_;
   mailbox_->send([receiver = receiver_, part = std::move(part), more] {
@@ -235,7 +236,7 @@ void Pipeline::deliver_part(std::string part, BodyStream::More more) {
   });
 }
 
-// --- the client's end ---
+// --- disconnection ---
 
 bool Pipeline::on_leaving(std::function<void()> leave) {
   is_abandoned_ = has_left_ && (is_abandoned_ || leave != nullptr);

@@ -1,4 +1,4 @@
-// The half of a connection that lives on the service's executor: it has requests served in order.
+// The half of a connection that runs on the service's executor and serves its requests in order.
 #pragma once
 
 #include <boost/asio/any_completion_handler.hpp>
@@ -15,20 +15,22 @@
 
 namespace kv {
 
-/// A request begins when all earlier ones are answered. Only a write may begin before, once the
-/// write ahead of it has its place in the order of writes.
+/// A request begins when all earlier ones are answered. Only a write may begin sooner, once the
+/// previous write has been proposed.
 ///
-/// It is made on the socket's thread. All its functions are called on the service's executor, and
-/// the last owner lets go of it there, after close().
+/// A Pipeline is constructed on the socket's thread. All its functions are called on the service's
+/// executor, and it is destroyed there, after close().
 class Pipeline final : public Client, public std::enable_shared_from_this<Pipeline> {
  public:
-  /// The other half. Called on the socket's thread.
+  /// The half of the connection that owns the socket. Called on the socket's thread.
   class Receiver {
    public:
     virtual ~Receiver() = default;
-    /// The first `count` exchanges of the run are answered. `is_paused`: resume() is awaited.
+    /// The first `count` requests of the run have replies. If `is_paused`, the pipeline waits for
+    /// resume().
     virtual void take_replies(std::size_t count, bool is_paused) = 0;
-    /// The next part of the stream, perhaps empty. resume() is awaited unless the run is over.
+    /// Takes the next part of a streamed reply, which may be empty. The pipeline then waits for
+    /// resume(), unless the run is finished.
     virtual void take_part(const std::string& part, BodyStream::More more) = 0;
   };
 
@@ -36,13 +38,13 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
            std::weak_ptr<Receiver> receiver, std::string address);
 
   void start();
-  /// The run has new requests.
+  /// Starts serving the new requests in the run.
   void submit();
-  /// The client has room for more.
+  /// Continues after a pause, once the client has read enough of its replies.
   void resume();
   /// Makes an idle stream send a heartbeat.
   void beat();
-  /// The client sends nothing more, so a request that waits for a change ends.
+  /// Called when the client has stopped sending. Ends a request that is waiting for a change.
   void leave();
   /// No further request begins, and nothing is delivered.
   void close();
@@ -76,10 +78,11 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   const std::weak_ptr<Receiver> receiver_;
   const std::string address_;
   std::unique_ptr<Dialog> dialog_;
-  boost::asio::any_completion_handler<void()> sleeper_;  // work(), while no request may begin.
+  // Resumes work(), which sleeps while no request may begin.
+  boost::asio::any_completion_handler<void()> sleeper_;
   bool is_closed_ = false;
 
-  // Places in the run: delivered_ <= begun_ <= size_.
+  // Positions in the run: delivered_ <= begun_ <= size_.
   std::size_t size_ = 0;
   std::size_t begun_ = 0;
   std::size_t delivered_ = 0;
@@ -87,7 +90,8 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   bool lets_write_begin_ = false;  // The last begun request allows the next write to begin.
   bool will_deliver_ = false;
 
-  // A client gets only so many bytes before it has to show that it reads them.
+  // The reply bytes since the last submit() or resume(). Above a limit, the pipeline pauses until
+  // the client reads them.
   std::size_t reply_bytes_ = 0;
   bool is_paused_ = false;
   Clock::time_point resumed_at_;

@@ -12,7 +12,7 @@ struct Row {
   unsigned status;
   std::string_view title;
   bool retryable;           // The same request may succeed later.
-  unsigned retry_after_ms;  // 0: no advice.
+  unsigned retry_after_ms;  // 0 if no delay is suggested.
 };
 
 // In the order of ProblemCode.
@@ -99,14 +99,14 @@ Response to_response(const Problem& problem, Style style) {
   } else {
     response.content_type = text_plain;
     response.body = std::string(kind.code) + ": " + problem.detail;
-    // Below 500 the code itself says what has happened.
+    // Below status 500, the error code already tells whether the request was applied.
     if (status >= 500) response.body.append("; applied=").append(to_string(problem.applied));
     response.body.push_back('\n');
   }
   response.add("X-KV-Applied", to_string(problem.applied));
   if (!problem.allow.empty()) response.add("Allow", problem.allow);
   if (status == 401) response.add("WWW-Authenticate", "Bearer");
-  // RFC 9110 10.2.3 counts in whole seconds; the body has the exact advice.
+  // Retry-After has only whole seconds (RFC 9110 10.2.3); the JSON body has the exact delay.
   if (kind.status == 503 && kind.retry_after_ms != 0) response.add("Retry-After", "1");
   response.close = problem.ends_connection || problem.code == ProblemCode::draining;
   return response;

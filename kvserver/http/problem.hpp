@@ -1,4 +1,4 @@
-// What can go wrong for a client: one table of errors, as values, and as replies (RFC 9457).
+// The errors that a client can get, and their HTTP responses (RFC 9457).
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace kv {
 
-/// The `code` of an error, which clients branch on. Each has one status but too_large.
+/// The `code` of an error, which clients branch on. Each has one HTTP status, except too_large.
 enum class ProblemCode : std::uint8_t {
   bad_request,
   unauthorized,
@@ -56,17 +56,19 @@ struct LeaderHint {
   std::string http;  ///< "host:port"; empty while unknown.
 };
 
-/// Thrown by what answers requests, and caught where replies are written.
+/// An error that a request handler throws. The server catches it and sends it as the response.
 struct Problem {
   ProblemCode code;
   std::string detail;
   Effect applied = Effect::no;
-  unsigned status = 0;                         ///< Only where the code has several.
-  std::optional<LeaderHint> leader{};          ///< Where else to ask.
-  std::optional<raft::Index> current_index{};  ///< precondition_failed: the key's present one.
-  std::optional<raft::Index> oldest_index{};   ///< compacted: the lowest that works.
+  unsigned status = 0;                 ///< Overrides the code's HTTP status unless 0.
+  std::optional<LeaderHint> leader{};  ///< The leader, which the client may ask instead.
+  /// For precondition_failed: the index of the key's last change.
+  std::optional<raft::Index> current_index{};
+  /// For compacted: the oldest index that can still be watched.
+  std::optional<raft::Index> oldest_index{};
   std::string allow{};  ///< For method_not_allowed: the methods that are allowed.
-  std::optional<std::size_t> operation{};  ///< Of a batch, the one that failed; from 0.
+  std::optional<std::size_t> operation{};  ///< For a batch: the failed operation, counted from 0.
   bool ends_connection = false;
 };
 
@@ -76,7 +78,7 @@ bool is_retryable(const Problem& problem);
 Problem bad_request(std::string detail);
 Problem too_large(unsigned status, std::string detail);
 
-/// How a route talks: one line of text to people, problem+json to programs.
+/// The format of a route's errors: one line of text for people, or problem+json for programs.
 enum class Style : std::uint8_t { text, json };
 
 Response to_response(const Problem& problem, Style style);

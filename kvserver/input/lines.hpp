@@ -1,4 +1,4 @@
-// Small text files as editors save them.
+// Reads small text files, with any style of line ending and an optional byte order mark.
 #pragma once
 
 #include <cstddef>
@@ -12,11 +12,12 @@ namespace kv::input {
 
 inline constexpr std::size_t file_bytes_max = std::size_t{1} << 20;
 
-/// Without the byte order mark of UTF-8, if it begins with one.
+/// Removes a leading UTF-8 byte order mark, if there is one.
 std::string_view without_bom(std::string_view text);
 
-/// The lines of a file, whether they end with LF, CR LF or CR. Errors: invalid_argument, saying why
-/// it cannot be read, is too large or is no UTF-8 text, but neither its name nor its content.
+/// Returns the lines of a file, which may end with LF, CR LF or CR. Fails with invalid_argument if
+/// the file is unreadable, too large or not UTF-8 text. The error quotes neither its name nor its
+/// content.
 raft::Result<std::vector<std::string>> read_lines(const std::string& file);
 
 }  // namespace kv::input

@@ -10,7 +10,7 @@ namespace kv::input {
 namespace {
 
 struct Unit {
-  std::string_view names;  // Between blanks.
+  std::string_view names;  // Each name has a space on both sides.
   std::uint64_t factor;
 };
 
@@ -34,14 +34,14 @@ constexpr Unit size_units[] = {{" b byte bytes ", 1},
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
 bool is_letter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); }
 
-// Removes the longest beginning of such characters from the text.
+// Removes and returns the longest prefix of `text` whose characters satisfy `belongs`.
 std::string_view take(std::string_view& text, bool (*belongs)(char)) {
   const std::string_view taken(text.begin(), std::find_if_not(text.begin(), text.end(), belongs));
   text.remove_prefix(taken.size());
   return taken;
 }
 
-// "1.5 h"
+// A number with its unit, such as "1.5 h".
 struct Term {
   std::string_view whole;
   std::string_view fraction;
@@ -61,7 +61,7 @@ Term take_term(std::string_view& text) {
   return term;
 }
 
-// 0: there is no such unit.
+// Returns 0 for an unknown unit.
 std::uint64_t factor_of(std::string_view name, std::span<const Unit> units) {
   const std::string wanted = ' ' + word(name) + ' ';
   for (const Unit& unit : units) {
@@ -109,7 +109,7 @@ std::optional<raft::Duration> duration(std::string_view text) {
 std::optional<std::uint64_t> size(std::string_view text) {
   text = trim(text);
   const Term term = take_term(text);
-  // "1.500" may be meant with a separator of thousands.
+  // Refuse a fraction without a unit: the dot in "1.500" might be a thousands separator.
   if (!text.empty() || (term.unit.empty() && !term.fraction.empty())) return std::nullopt;
   return value_of(term, term.unit.empty() ? 1 : factor_of(term.unit, size_units));
 }

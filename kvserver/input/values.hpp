@@ -1,6 +1,5 @@
-// Durations, sizes, booleans and words as people write them, wherever they do. Pure functions.
-// Each ignores case and surrounding blanks. Absent: the text is none, is ambiguous, or is too
-// large.
+// Pure functions that parse durations, sizes, booleans and words from user input. They ignore case
+// and surrounding whitespace, and return nothing if the text is invalid, ambiguous or out of range.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +23,11 @@ std::optional<std::uint64_t> size(std::string_view text);
 /// true, yes, on or 1; false, no, off or 0.
 std::optional<bool> boolean(std::string_view text);
 
-/// In lower case, to be compared with the words that are known.
+/// Returns the text trimmed and in lower case, for comparison with keywords.
 std::string word(std::string_view text);
 
-/// The parts between commas or line ends, trimmed; one at least. The last may have a comma too.
+/// Splits at commas and line ends, and trims each part. Allows a trailing comma, and always returns
+/// at least one part.
 std::vector<std::string_view> list(std::string_view text);
 
 std::string_view trim(std::string_view text);

@@ -1,9 +1,9 @@
 // record := "q" place key -> expires:u64     a key in a queue
 //         | "e" deadline key -> (place cost:u32?)?
-//                                            as in records.cpp, with the key's place if it has one,
-//                                            and its cost if it got that from version 3 on
-//         | "g" bucket:u64 -> ghost:u32*     oldest first; the lowest bit is the queue
-//         | "h" -> key                       the last "e" key that the sweep has passed
+//                                            as in records.cpp; has `place` if the key is queued,
+//                                            and `cost` if it was queued in version 3 or later
+//         | "g" bucket:u64 -> ghost:u32*     hashes of evicted keys, oldest first; bit 0: the queue
+//         | "h" -> key                       the last "e" key that sweep() has passed
 // place  := queue:u8 used:u64                the index of the entry that used the key last
 //
 // `used` is big-endian, so that a queue sorts by it; other numbers are little-endian.
@@ -30,23 +30,23 @@ constexpr std::size_t place_bytes = 9;
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
-// The sweep of one entry passes over at most this many records of queued keys.
+// For each log entry, the search for unqueued keys skips at most this many queued keys.
 constexpr std::size_t swept_max = 1024;
 
-// There are ghosts for three tenths of the keys. Both queues share a bucket, so that their ghosts
-// last equally long.
+// The number of ghosts (hashes of evicted keys) is limited to 30 % of the number of keys. Both
+// queues share the buckets, so that their ghosts last equally long.
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// The patience ranges from a half to 16, where 1 is LRU. A returning ghost changes it by a share of
-// up to 64 divided by the number of keys.
+// `patience` is a fixed-point factor from 0.5 to 16, where 1 gives plain LRU. When an evicted key
+// is written again, it changes by a fraction of at most 64 / (number of keys).
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
 
-// A scan is a run of new keys that amounts to an eighth of all keys, and of which less than an
-// eighth is used again. A scan takes at most a tenth of all keys from `proven`. These shares are
-// measured by weight_of().
+// A scan is detected when a burst of new keys amounts to 1/8 of all keys, and less than 1/8 of them
+// are reused. `proven` is then protected while `probation` holds over 1/10 of all keys. These
+// shares are measured by weight_of().
 constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
@@ -61,7 +61,7 @@ Bytes queue_key(BytesView place, BytesView key) {
   return Bytes(queue_prefix).append(place).append(key);
 }
 
-// Where a key's ghost is kept, and what it is.
+// The key of the bucket that holds a key's ghost, and the hash that is stored there.
 struct Ghost {
   Bytes record;
   std::uint32_t fingerprint;  // Its lowest bit is 0.
@@ -73,7 +73,7 @@ Ghost ghost_of(BytesView key, std::uint64_t keys) {
   for (const char byte : key) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
   hash = (hash ^ (hash >> 32)) * 0x9e3779b97f4a7c15;
   hash ^= hash >> 32;
-  // Linear hashing: when the number of keys changes, few ghosts are looked for in another bucket.
+  // Linear hashing: when the number of keys changes, only a few ghosts map to another bucket.
   const std::uint64_t buckets = std::max<std::uint64_t>(keys / keys_per_bucket, 1);
   const std::uint64_t half = std::bit_floor(buckets);
   std::uint64_t bucket = hash % (2 * half);
@@ -136,8 +136,8 @@ Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
     order.unused_run = std::min(order.unused_run + weight_of(cost), run_max);
     return enter(key, cost, probation);
   }
-  // The fewer keys a queue has lost, the more each return says of it. So the patience comes to rest
-  // where the keys that either queue loses are equally likely to return.
+  // The fewer keys were evicted from a queue, the more each returning key counts. So `patience`
+  // settles where the evicted keys of both queues are equally likely to return.
   const std::uint64_t step = order.patience * (ghost->of_other_queue + 1) / (ghost->all + 1) /
                              std::max<std::uint64_t>(state_.expiring / patience_step, 4);
   if (ghost->lost_by == proven) {
@@ -201,7 +201,7 @@ void EvictionOrder::note_evicted(const Candidate& victim) {
   map_.put(encode_ghosts(ghosts));
 }
 
-// Absent: the key has not been evicted lately.
+// Removes the key's ghost. Returns nothing if the key has not been evicted recently.
 std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
   if (state_.order.ghost_records == 0) return std::nullopt;
   const Ghost ghost = ghost_of(key, state_.expiring);
@@ -258,7 +258,8 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   return std::move(head.candidate);
 }
 
-// The next key in no queue. While the order is kept no such key is added, so one pass finds all.
+// Returns the next evictable key that is in no queue. No such key is added while is_kept() holds,
+// so one pass finds them all.
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   Bytes after = deadline_key(earliest_, {});
   if (order_.state_.order.sweep == OrderState::under_way) {
@@ -284,7 +285,7 @@ const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::head_of(Queue 
   std::deque<Head>& heads = heads_[queue];
   const State& state = order_.state_;
   if (heads.empty() && state.order.queued[queue] != 0) {
-    // What was removed before that place would slow the search down.
+    // Start at the last known head, since the deleted records before it would slow the search down.
     const Bytes from = queue_key(place_of(queue, state.order.heads[queue]), {});
     const BytesView prefix = BytesView(from).substr(0, queue_prefix.size() + 1);
     order_.map_.walk({prefix, from}, [&](BytesView record, BytesView value) {

@@ -1,4 +1,4 @@
-// In which order keys are evicted from version 2 on: by their use, as the log records it.
+// The eviction policy from cluster version 2 on. It ranks keys by their use as recorded in the log.
 #pragma once
 
 #include <array>
@@ -12,40 +12,43 @@
 
 namespace kv {
 
-/// Two queues in the order of last use: a new key enters `probation`, and each further use moves it
-/// to the end of `proven`. The head of `proven` is evicted only if it has been idle `patience`
-/// times as long as the head of `probation`, and never during a scan. Evicted keys leave a
-/// fingerprint, a ghost; when one returns, `patience` moves in favour of the queue that lost it.
-/// Version 2 measures a scan in keys, and version 3 in bytes: a key's `cost`, see State::cost_of().
+/// There are two LRU queues: a new key enters `probation`, and each further use moves it to the end
+/// of `proven`. The head of `proven` is evicted only if it has been idle `patience` times as long
+/// as the head of `probation`, and never during a scan (a burst of new keys that are rarely
+/// reused). Version 2 measures a scan in keys, and version 3 in bytes; see State::cost_of().
 ///
-/// Keys enter the queues only once the data is near its limit. Those that are in none, as all are
-/// when version 2 begins, have not been used since; they are evicted first, by their deadlines.
+/// An evicted key leaves its hash behind, called a ghost. If that key is written again, `patience`
+/// shifts in favour of the queue from which it was evicted.
 ///
-/// All of it is records in the machine's map and numbers in its State, and all of it, constants
-/// included, is a part of the format. Calls change which key the map has selected.
+/// Keys enter the queues only once the data is near its limit. A key in no queue has not been used
+/// since then, or since version 2 began. Such keys are evicted first, in the order of expiry.
+///
+/// All state is in the machine's map and its State. It is part of the storage format, and so are
+/// the constants. Calls change which key the map has selected.
 class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };
 
-  /// The next key to go, unless it has come into its last minute.
+  /// The next key to evict. It is spared if it expires within a minute.
   struct Candidate {
     Bytes key;
     LogTime expires;
-    std::optional<Queue> queue;  ///< Absent: it is in none.
+    std::optional<Queue> queue;  ///< Absent if the key is in no queue.
   };
 
-  /// The candidates for one entry. Each has to leave the order, or to be used, before the next one
-  /// is asked for. Keys that this entry has used are left out.
+  /// Yields the keys to evict while one log entry is applied, except those that this entry has
+  /// used. The caller must remove each candidate from the order, or mark it as used, before it
+  /// calls next().
   class Candidates {
    public:
     /// Keys in no queue count only if they expire at `earliest` or later.
     Candidates(EvictionOrder& order, LogTime earliest) : order_(order), earliest_(earliest) {}
 
-    /// Absent: there is none, or this entry has looked at enough records.
+    /// Returns nothing if no candidate is left, or this entry has examined its maximum of records.
     std::optional<Candidate> next();
-    /// After next() gave none: whether a later entry may find one.
+    /// After next() has returned nothing: whether a later log entry may still find a candidate.
     bool are_left() const { return are_left_; }
-    /// Makes next() take from the queues although keys in no queue may be left.
+    /// Makes next() take keys from the queues even if unqueued keys remain.
     void skip_sweep() { skips_sweep_ = true; }
 
    private:
@@ -59,13 +62,14 @@ class EvictionOrder {
 
     EvictionOrder& order_;
     const LogTime earliest_;
-    std::array<std::deque<Head>, 2> heads_;  // Read ahead: on a disk each walk is expensive.
+    // The first keys of each queue. They are read ahead, because each seek on disk is expensive.
+    std::array<std::deque<Head>, 2> heads_;
     bool are_left_ = false;
     bool skips_sweep_ = false;
     std::size_t swept_ = 0;
   };
 
-  /// Both outlive it.
+  /// `map` and `state` must outlive this object.
   EvictionOrder(raft::OrderedMap& map, State& state) : map_(map), state_(state) {}
 
   /// Whether keys that are used enter the queues.
@@ -74,25 +78,27 @@ class EvictionOrder {
            (queued() != 0 || state_.is_near_limit());
   }
 
-  /// Takes a key out of its queue, if it is in one; `record` is its deadline's key. Returns that
-  /// queue. The caller then erases or rewrites that record.
+  /// Removes a key from its queue and returns that queue, if any. `record` is the map key of its
+  /// deadline record, which the caller must then erase or rewrite.
   std::optional<Queue> leave(BytesView record);
-  /// These put a key that is in no queue at the end of one, and return the value for its deadline's
-  /// record. `from` is the queue that it has just left.
+  /// These append an unqueued key to a queue, and return the value to store in its deadline record.
+  /// `from` is the queue that the key has just left.
   Bytes enter_new(const Deadline& key, std::uint64_t cost);
   Bytes enter_used(const Deadline& key, std::uint64_t cost, std::optional<Queue> from);
-  /// The cost that such a value records. 0: the key is in no queue, or entered it in version 2.
+  /// Returns the cost stored in a deadline record, or 0 if the key is in no queue or was queued in
+  /// version 2.
   static std::uint64_t cost_in(BytesView value);
-  /// What such a value counts for in version 3: its cost, or a small one if that is not known.
+  /// Like cost_in(), but returns a small default if no cost is stored. Used from version 3 on.
   static std::uint64_t weight_in(BytesView value);
-  /// At the raise to version 3: what was counted in keys is counted in bytes from now on.
+  /// Converts the counters from keys to bytes. Called when the cluster version is raised to 3.
   void begin_to_weigh();
-  /// An evictable key was written while the order is not kept.
+  /// Records that an evictable key was written without being queued, because is_kept() was false.
   void note_unqueued();
   void note_evicted(const Candidate& victim);
 
  private:
-  /// An evicted key that is written again, and the number of ghosts in its bucket.
+  /// Describes an evicted key that is written again: the queue from which it was evicted, and how
+  /// many ghosts its bucket holds, from the other queue and in total.
   struct Return {
     Queue lost_by;
     std::uint64_t of_other_queue;
@@ -102,7 +108,8 @@ class EvictionOrder {
   std::uint64_t queued() const {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
-  /// What a scan is measured in: one key, those in probation, and all that may be evicted.
+  /// The weights that detect a scan: of one key, of `probation`, and of all evictable keys. They
+  /// count bytes from version 3 on, and keys before.
   std::uint64_t weight_of(std::uint64_t cost) const {
     return has(state_.version, Feature::weighed_eviction) ? cost : 1;
   }

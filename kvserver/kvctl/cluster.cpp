@@ -17,7 +17,7 @@ Cache::Response administer(Cache& cache, const Arguments& arguments, Cache::Call
   return cache.request(call);
 }
 
-// From the words ID RAFT HTTP at the end of the command line.
+// Parses the arguments ID RAFT HTTP at the end of the command line.
 json::object new_member(const Arguments& arguments) {
   const auto words = arguments.words.end() - 3;
   return {{"id", to_number(words[0], "ID")}, {"raft", words[1]}, {"http", words[2]}};
@@ -28,7 +28,8 @@ Exit report(const Arguments& arguments, const std::string& sentence, const json:
   return Exit::success;
 }
 
-// Only its data tells a node that it was removed. Without the data it would join again.
+// Also prints how to retire the node. Only its data directory records the removal, so a node that
+// restarts without it would join again.
 Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::string& sentence,
                     const json::object& object) {
   report(arguments, sentence, object);

@@ -1,4 +1,4 @@
-// aa8bf2e:
+// The formats of release aa8bf2e:
 //   command   := 1:u8 kind:u8 condition key_length:u16 key ( value:bytes if kind is 1, put )
 //   condition := 0 | 1 since:u64 | 2
 //   reply     := 1:u8 outcome:u8 change_index:u64
@@ -64,7 +64,7 @@ bool has_tables(const fs::path& folder) {
                      [](const auto& file) { return file.path().extension() == ".sst"; });
 }
 
-/// Makes the records of version 1 and counts what the state record says of them.
+/// Builds the records of cluster version 1, and sums up the totals for the state record.
 class Records {
  public:
   Bytes item(BytesView key, BytesView indexes, BytesView value) {
@@ -76,7 +76,7 @@ class Records {
     return item;
   }
 
-  /// The time is 0: no key has a deadline, and the next command sets it.
+  /// Returns the state record. Its clock is 0, since no key expires and the next command sets it.
   Bytes state(Index applied) const {
     constexpr std::uint64_t key_overhead = 128;
     constexpr std::uint64_t no_deadline = ~std::uint64_t{0};
@@ -93,10 +93,10 @@ class Records {
 
  private:
   std::uint64_t keys_ = 0;
-  std::uint64_t bytes_ = 0;  // Of keys and values.
+  std::uint64_t bytes_ = 0;  // The total size of the keys and values.
 };
 
-/// Reads a snapshot in pieces of any size. After the first failure all are empty.
+/// Reads a snapshot in pieces of any size. After the first failure, take() returns empty pieces.
 class Pieces {
  public:
   explicit Pieces(raft::SnapshotReader& source) : source_(source) {}
@@ -143,7 +143,8 @@ Result<fs::path> active_database(const fs::path& folder) {
 
 class Converter final : public raft::legacy::Converter {
  public:
-  // c412ef1 leaves kv/ACTIVE where it is, and keeps its own tables beside it.
+  // kv/ACTIVE alone does not prove the old format: release c412ef1 leaves that file in place, and
+  // writes its own tables beside it.
   bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const override {
     if (snapshot) return snapshot->starts_with(old_magic);
     const fs::path folder = fs::path(directory) / store_name();
@@ -169,7 +170,7 @@ class Converter final : public raft::legacy::Converter {
   }
 
   Result<Bytes> reply(BytesView old) const override {
-    // Of created, replaced, deleted, not_found, precondition_failed and malformed.
+    // The new codes for created, replaced, deleted, not_found, precondition_failed and malformed.
     constexpr std::array<std::uint8_t, 6> outcomes{1, 2, 3, 5, 6, 9};
     Reader in(old);
     const auto format = in.u8();
@@ -218,7 +219,7 @@ class Converter final : public raft::legacy::Converter {
   Result<Index> store(const std::string& old_folder, const std::string& new_folder) const override {
     const Result<fs::path> database = active_database(old_folder);
     if (!database) return database.error();
-    // aa8bf2e names its first database before it makes it.
+    // Release aa8bf2e writes ACTIVE before it creates its first database, so that may be missing.
     const bool is_unused = database->filename() == "db-000001" && !has_tables(*database);
     if (is_unused && !is_there(*database / "CURRENT")) return Index{};
     const auto map = raft::open_disk_map(new_folder);
@@ -239,7 +240,8 @@ class Converter final : public raft::legacy::Converter {
       }
       Reader in(value);
       const bool is_known = in.u8() == 1;
-      const BytesView numbers = in.take(indexes_bytes);  // The state has three numbers too.
+      // Both an item and the state record continue with three 64-bit numbers.
+      const BytesView numbers = in.take(indexes_bytes);
       const bool is_item = key.starts_with('d');
       if (!is_known || !in.ok() || (!is_item && key != "s")) return undecodable(folder);
       if (is_item)

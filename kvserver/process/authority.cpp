@@ -105,7 +105,7 @@ KeyPair certify(const std::string& name, int days, const Extensions& extensions,
   require_openssl(::X509_set_version(made, X509_VERSION_3) == 1 &&
                   ::BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                   ::BN_to_ASN1_INTEGER(serial.get(), ::X509_get_serialNumber(made)) != nullptr &&
-                  // It is valid since yesterday, for hosts whose clocks are behind.
+                  // Backdate it by a day, for hosts whose clocks are behind.
                   ::X509_time_adj_ex(::X509_getm_notBefore(made), -1, 0, nullptr) != nullptr &&
                   ::X509_time_adj_ex(::X509_getm_notAfter(made), days, 0, nullptr) != nullptr &&
                   ::X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_ASC,
@@ -169,7 +169,7 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate) {
   int seconds = 0;
   require_openssl(::ASN1_TIME_diff(&days, &seconds, ::X509_get0_notBefore(own),
                                    ::X509_get0_notAfter(own)) == 1);
-  terms.days = std::max(days - 1, 1);  // A new certificate is valid since yesterday.
+  terms.days = std::max(days - 1, 1);  // certify() adds a day by backdating.
   return terms;
 }
 
@@ -186,7 +186,7 @@ Authority::Authority(const KeyPair& own) {
   key_.reset(::PEM_read_bio_PrivateKey(bio_of(own.key).get(), nullptr, refuse_password, nullptr),
              ::EVP_PKEY_free);
   if (!key_) throw std::runtime_error("the CA's key is no PEM text, or has a password");
-  // While a cluster moves to another authority, the file has both.
+  // During a CA rotation the file holds both CAs, so pick the one that matches the key.
   auto all = certificates_in(own.certificate);
   auto next = std::ranges::find_if(
       all, [&](const auto& each) { return ::X509_check_private_key(each.get(), key_.get()) == 1; });

@@ -16,20 +16,21 @@ struct KeyPair {
   std::string key;
 };
 
-/// Whether a certificate can name it: an IP address of one host, or a DNS name, perhaps with "*."
-/// in front.
+/// Whether a certificate can name `host`. It must be the IP address of a single host, or a DNS name
+/// with an optional "*." in front.
 bool is_certifiable(const std::string& host);
 
 /// Whether the first certificate in a PEM text is valid for this address or name.
 bool is_certified(const std::string& certificate, const std::string& host);
 
-/// What a renewal keeps of a certificate.
+/// The properties of a certificate that a renewal preserves.
 struct CertificateTerms {
-  std::vector<std::string> names;  ///< Those of other kinds than hosts are not certifiable.
-  int days = 0;                    ///< With these, Authority::issue() gives the same lifetime.
+  /// May include names that are not hosts, which is_certifiable() rejects.
+  std::vector<std::string> names;
+  int days = 0;  ///< The lifetime, as the `days` argument of Authority::issue().
 };
 
-/// Of the first certificate in a PEM text. Absent: it has none.
+/// Reads the first certificate in a PEM text. Returns nothing if there is none.
 std::optional<CertificateTerms> terms_of(const std::string& certificate);
 
 /// All functions throw std::runtime_error if OpenSSL fails.
@@ -38,20 +39,21 @@ class Authority {
   /// The files of a new authority, which is valid for ten years.
   static KeyPair create();
 
-  /// Also throws if the text is no certificate with its key.
+  /// Also throws if `own` does not hold a certificate and its matching key.
   explicit Authority(const KeyPair& own);
 
-  /// For a node, as a server and as a client. All `hosts` are certifiable. An intermediate CA
-  /// follows the new certificate in its text, so that clients which trust only the root accept it.
+  /// Issues a node's certificate for both server and client use. All `hosts` must pass
+  /// is_certifiable(). Intermediate CAs are appended, so that clients which trust only the root
+  /// accept the certificate.
   KeyPair issue(const std::string& name, const std::vector<std::string>& hosts, int days) const;
 
  private:
   std::shared_ptr<X509> certificate_;
   std::shared_ptr<EVP_PKEY> key_;
-  std::string intermediates_;  // As PEM text, from this CA up to its root, without that.
+  std::string intermediates_;  // The PEM chain from this CA upwards, excluding the root.
 };
 
-/// Twice as many hexadecimal digits as `bytes`, fit for a secret. Throws as above.
+/// Returns `bytes` cryptographically random bytes in hexadecimal. Throws if OpenSSL fails.
 std::string random_hex(int bytes);
 
 }  // namespace kv

@@ -53,13 +53,13 @@ its files. With --renew, HOSTS adds names, and ID=HOSTS sets exactly those.
 struct NodeOrder {
   std::vector<std::string> hosts;
   int days = 0;
-  std::vector<std::string> former_names;  // Of the certificate that is renewed.
+  std::vector<std::string> former_names;  // The names in the certificate being renewed.
 };
 
 struct Order {
   std::string folder;
   int days = 0;
-  bool has_days = false;  // The command line gives them.
+  bool has_days = false;  // --days was given.
   bool renews = false;
   std::map<std::uint64_t, NodeOrder> nodes;
 
@@ -78,7 +78,8 @@ std::string load_text(const fs::path& file) {
   return text;
 }
 
-// A renewal replaces each of the two files with one that holds only the certificate or the key.
+// Throws if renewing `file` would destroy a symbolic link or an `other_label` block. A renewal
+// writes plain files that hold only the certificate or only the key.
 void refuse_to_destroy(const fs::path& file, const std::string& other_label) {
   if (fs::is_symlink(file)) {
     throw po::error(file.string() + " is a symbolic link; give --dir the directory of the files");
@@ -203,7 +204,8 @@ class Draft {
     if (::stat(file_.c_str(), &old) != 0) {
       return file_.extension() != ".pem" || ::fchmod(draft, 0644) == 0;
     }
-    // After `chown -R USER`, the owner is not in the file's group and cannot give it to the draft.
+    // After `chown -R USER`, the owner may not belong to the file's group, and then cannot set it.
+    // That is acceptable if the group has the same permissions as everyone else.
     const bool group_matters = (old.st_mode & S_IRWXG) >> 3 != (old.st_mode & S_IRWXO);
     if (::fchown(draft, old.st_uid, old.st_gid) != 0 &&
         (group_matters || ::fchown(draft, old.st_uid, static_cast<gid_t>(-1)) != 0)) {
@@ -270,7 +272,7 @@ void make_files(const Order& order) {
     warn_of_earlier_end(
         {order.file(id, ".pem").lexically_normal(), order.file(id, ".key"), ca_certificate});
   }
-  // A cluster that has its CA has its tokens too, perhaps elsewhere.
+  // Create a token only with a new CA. An existing cluster has its tokens, perhaps elsewhere.
   if (is_new && !fs::exists(folder / "tokens")) {
     Draft(folder / "tokens", "admin " + random_hex(32) + "\n")
         .publish("an admin token, for --token-file and --join-token-file");

@@ -11,10 +11,12 @@
 namespace kv {
 namespace {
 
-// The strand keeps a third to a half of a request's work, so further threads would wait for it.
+// A third to a half of each request's work runs on the node's single strand, so more I/O threads
+// would only wait for it.
 constexpr std::size_t default_io_threads_max = 4;
 
-// Of one control group, in either version. "max", -1 or no file is no quota.
+// Returns the CPU quota of a cgroup (v1 or v2) in whole cores. Returns `fallback` if there is no
+// quota: the file is missing, or holds "max" or -1.
 std::size_t quota_cores(const std::filesystem::path& group, std::size_t fallback) {
   std::int64_t quota = 0;
   std::int64_t period = 0;
@@ -28,7 +30,7 @@ std::size_t quota_cores(const std::filesystem::path& group, std::size_t fallback
 std::size_t affinity_cores() {
   cpu_set_t allowed;
   if (::sched_getaffinity(0, sizeof(allowed), &allowed) != 0) {
-    return std::thread::hardware_concurrency();  // There are more than the set holds.
+    return std::thread::hardware_concurrency();  // The host has more cores than cpu_set_t holds.
   }
   return static_cast<std::size_t>(CPU_COUNT(&allowed));
 }

@@ -6,11 +6,11 @@
 
 namespace kv {
 
-/// The cores of its affinity mask, or the whole cores of its control groups' quota if those are
-/// fewer; at least 1. /proc and /sys are read below `root`.
+/// Returns the number of cores in the affinity mask, capped by the cgroup quota in whole cores, and
+/// at least 1. /proc and /sys are read below `root`.
 std::size_t usable_cores(const std::string& root = {});
 
-/// None on up to two cores, which the strand and the storage thread keep busy.
+/// Returns 0 for up to two cores, since the node's strand and the storage thread keep those busy.
 std::size_t default_io_threads(std::size_t cores);
 
 }  // namespace kv

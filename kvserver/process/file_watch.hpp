@@ -14,16 +14,17 @@ namespace kv {
 /// Looks at the files every second, on a thread of its own: their file system may stall.
 class FileWatch {
  public:
-  /// Calls `on_change` on that thread when the files differ from their state at construction or at
-  /// the last call. They must have been the same for two looks, so that none is half written.
+  /// Calls `on_change` on the watcher's thread when the files have changed since construction or
+  /// the last call. It waits until two polls agree, so that no file is half written.
   FileWatch(std::vector<std::string> files, std::function<void()> on_change);
   ~FileWatch();
   FileWatch(const FileWatch&) = delete;
   FileWatch& operator=(const FileWatch&) = delete;
 
-  /// Has `on_change` called again, even if nothing changes. Any thread.
+  /// Requests another call of `on_change`, even if nothing changes. Thread-safe.
   void repeat() { repeats_ = true; }
-  /// Watches these files from now on. Other files count as a change. Only within `on_change`.
+  /// Replaces the list of files; a different list counts as a change. Call it only from
+  /// `on_change`.
   void set_files(std::vector<std::string> files) { files_ = std::move(files); }
 
  private:
@@ -33,7 +34,7 @@ class FileWatch {
   const std::function<void()> on_change_;
   std::atomic<bool> repeats_ = false;
   std::promise<void> stop_;
-  std::thread thread_;  // Last: it uses all of the above.
+  std::thread thread_;  // Declared last, because it uses all the other fields.
 };
 
 }  // namespace kv

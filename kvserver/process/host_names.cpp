@@ -9,7 +9,8 @@
 namespace kv {
 namespace {
 
-// IPv4 first. Empty if the name has no address, or says itself that it is loopback.
+// Resolves a host name, IPv4 addresses first. Returns nothing if that fails, or if the name is
+// obviously loopback, such as "localhost".
 std::vector<raft::Address> addresses_of_name(const raft::Address& named) {
   if (is_loopback(named) || named.host.find("localhost") != std::string::npos) return {};
   addrinfo hints{};
@@ -42,7 +43,7 @@ std::vector<std::string> loopback_warnings(const Options& options) {
                        named.host + " in /etc/hosts, or write --" + flag + "=:" + port +
                        " --advertise-" + flag + "=" + to_string(named));
   };
-  // The Raft port is on the first address of its name, and the HTTP port on all of them.
+  // Raft listens only on the first address that its name resolves to, and HTTP on all of them.
   const std::vector<raft::Address> of_raft = addresses_of_name(options.raft);
   if (!of_raft.empty() && is_loopback(of_raft.front())) warn("raft", options.raft, of_raft.front());
   const std::vector<raft::Address> of_http = addresses_of_name(options.http);

@@ -1,4 +1,4 @@
-// Host names that make a node listen where no other host reaches it.
+// Warns of host names that make a node listen on an address which other hosts cannot reach.
 #pragma once
 
 #include <string>

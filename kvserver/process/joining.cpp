@@ -74,14 +74,14 @@ bool can_heal(const std::string& data) {
   return last.members.size() > 1 && last.version.library >= 2;
 }
 
-// How this node comes into a cluster. Absent: it does not, and shutdown_.fail() has said why.
 asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const raft::NodeIdentity identity = node_.identity();
   // A join that was interrupted may have come to nothing, so the node asks the addresses again.
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
   if (!options_.restore.empty()) {
-    // The first index is the time of day, rounded up. That of an earlier restore must have passed.
+    // A restore takes its first log index from the wall clock, rounded up. Wait until the clock has
+    // passed the value that an earlier restore may have used.
     asio::steady_timer pause(node_.executor(),
                              std::chrono::microseconds(raft::skipped_indexes_min));
     co_await pause.async_wait(asio::as_tuple(asio::deferred));
@@ -100,15 +100,15 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   founding.bootstrap = options_.bootstrap;
   founding.backup = options_.restore;
   founding.wait_to_be_added = options_.join_wait;
-  // A node that waits to be added does so after a restart, too, without a word.
+  // A node that was waiting to be added keeps waiting after a restart, even without the flag.
   if (options_.bootstrap || options_.join_wait || identity.joining) co_return founding;
   shutdown_.fail(exit_code::usage,
                  data_ + " belongs to no cluster yet. " + ways_to_begin(options_));
   co_return std::nullopt;
 }
 
-// A listed node joins if --join leads to a cluster now. Otherwise it begins to found one, to which
-// all listed nodes must agree, and a member never does.
+// A node in --members joins if --join reaches a cluster now. Otherwise it starts a bootstrap. That
+// needs the consent of all listed nodes, which a member of an existing cluster never gives.
 asio::awaitable<std::optional<raft::Founding>> Joining::found_or_join() {
   const auto target = co_await ask_for_cluster(contacts_);
   if (shutdown_.has_begun()) co_return std::nullopt;
@@ -141,7 +141,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// Only the error's text distinguishes this conflict from differing lists of members.
+// Both an existing cluster and differing member lists give `conflict`; only the text tells which.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
   const bool is_met =
@@ -167,10 +167,9 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   return founding;
 }
 
-// --members need not match the membership, so a lone member may be the rest of a larger cluster.
-// But if each listed node was first tried alone, each is a cluster of its own. The listed nodes are
-// asked only at this start. So of two such nodes the later one exits, and a mistake ends no node
-// that already serves.
+// Detects nodes of --members that were each first started alone, and so are separate clusters.
+// Being the only member does not prove that, since a larger cluster may have shrunk. The check runs
+// only at startup, so the node that starts later exits, and a serving node never does.
 void Joining::attach(const raft::Group& group) {
   group_ = &group;
   if (is_founding_ || options_.members.empty()) return;
@@ -204,9 +203,9 @@ std::string Joining::leads_to(const std::string& flag, raft::ClusterId other) co
          ", but " + flag + " leads to cluster " + raft::to_string(other) + "; ";
 }
 
-// --join may name another cluster than the one whose data this is. The node serves meanwhile:
-// when all nodes start at once, the ones to ask are not up yet, and they wait for this one. When
-// all have moved, only these addresses lead the members to each other.
+// Checks that --join leads to this node's own cluster, and contacts the members found there, which
+// is the only way to find them if all addresses have changed. It runs in the background, because
+// nodes that start together would otherwise wait for each other.
 asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
   constexpr auto patience = std::chrono::seconds(5);
   auto until = std::chrono::steady_clock::now() + patience;
@@ -218,9 +217,8 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      // The other cluster may be the mistake, if a member that has lost its disk has bootstrapped
-      // it. That cluster ends as soon as this node connects to it, and the members here then have a
-      // leader.
+      // Do not exit at once: a member that lost its disk may have bootstrapped the other cluster by
+      // mistake. That cluster stops when this node connects to it, and ours then gets a leader.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
         co_return refuse_other_cluster("--join", target->cluster);
       }
@@ -240,7 +238,8 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
   }
 }
 
-// libraft promotes every node that joins by itself, so a learner waits and has a member add it.
+// libraft makes a voter of every node that asks to join. So a learner asks a member over HTTP to
+// add it instead.
 asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
   boost::json::object member;
   member["id"] = options_.node.value;
@@ -256,9 +255,9 @@ asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
                  "no member adds this node as a learner: " + why.detail + advice(why));
 }
 
-// The node knows it once it has the entry that names it, perhaps after a large snapshot.
+// The node learns that it was accepted from the membership entry, perhaps after a large snapshot.
 asio::awaitable<void> Joining::wait_until_accepted() const {
-  // The other founders may be started only once this one has reported its start.
+  // Do not wait during a bootstrap: the other nodes might be started only after this one is ready.
   if (is_founding_) co_return;
   asio::steady_timer pause(node_.executor());
   while (!options_.join.empty() && !group_->status().is_member && !shutdown_.has_begun()) {
@@ -290,7 +289,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   founding.cluster = target->cluster;
   founding.wait_to_be_added = options_.joins_as_learner;
   if (!founding.wait_to_be_added) founding.join = target->raft;
-  // The timeout stays above 0, which would mean no timeout.
+  // Keep the timeout positive, because 0 means no timeout.
   founding.join_timeout =
       std::max<raft::Duration>(options_.join_timeout - (std::chrono::steady_clock::now() - started),
                                std::chrono::milliseconds(100));
@@ -333,7 +332,8 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // A leader that cannot dial a newcomer names the address. Other refusals have other causes.
+  // Suggest --advertise-raft only if the address may be at fault. A leader that cannot connect to a
+  // joining node quotes that address in its error.
   const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
   if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

@@ -1,4 +1,4 @@
-// How a node comes into its cluster: it founds one, joins one, or resumes with its data.
+// How a node enters its cluster: it bootstraps one, joins one, or resumes from its data.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
@@ -18,14 +18,14 @@ namespace kv {
 Failure refuse_to_guess(const Options& options);
 /// Checks the file of --restore, if it is going to be used.
 Failure verify_restore(const Options& options);
-/// Whether the stopped node with this directory has a sound log, and peers that can give it a
-/// store.
+/// Whether the stopped node in directory `data` has an intact log, and peers from which it can
+/// fetch a new copy of its store.
 bool can_heal(const std::string& data);
 
 /// Used on the node's executor only.
 class Joining {
  public:
-  /// All outlive it. `data` is the data directory.
+  /// All arguments must outlive this object. `data` is the data directory.
   Joining(const Options& options, const std::string& data, const Contacts& contacts,
           raft::Node& node, Shutdown& shutdown, const raft::LogWriter& log)
       : options_(options),
@@ -35,19 +35,22 @@ class Joining {
         shutdown_(shutdown),
         log_(log) {}
 
-  /// What the group is to be started with. Absent: the node is shutting down, and has logged why.
+  /// Decides how to start the group. Returns nothing if the node is shutting down, in which case
+  /// the reason has been logged.
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
-  /// The group has started. It outlives this. A lone member begins the shutdown if a node of
-  /// --members belongs to another cluster.
+  /// Called once the group has started; `group` must outlive this. If this node is the only member
+  /// and a node of --members belongs to another cluster, it begins the shutdown.
   void attach(const raft::Group& group);
-  /// Has a member add this node as a learner, or begins the shutdown. The group has started.
+  /// Asks a member to add this node as a learner, and begins the shutdown if that fails. Call it
+  /// after the group has started.
   boost::asio::awaitable<void> ask_to_be_added(std::string http_address);
   /// With --join, waits until the cluster has accepted this node or the node is shutting down.
   boost::asio::awaitable<void> wait_until_accepted() const;
-  /// Keeps asking --join while the listed nodes found a cluster. If one turns out to exist, stops
-  /// the group and returns what to start it with again. Absent: there is nothing to do.
+  /// Polls the --join addresses during a bootstrap with --members. If a cluster already exists,
+  /// stops the group and returns the settings for joining it. Otherwise returns nothing.
   boost::asio::awaitable<std::optional<raft::Founding>> reconsider();
-  /// Whether reconsider() takes care of this error, which has ended the group.
+  /// Whether `error`, which stopped the group, shows an existing cluster that reconsider() will
+  /// join.
   bool joins_after(const raft::Error& error);
 
   /// The exit code for an error that has ended the group.

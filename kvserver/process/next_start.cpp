@@ -59,7 +59,7 @@ std::string NextStart::check() {
     return early->text.substr(0, early->text.find('\n'));
   }
   Options next = std::get<Configuration>(parsed).options;
-  // A reload reports the errors of the secrets that are in use.
+  // Do not watch the TLS and token files that are in use, since their reload reports any errors.
   std::vector<std::string> files = secret_files(next);
   if (files == secret_files(running_.options)) files.clear();
   files.insert(files.end(), {running_.file, next.join_token_file, next.join_authority});

@@ -21,7 +21,8 @@ Failure check_files(const Options& options, std::vector<std::string>& warnings);
 /// directory. Such a change has no effect until the next start, which may be months away.
 class NextStart {
  public:
-  /// Gets why the next start would fail, or an empty text, on another thread after each check.
+  /// Called on another thread after each check, with the reason why the next start would fail. The
+  /// text is empty if it would succeed.
   using Report = std::function<void(std::string)>;
 
   /// `running` was parsed from `arguments`. The node outlives this.
@@ -37,7 +38,7 @@ class NextStart {
   const std::vector<std::string> arguments_;
   const raft::Node& node_;
   const std::set<std::string> pipes_;  // The files that were not regular files at the start.
-  FileWatch watch_;                    // Last: its thread uses all of the above.
+  FileWatch watch_;                    // Declared last, because its thread uses all other fields.
 };
 
 }  // namespace kv

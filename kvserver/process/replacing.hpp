@@ -21,8 +21,8 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
 /// The subfolders in which replacements have kept a node's files, the newest first.
 std::vector<std::string> replaced_folders(const std::string& data);
 
-/// A clause for the last message of a node that cannot go on with its files: the command that
-/// replaces it. `words`: the program's name and the flags that the node was started with.
+/// Returns text that suggests the `kvserver replace` command, for the exit message of a node whose
+/// files are unusable. `words` are the program's name and the flags that the node was started with.
 std::string replacement_advice(const std::vector<std::string>& words, raft::NodeId node);
 
 }  // namespace kv

@@ -39,7 +39,7 @@ raft::Result<ClientTls> read_join_tls(const Options& options) {
     return read_client_tls(options.tls->authority);
   }
   auto tls = read_client_tls(options.join_authority);
-  if (tls) tls->checks_names = true;  // That CA signs for other hosts too.
+  if (tls) tls->checks_names = true;  // This CA also signs for hosts outside the cluster.
   return tls;
 }
 

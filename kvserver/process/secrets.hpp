@@ -1,4 +1,4 @@
-// The files of TLS and tokens that a node serves with.
+// Loads a node's TLS certificates, keys and tokens.
 #pragma once
 
 #include <memory>
@@ -15,8 +15,8 @@ namespace kv {
 
 struct Secrets {
   HttpTls tls;                           ///< For the HTTP port.
-  CertificateExpiry expiry;              ///< The first, of both ports.
-  std::shared_ptr<const Tokens> tokens;  ///< Null: clients need none.
+  CertificateExpiry expiry;              ///< The earliest expiry, over the HTTP and Raft ports.
+  std::shared_ptr<const Tokens> tokens;  ///< Null if clients need no token.
   std::vector<std::string> warnings;
 };
 
@@ -26,9 +26,9 @@ std::vector<std::string> secret_files(const Options& options);
 /// Errors: invalid_argument, naming the first file that cannot be used.
 raft::Result<Secrets> read_secrets(const Options& options);
 
-/// For the HTTP ports of --join. They have certificates of the cluster's CA, unless --http-cert or
-/// --join-ca is given: then that CA or one of the system's must have certified the host's name.
-/// Errors as above.
+/// Loads the TLS settings and the token for calling the --join addresses. Their certificates must
+/// come from the cluster's CA. With --http-cert or --join-ca, they must instead match the host name
+/// and come from --join-ca or a system CA. Fails like read_secrets().
 raft::Result<Contacts> read_contacts(const Options& options);
 
 }  // namespace kv

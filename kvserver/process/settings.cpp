@@ -73,7 +73,8 @@ void Settings::add_command_line(const std::vector<std::string>& arguments) {
       command_line);
 }
 
-// Orchestrators set variables named after services, so one that names no setting is no error.
+// An unknown KVSERVER_ variable is only a warning, because orchestrators set variables that are
+// named after their services.
 void Settings::add_environment() {
   const auto setting_of = [&](const std::string& variable) {
     constexpr std::string_view prefix = "KVSERVER_";
@@ -154,8 +155,7 @@ std::string Settings::print() const {
   for (const auto& flag : flags_.options()) {
     const std::string& name = flag->long_name();
     const auto origin = origins_.find(name);
-    // The output serves as a configuration file, and a node with that file must run instead of
-    // printing it.
+    // Print `print-config` as false, so that the output can be used as a configuration file.
     const std::string value = name == "print-config" ? "false" : in_one_line(text(name));
     const char* const quote = value.find_first_of("#;") == std::string::npos ? "" : "\"";
     lines.append(name).append(" = ").append(quote).append(value).append(quote).append("  # ");
@@ -201,7 +201,7 @@ void Settings::add(const po::parsed_options& parsed, const std::string& origin) 
   po::store(parsed, values_);
 }
 
-// A unit or an image may give a setting that the operator's own file gives too.
+// A systemd unit or a container image may override a setting in the operator's own file.
 void Settings::warn_if_overridden(const std::string& name, const std::string& value,
                                   const std::string& origin) {
   const bool is_switch = flags_.find(name, false).semantic()->min_tokens() == 0;

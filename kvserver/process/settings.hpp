@@ -19,8 +19,9 @@ struct Usage {
 /// an error of Program_options.
 class Settings {
  public:
-  /// Every flag has a string with a default as its value. The name of a list's value ends with
-  /// ",...". `warnings` outlives this, and gets a line for whatever is written but has no effect.
+  /// Each flag in `described` must be a string with a default. A flag is a list if its value name
+  /// ends with ",...". `warnings` must outlive this, and gets a line for each ignored piece of
+  /// input.
   Settings(const boost::program_options::options_description& described,
            std::vector<std::string>& warnings)
       : flags_(described), warnings_(warnings) {}
@@ -32,7 +33,7 @@ class Settings {
   const std::string& text(const std::string& name) const;
   bool is_on(const std::string& name) const;
   bool is_given(const std::string& name) const { return origins_.contains(name); }
-  /// Whether the command line gives it.
+  /// Whether the setting was given on the command line.
   bool is_typed(const std::string& name) const;
 
   [[noreturn]] void reject(const std::string& name, const std::string& expected) const;
@@ -50,7 +51,8 @@ class Settings {
   std::vector<std::string>& warnings_;
   boost::program_options::variables_map values_;
   std::map<std::string, std::string> origins_;
-  std::map<std::string, std::string> places_;  // "FILE:LINE: " of those that a file has given.
+  // The prefix "FILE:LINE: " for each setting that came from a file.
+  std::map<std::string, std::string> places_;
 };
 
 }  // namespace kv

@@ -29,8 +29,8 @@ constexpr auto stop_grace = std::chrono::seconds(10);
 constexpr auto last_replies_grace = std::chrono::seconds(1);
 constexpr unsigned last_steps_seconds = 5;
 
-// The signal takes its default action. For process 1 of a container that is to do nothing, so the
-// handler exits then, with the code that shells report for a signal.
+// The handler raises the signal again with its default action. Process 1 of a container ignores
+// that, so the handler then exits with the code that shells report for the signal.
 void end_at_once_on(int signal) {
   struct sigaction action {};
   action.sa_flags = static_cast<int>(SA_RESETHAND | SA_NODEFER);
@@ -78,7 +78,7 @@ void Shutdown::begin() {
   if (has_begun_) return;
   has_begun_ = true;
   notify("STOPPING=1");
-  // The next start repeats what the recovery has done until now.
+  // Exiting during recovery is safe, because the next start repeats it.
   if (is_recovering_) {
     log_.flush();
     std::_Exit(exit_code_);
@@ -86,8 +86,8 @@ void Shutdown::begin() {
   asio::co_spawn(parts_->node.executor(), stop_in_order(), asio::detached);
 }
 
-// Requests under way are finished first, uploads included, then leadership is transferred. Requests
-// that wait for a leader in vain were not applied: they end with the node.
+// Finishes the requests in flight, including uploads, and then transfers leadership. Requests that
+// are still waiting for a leader were not applied, and fail when the node stops.
 asio::awaitable<void> Shutdown::stop_in_order() {
   const Parts& parts = *parts_;
   const auto until = std::chrono::steady_clock::now() + stop_grace;
@@ -110,7 +110,7 @@ asio::awaitable<void> Shutdown::stop_in_order() {
   co_await asio::post(parts.node.executor(), asio::deferred);  // See HttpServer::close().
   log_.info("stopped");
   context_.stop();
-  // A snapshot that is being restored would hold the end up. The next start does that again.
+  // Set an alarm, since a snapshot restore could delay the exit. The next start repeats it.
   if (exit_code_ != exit_code::success) co_return;
   static_cast<void>(std::signal(SIGALRM, [](int) { std::_Exit(exit_code::success); }));
   ::alarm(last_steps_seconds);

@@ -32,11 +32,11 @@ class Shutdown {
     Housekeeper& housekeeper;
   };
 
-  /// From here on SIGINT and SIGTERM end the process at once, as a crash would: what precedes
-  /// watch() may take long and can be repeated. Both arguments outlive it.
+  /// Makes SIGINT and SIGTERM end the process at once, since the startup before watch() may take
+  /// long and is safe to repeat. Both arguments must outlive this object.
   Shutdown(boost::asio::io_context& context, const raft::LogWriter& log);
 
-  /// From here on the signals wait for watch().
+  /// From now on, SIGINT and SIGTERM are queued until watch() is called.
   void defer_signals();
   /// Called once, before the context runs. The shutdown ends by stopping the context.
   void watch(const Parts& parts);

@@ -9,7 +9,7 @@
 namespace kv {
 namespace {
 
-// `term`, and beside it `meaning` in a column of its own.
+// Formats one entry of the help, with `term` on the left and `meaning` wrapped in a second column.
 std::string help_entry(const std::string& term, const std::string& meaning) {
   constexpr std::size_t column = 28;
   constexpr std::size_t width = 80;
