@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint64_t usual_operations = 500;
 constexpr std::uint64_t runs_that_reach_all = 500;
 
-/// Situations that begin alike: each of `ends` follows `beginning`.
+/// Situations whose names share a prefix. Each name is `beginning` plus one of `ends`.
 struct Family {
   std::string beginning;
   std::vector<std::string> ends;
@@ -46,7 +46,7 @@ Family steps_of_maintenance() {
            "two directories run under one id"}};
 }
 
-/// Each of these is reached in at least one run of a hundred, so 500 runs hardly miss one.
+/// The required situations. Each occurs in at least 1 % of runs, so 500 runs rarely miss one.
 std::vector<Family> listed() {
   return {
       {"",

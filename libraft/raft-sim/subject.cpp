@@ -5,7 +5,8 @@
 
 namespace {
 
-/// The program has one thread, and `operator new` has no other way to learn of this.
+/// Allocations of at least this size fail. It is global because `operator new` takes no context;
+/// the program has only one thread.
 std::size_t& failing_from() {
   static std::size_t bytes = ~std::size_t{0};
   return bytes;

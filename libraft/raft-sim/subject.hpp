@@ -1,12 +1,12 @@
-// What the command simulates.
+// The state machine and workload that raft-sim simulates.
 #pragma once
 
 #include <libraft/sim.hpp>
 
 namespace raft_sim {
 
-/// raft::sim::register_subject() with Subject::without_memory, for which subject.cpp replaces the
-/// program's `operator new`.
+/// Returns raft::sim::register_subject(), extended so that allocations can fail
+/// (Subject::without_memory). For that, subject.cpp replaces the program's `operator new`.
 raft::sim::Subject subject();
 
 }  // namespace raft_sim

@@ -27,7 +27,7 @@ void is_missed(Stage& stage, NodeId absent) {
 
 }  // namespace
 
-// A leader that stops in order hands over, and answers all that it was asked before.
+// A leader that shuts down gracefully transfers leadership, and answers all earlier requests.
 void stops_leader(Stage& stage) {
   if (!stage.spare()) return;
   World& world = stage.world;
@@ -49,8 +49,8 @@ void stops_leader(Stage& stage) {
   stage.its_operator.start(former);
 }
 
-// The leader dies or hangs. Followers that see their connections break do not wait for their
-// timers. What they had passed on goes to the next leader if it can be repeated.
+// The leader crashes or hangs. Followers whose connections break campaign without waiting for the
+// election timeout. Forwarded requests that are safe to retry go to the next leader.
 void loses_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId peer = stage.spare();
@@ -65,7 +65,8 @@ void loses_leader(Stage& stage) {
     replica.read(ReadLevel::linearizable, replica::never, {}, without_reply(answer));
   });
   world.run_for(std::chrono::milliseconds(5));
-  // A sync on the peer's loop may delay the requests, which would then wait for the next leader.
+  // Wait until the requests are forwarded. A sync may delay them, and they would then go straight
+  // to the next leader.
   world.run_until([&] { return world.replica(peer)->awaits_answer_of(former); }, stage.timeout);
   const std::uint64_t said = world.checkers().news(peer, former);
   const Term term = world.checkers().newest_term();
@@ -96,7 +97,7 @@ void loses_leader(Stage& stage) {
   world.run_for(std::max(world.node(former).paused_until - world.now(), Duration{0}));
 }
 
-// The leader dials again before its followers campaign.
+// After a connection breaks, the leader must reconnect before the follower starts an election.
 void breaks_links(Stage& stage) {
   const NodeId peer = stage.spare();
   if (!peer || !stage.options.check_quorum) return;
@@ -109,10 +110,11 @@ void breaks_links(Stage& stage) {
                 "a connection that breaks unseats the leader");
 }
 
-// A process that has stood still does not take that time for the silence of the others.
+// A process that was paused must not mistake the pause for silence of its peers.
 void pauses(Stage& stage) {
   const NodeId one = stage.spare();
-  // A leader that has fallen asleep meanwhile is woken by a pre-vote, which all must refuse.
+  // With several groups the leader may fall asleep meanwhile. A pre-vote then wakes it, which all
+  // nodes must refuse; that takes pre-vote and check-quorum.
   const bool is_guarded = stage.options.pre_vote && stage.options.check_quorum;
   if (!one || (stage.world.groups().size() > 1 && !is_guarded)) return;
   const Term term = stage.world.checkers().newest_term();
@@ -160,7 +162,7 @@ void restarts_group(Stage& stage) {
                 "a group that starts again does not catch up soon");
 }
 
-// A member is away while the log is compacted, and the log grows on while it catches up.
+// A member is down while the log is compacted, and the log keeps growing while it catches up.
 void catches_up(Stage& stage) {
   World& world = stage.world;
   const NodeId absent = stage.spare();
@@ -207,7 +209,7 @@ void catches_up(Stage& stage) {
   // A node that has restarted may update its attributes, which counts as a pending write.
   if (stage.leader() == leader && stage.options.limits.pending_proposals_max > 1) compacts();
   if (!stage.settles() || stage.leader() != leader) return;
-  // A transfer is given up if the log outgrows a small limit meanwhile.
+  // With a small `log_hold_bytes_max`, the growing log may rightly abort the snapshot transfer.
   if (stage.options.retention.log_hold_bytes_max < Retention{}.log_hold_bytes_max) return;
   const std::uint64_t installed = stage.status(absent).counters.snapshots_installed;
   stage.require(installed == 1, "V21",

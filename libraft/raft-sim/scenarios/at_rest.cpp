@@ -1,4 +1,4 @@
-// What an idle cluster reports, keeps on its disks, and does.
+// Checks an idle cluster: its status, the files on its disks, and that it does no work.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -13,7 +13,7 @@
 namespace raft::sim::scenarios {
 namespace {
 
-/// Each function names the first thing that is wrong; null: none.
+/// Checks one idle replica. Each check returns the first thing that is wrong, or null.
 struct RestJudge {
   const World& world;
   const Node& node;
@@ -41,7 +41,7 @@ struct RestJudge {
     if (status.shortage || status.damage) return "shortage";
     if (status.version != newer_release(world.subject())) return "version";
     if (!status.version_waits_for.empty()) return "version_waits_for";
-    // A late change of the operator may bring an old address back, until the next start.
+    // A delayed membership change may restore an old address, until the node's next start.
     const bool may_be_old =
         world.profile().has(Fault::move) && world.profile().has(Fault::membership);
     return may_be_old || members.find(node.id)->address == node.address ? nullptr : "address";
@@ -79,14 +79,14 @@ struct RestJudge {
       ++snapshots;
       largest_bytes = std::max(largest_bytes, node.disk->files().look_at(name)->size());
     }
-    // Files that were written while another was being sent, or received and not needed, stay until
-    // the next snapshot.
+    // Extra snapshot files may stay until the next snapshot: those written while another was being
+    // sent, and those received but not needed.
     const bool is_durable = world.profile().is_durable;
     const bool may_keep =
         node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());
     if (!may_keep && snapshots > (is_durable ? 0 : 1) + node.process->group(group)->offers())
       return "snapshots that it does not need";
-    // The log is kept while a copied state awaits its confirmation.
+    // The log is not compacted until a comparison has confirmed each state copied from a peer.
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
@@ -98,7 +98,7 @@ struct RestJudge {
   }
 };
 
-/// The first text that `judge` gives for any replica, after the replica's name.
+/// Runs `judge` on every replica, and returns the first complaint with the replica's name in front.
 template <class Judge>
 std::string first_wrong(const World& world, const char* verb, Judge judge) {
   for (const NodeId id : world.ids()) {
@@ -111,7 +111,7 @@ std::string first_wrong(const World& world, const char* verb, Judge judge) {
   return {};
 }
 
-/// All that an idle cluster leaves as it is.
+/// Returns the counters that must not change while the cluster is idle.
 auto work_of(const World& world) {
   std::vector<std::uint64_t> work;
   for (const NodeId id : world.ids()) {
@@ -136,8 +136,8 @@ void falls_silent(Stage& stage) {
   });
 }
 
-// A call that only waits keeps no group awake. One whose answer was lost does until its deadline,
-// and so does a snapshot that was lent.
+// Idle groups must fall asleep, even with a call pending that only waits. A call whose answer was
+// lost, or a snapshot held for a healing peer, keeps its group awake until it times out.
 void sleeps(Stage& stage) {
   World& world = stage.world;
   if (stage.chance(50)) stage.inquiries.await_membership(stage.leader());
@@ -171,7 +171,7 @@ void counts_heartbeats(Stage& stage) {
   if (!peer) return;
   const std::uint64_t before = stage.world.checkers().heartbeats(leader, peer);
   stage.world.run_for(periods * (stage.timing.heartbeat + stage.timing.tick));
-  // A preferred node may take over at any time. Its own heartbeats are counted then.
+  // A node of higher priority may take over at any time. Then count again for the new leader.
   if (stage.world.profile().has(Fault::priorities) && stage.leader() != leader) {
     if (stage.settles()) counts_heartbeats(stage);
     return;
@@ -183,7 +183,7 @@ void counts_heartbeats(Stage& stage) {
 
 }  // namespace
 
-// A snapshot that has failed is tried again after a pause.
+// The time allowed includes the pause after which a failed snapshot is retried.
 void rests(Stage& stage) {
   World& world = stage.world;
   const Duration patience = replica::lifecycle::longest_pause + 10 * stage.patience();

@@ -21,7 +21,7 @@ void forge(Stage& stage, const Message& message) {
 
 }  // namespace
 
-// Each lie is one that a disk which has lost data would cause.
+// Each forged message is one that a node could send after its disk has lost data.
 void contradicts(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

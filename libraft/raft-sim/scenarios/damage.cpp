@@ -14,7 +14,8 @@ namespace {
 using std::chrono::hours;
 using std::chrono::seconds;
 
-/// A comparison waits for a member that hangs as long as a transfer does.
+/// Waits until all replicas are sound. The limit includes `snapshot_patience`, which is how long a
+/// comparison waits for a member that hangs.
 bool heals(Stage& stage) {
   return stage.world.run_until(
       [&] { return is_sound(stage.world, GroupId{}); },
@@ -44,14 +45,15 @@ void stalls_source(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
   std::vector<NodeId> ids = stage.followers();
-  // The member with the lowest id is the most obvious source.
+  // Hang the follower with the lowest id, which is the most likely source of the healing snapshot.
   const NodeId damaged = ids.back();
   ids.pop_back();
   const NodeId stuck = *std::ranges::min_element(ids);
   world.node(stuck).machine_faults.hung_until = world.now() + hours(1);
   damage_state(world, damaged, GroupId{}, false);
   stage.inquiries.compare(leader);
-  // Copies that no comparison has confirmed yet outvote no other member.
+  // The comparison may find no majority, since unconfirmed copies of a state cannot outvote a
+  // member.
   world.later(10 * stage.timeout + seconds(2),
               [&its_operator = stage.its_operator] { its_operator.resolve_split(GroupId{}); });
   stage.require(heals(stage), "H6",
@@ -69,13 +71,13 @@ void leaves_one_learner(Stage& stage) {
   world.run_for(2 * stage.timeout);
   for (const NodeId id : stage.members().voters()) damage_state(world, id, GroupId{}, true);
   world.run_for(2 * stage.timeout);
-  // Without a restart the leader would lead on.
+  // Restart the voters, or the damaged leader would stay in office.
   for (const NodeId id : stage.members().voters()) stage.restart(id);
   stage.require(heals(stage), "H7", "the voters do not heal from a sound learner");
 }
 
-// A follower is away while another state goes wrong. It returns behind the log's beginning, or
-// without its state, so that it may get the wrong one.
+// A follower is down while another replica's state is corrupted. It returns after the log was
+// compacted, or without its own state, so it needs a snapshot and may get the corrupt one.
 void copies_wrong_state(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -84,7 +86,7 @@ void copies_wrong_state(Stage& stage) {
   world.stop(absent);
   if (must_heal) lose_state(world, absent, GroupId{});
   if (must_heal) asks_for_comparison(stage);
-  // The most obvious source of healing is the member with the lowest id.
+  // A healing replica most likely takes its snapshot from the member with the lowest id.
   const NodeId lowest =
       stage.members().voters().at(stage.members().voters().front() == absent ? 1 : 0);
   damage_state(world, must_heal ? lowest : leader, GroupId{}, false);
@@ -111,7 +113,7 @@ void copies_wrong_state(Stage& stage) {
                 stage.its_operator.has_seen_split() ? "H5" : "H2", "a wrong state is not repaired");
 }
 
-// The replica is cut off as soon as it knows its verdict, so that it cannot heal.
+// The replica is cut off as soon as it learns that its state is wrong, so that it cannot heal.
 void restarts_wrong_state(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

@@ -1,4 +1,4 @@
-// Faults that last. While one goes on, the healthy majority must keep its promises within a bound.
+// Scenarios with permanent faults. The healthy majority must still make progress in bounded time.
 #include <algorithm>
 #include <chrono>
 #include <memory>
@@ -49,7 +49,8 @@ void slows_leader(Stage& stage) {
   };
   while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
     const Stage::Pending write = stage.begin_write(through, {stage.inquiries.fresh_command()});
-    // A write that waits for other work of the disk may last until the handover.
+    // Check during the wait too: a write queued on the slow disk may last until leadership has
+    // moved.
     const auto is_answered = [&] {
       look();
       return write->is_answered;
@@ -75,7 +76,7 @@ void stalls_everyone(Stage& stage) {
   const auto has_warned = [&] {
     return world.node(leader).process->voice().has_warned("entries wait");
   };
-  // A leader excuses a machine for so long if it hangs in a read or a capture.
+  // The warning may come this much later if the machine hangs in a read or a capture.
   stage.require(has_warned() || world.run_until(has_warned, 8 * stage.timeout), "V27",
                 "a machine hangs without a warning");
 }
@@ -96,7 +97,7 @@ void stalls_followers(Stage& stage) {
 
 // --- the log ---
 
-// After a restart the leader has no entries in memory.
+// The nodes are restarted, so that the leader has to read the corrupt entry from its disk.
 void rots_log(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

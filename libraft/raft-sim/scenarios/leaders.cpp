@@ -12,7 +12,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// The longest time between two ticks of a node, plus the delay of a late turn.
+/// The longest time between two ticks of a node, plus the delay of a late event loop.
 constexpr Duration two_ticks = milliseconds(62);
 
 /// Makes a read and a write on every node, without a deadline. Returns how many are unanswered.
@@ -31,9 +31,9 @@ std::shared_ptr<const std::size_t> asks_everywhere(Stage& stage) {
 
 }  // namespace
 
-// The node is isolated in one of five ways: wholly, its messages are lost, it receives none, it is
-// cut off from the leader alone, or it reaches one node only. Nodes that hear the leader refuse
-// their pre-votes (thesis 4.2.3, 9.6).
+// Isolates a follower in one of five ways: completely, outgoing only, incoming only, from the
+// leader only, or from all nodes but one. Nodes that hear the leader must refuse its pre-votes
+// (thesis 4.2.3, 9.6).
 void isolates_one(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -72,7 +72,7 @@ void cuts_leader(Stage& stage) {
   const auto is_replaced = [&] { return stage.leader() && stage.term() > term; };
   stage.require(world.run_until(is_replaced, 20 * stage.timeout + seconds(1)), "V1",
                 "a leader that is cut off is not replaced");
-  // Broken connections end the waiting for answers that the block has lost.
+  // Reset the connections, so that nodes stop waiting for answers that were lost in the partition.
   for (const NodeId id : world.ids()) {
     if (id != leader) world.network().reset(id, leader);
   }
@@ -82,8 +82,8 @@ void cuts_leader(Stage& stage) {
       "requests still wait although a new leader is elected");
 }
 
-// All disks stall together, as one that the nodes share would. The leader's is the first and the
-// last, so that the others seem quick before and after. Snapshots are written meanwhile.
+// All disks stall together, as a shared disk would. The leader's stalls first and recovers last, so
+// that the others look faster before and after. Snapshots are written meanwhile.
 void stalls_disks(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

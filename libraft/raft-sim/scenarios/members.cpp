@@ -65,7 +65,7 @@ std::vector<WrongChange> wrong_changes(const Membership& members, const Member& 
        updates({id, std::nullopt, Bytes(attributes_bytes_max + 1, 'x')})}};
 }
 
-/// The change must succeed with so many entries.
+/// Requires that the change succeeds and appends exactly `entries` log entries.
 bool changes(Stage& stage, const MembershipChange& change, std::uint64_t entries,
              const std::string& what) {
   const std::uint64_t before = stage.world.checkers().ordered_entries();
@@ -177,7 +177,7 @@ void fills_disks(Stage& stage) {
   stage.write(stage.anyone());
 }
 
-// Several times as much passes through the logs as the disks have room for.
+// Writes several times more data than the disks have room for, so the logs must be compacted.
 void outgrows_disks(Stage& stage) {
   constexpr std::uint64_t room_bytes = 600;
   constexpr int writes = 20;
@@ -188,7 +188,7 @@ void outgrows_disks(Stage& stage) {
   }
   for (const NodeId id : world.ids()) world.node(id).disk->leave_room(room_bytes);
   stage.is_staged();
-  // A node takes no early snapshot while it keeps one for a peer that heals.
+  // A node does not snapshot early to free space while it holds a snapshot for a healing peer.
   const bool may_lend = world.profile().group.integrity.heal;
   const Duration lent_until = world.now() + (may_lend ? 2 : 0) * stage.timing.snapshot_patience;
   Duration end = Duration::max();

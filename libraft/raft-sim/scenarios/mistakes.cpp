@@ -1,4 +1,4 @@
-// Starts that go wrong. Each is made on outsiders.
+// Scenarios in which a start goes wrong. They use nodes outside the simulated cluster.
 #include <chrono>
 #include <functional>
 #include <string>
@@ -25,7 +25,7 @@ bool starts(Stage& stage, const Result<void>& started) {
                        "a right start is refused: " + (started ? "" : started.error().detail));
 }
 
-/// Leaves a node that is down, with a cluster of its own, a snapshot, and a log behind that.
+/// Bootstraps the node alone, takes a snapshot, appends further entries, and stops the node.
 bool has_run(Stage& stage, Outsider& node) {
   GroupOptions options;
   options.founding.bootstrap = true;
@@ -49,7 +49,7 @@ bool has_run(Stage& stage, Outsider& node) {
   return is_compacted;
 }
 
-/// One operation of the disk fails at some point of a founding, a restart or an erasure.
+/// Fails each disk operation in turn during a bootstrap, a restart, or the erasure of a group.
 void meets_disk_errors(Stage& stage) {
   Outsider node(stage.world, first_id);
   const bool is_durable = stage.chance(50);

@@ -1,4 +1,4 @@
-// A node on the simulated network that is no part of the cluster, and that no checker follows.
+// A node on the simulated network that is not part of the cluster, and that no checker observes.
 #pragma once
 
 #include <functional>
@@ -22,11 +22,11 @@ struct HollowStore {
 /// Runs the production host on one data directory. Its disk and its store outlast its processes.
 class Outsider {
  public:
-  /// Hears what the groups do.
+  /// An observer of the node's groups.
   class Watch {
    public:
     virtual ~Watch() = default;
-    /// Before the group gets the message.
+    /// Called before the group gets the message.
     virtual void receives(GroupId group, const Message& message) = 0;
     virtual void applies(GroupId group, BytesView command) = 0;
     virtual void turn_ended() = 0;
@@ -35,17 +35,17 @@ class Outsider {
   Outsider(World& world, NodeId node);
   ~Outsider();
 
-  /// Ends the process that runs, if any, as a power cut does.
+  /// Starts a new process. A process that is still running first ends as in a power cut.
   Result<void> start(const GroupOptions& options);
   Result<void> start(const Founding& founding);
   void stop();
   /// Adds a group to the process, and starts the process if it is down.
   Result<void> start_group(const GroupOptions& options);
   void stop_group(GroupId group);
-  /// Runs a function in the process if the group still runs then. The process must be up.
+  /// Posts `function` to the process, which must be up. It is skipped if the group stops first.
   void run(const std::function<void(replica::Host&, replica::HostedGroup&)>& function,
            GroupId group = {});
-  /// Erases a group that does not run. `busy`: it has stopped, but still has jobs under way.
+  /// Erases a stopped group. Fails with `busy` while the group still has jobs under way.
   Result<void> erase(GroupId group = {});
 
   bool is_up() const { return life_ != nullptr; }
@@ -57,7 +57,7 @@ class Outsider {
   Status status() const;
   /// Whether it leads, and has applied all of its log.
   bool leads() const;
-  /// As its disk has it; 0: none.
+  /// Returns the cluster id stored on the disk, or 0 if there is none.
   ClusterId cluster();
   InstanceId instance() const { return instance_; }
 

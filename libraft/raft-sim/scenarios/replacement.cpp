@@ -1,4 +1,4 @@
-// A scenario in which the groups of a node disagree about the directory of a member.
+// A scenario in which groups disagree about which data directory belongs to a member's id.
 #include <algorithm>
 #include <chrono>
 #include <vector>
@@ -38,8 +38,9 @@ void stop_other_groups(Stage& stage, NodeId newcomer) {
 
 }  // namespace
 
-// The node becomes a voter of the first group while the last group still names its old directory.
-// That group's leader is elected before or after the node connects, and must not count it (M11).
+// A wiped node becomes a voter of the first group while the last group still lists its old data
+// directory. The last group's leader must ignore it (M11), whether it is elected before or after
+// the node connects.
 void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();

@@ -82,7 +82,7 @@ void writes(Stage& stage) {
   for (std::uint64_t left = count; left > 0; --left) {
     quickest = std::min(quickest, stage.write(node).took);
   }
-  // Each worker's job takes as long as a disk does, and an apply may need a read of the log.
+  // Allow two more disk delays: a worker's job takes as long as one, and applying may read the log.
   const bool needs_worker = stage.world.profile().machine_blocks.value() ||
                             stage.world.profile().has(Fault::small_limits);
   stage.require(quickest <= 4 * hop + (needs_worker ? 3 : 1) * disk_trip, "V22",
@@ -112,8 +112,8 @@ void writes(Stage& stage) {
                 "A7", "a leader that has just written knows no pace of its own");
 }
 
-// Writes that wait together share their syncs. Of writes that follow each other closely, a thrifty
-// leader sends several in one message to the peers that it does not need.
+// Concurrent writes must share their syncs. For writes in quick succession, a thrifty leader must
+// batch its messages to the peers that it does not need for a quorum.
 void streams(Stage& stage) {
   constexpr std::uint64_t count = 60;
   World& world = stage.world;
@@ -253,7 +253,7 @@ void compares(Stage& stage) {
   stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
                 "a comparison takes longer than its rate of hashing needs");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
-  // A mark stays on the disk if its removal has failed.
+  // After a disk error, a file that marks a state as doubtful may be left over.
   const bool are_marks_true = std::ranges::none_of(stage.world.ids(), [&](NodeId id) {
     return stage.world.node(id).process->disk_error().has_value();
   });

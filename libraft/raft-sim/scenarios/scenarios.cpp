@@ -13,9 +13,10 @@ namespace {
 struct Scenario {
   const char* name;
   void (*play)(Stage&);
-  std::vector<Fault> faults{};  ///< That it stages; the run must allow all of them.
+  std::vector<Fault> faults{};  ///< The faults that it injects; the run must allow all of them.
   bool is_possible = true;
-  bool is_last = false;  ///< Its fault lasts, or leaves the cluster of no use.
+  /// It must run last, since its fault is permanent or it leaves the cluster unusable.
+  bool is_last = false;
 };
 
 std::vector<Scenario> table(const Stage& stage) {
@@ -114,7 +115,8 @@ void play(Stage& stage, const Scenario& scenario) {
 
 void play_scenarios(Cluster& cluster) {
   Stage stage(cluster);
-  // A split lasts until a person ends it, also after the states have become equal.
+  // Skip the scenarios after a comparison without a majority. Only the operator can end such a
+  // split, even if the states have become equal.
   const auto is_split = [&](GroupId group) { return stage.its_operator.sees_split(group); };
   if (std::ranges::any_of(stage.world.groups(), is_split)) return;
   stage.world.jobs().are_prompt = true;

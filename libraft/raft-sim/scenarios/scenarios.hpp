@@ -1,18 +1,19 @@
-// The scenarios. One that the cluster is too small for, or lacks the options for, does nothing.
+// The scripted scenarios. Each does nothing if the cluster is too small or lacks the options for
+// it. Codes such as V22 name the invariants in docs/internals/invariants.md.
 #pragma once
 
 #include "scenarios/stage.hpp"
 
 namespace raft::sim::scenarios {
 
-/// The Epilogue of raft-sim: checks the cluster at rest, plays about a third of the scenarios, and
-/// then one of those after which the cluster is of no use. Maintenance on a new cluster follows.
+/// The Epilogue of raft-sim. Checks the idle cluster, plays about a third of the scenarios, and
+/// then one that leaves the cluster unusable. Finally runs the maintenance tests on a new cluster.
 void play_some(Cluster& cluster);
 
 // at_rest.cpp
-void rests(Stage& stage);  ///< A7, D14, V23: an idle cluster is tidy, quiet, and says so.
+void rests(Stage& stage);  ///< A7, D14, V23: checks an idle cluster's status, files and activity.
 
-// requests.cpp; all are V22 and A7
+// requests.cpp: these check the result of each call (V22) and the reported status (A7).
 void writes(Stage& stage);
 void streams(Stage& stage);
 void reads(Stage& stage);
@@ -20,14 +21,14 @@ void repeats(Stage& stage);
 void follows_log(Stage& stage);
 void compares(Stage& stage);
 
-// members.cpp; all are V22 and A7
+// members.cpp: these check the result of each call (V22) and the reported status (A7).
 void changes_members(Stage& stage);
 void transfers(Stage& stage);
 void fills_disks(Stage& stage);
-void outgrows_disks(Stage& stage);  ///< V29: disks that are full of log take writes again.
+void outgrows_disks(Stage& stage);  ///< V29: writes resume after the log has filled the disks.
 void raises_priority(Stage& stage);
 
-// absences.cpp; all are V22 and A7
+// absences.cpp: these check the result of each call (V22) and the reported status (A7).
 void stops_leader(Stage& stage);
 void loses_leader(Stage& stage);
 void breaks_links(Stage& stage);
@@ -46,31 +47,33 @@ void stalls_disks(Stage& stage);  ///< V11: disks that stall together unseat no 
 void fills_leader(Stage& stage);  ///< V12: a leader with a full disk hands over.
 
 // lasting.cpp
-void stalls_leader(Stage& stage);     ///< V14: a machine that hangs or lags stops no writes.
-void stalls_followers(Stage& stage);  ///< V16: nor do those of a minority.
+void stalls_leader(Stage& stage);     ///< V14: writes continue if the leader's machine stalls.
+void stalls_followers(Stage& stage);  ///< V16: writes continue if a minority's machines stall.
 void slows_leader(Stage& stage);      ///< V26: a leader with a slow disk or machine hands over.
-void stalls_everyone(Stage& stage);   ///< V27: but not if all machines hang.
+void stalls_everyone(Stage& stage);   ///< V27: the leader stays if all machines hang.
 void slows_links(Stage& stage);       ///< V17: a large command on slow links deposes no leader.
 void deserts_leader(Stage& stage);    ///< V18: a leader whose followers stop the group steps down.
-void rots_log(Stage& stage);  ///< V28: a follower catches up although the leader's log rots.
+void rots_log(Stage& stage);          ///< V28: a follower catches up despite a corrupt leader log.
 
 // damage.cpp
-void damages_leader(Stage& stage);        ///< V15: it stops no writes, even on short disks.
-void stalls_source(Stage& stage);         ///< H6: a replica heals although a member hangs.
-void leaves_one_learner(Stage& stage);    ///< H7: the voters heal from a learner.
-void copies_wrong_state(Stage& stage);    ///< H3, H5, H8: a wrong state and its copy do not win.
-void restarts_wrong_state(Stage& stage);  ///< H4: a restart does not undo a verdict.
+void damages_leader(Stage& stage);      ///< V15: space can be freed despite a damaged leader.
+void stalls_source(Stage& stage);       ///< H6: a replica heals although a member hangs.
+void leaves_one_learner(Stage& stage);  ///< H7: the voters heal from a learner.
+void copies_wrong_state(Stage& stage);  ///< H3, H5, H8: a copied wrong state wins no comparison.
+/// H4: a state found wrong serves no reads, even after a restart.
+void restarts_wrong_state(Stage& stage);
 
 // contradictions.cpp
-/// O2: a replica that a member contradicts stops. The cluster is of no use afterwards.
+// O2: if two members contradict each other, the one that may have lost data stops. The cluster is
+// unusable afterwards.
 void contradicts(Stage& stage);
 
 // mistakes.cpp
-void makes_mistakes(Stage& stage);  ///< O3: a disk fails at a start. Ends with first starts.
+void makes_mistakes(Stage& stage);  ///< O3: a disk fails at startup. Also runs starts.cpp.
 
 // starts.cpp
-/// O3 to O5: nodes start, lose their disks and get old ones back, with drawn options. They have a
-/// world of their own, so this one only lends its seed and gets the violation.
+// O3 to O5: nodes start with random options, lose their disks and get old ones back. They run in a
+// separate World; `world` only supplies the seed and receives any violation.
 void draws_first_starts(World& world);
 
 }  // namespace raft::sim::scenarios

@@ -1,4 +1,4 @@
-// What all scenarios share: a calm cluster, and calls that wait for their answers.
+// What all scenarios share: a cluster without random faults, and blocking calls into it.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@
 
 namespace raft::sim {
 
-/// Under random faults any call may fail. A scenario stages its own faults, so each call has one
-/// right outcome and a short time for it. It concerns the first group.
+/// Under random faults any call may fail. A scenario injects its own faults, so each call has one
+/// correct outcome and a short time limit. All calls go to the first group.
 class Stage {
  public:
   struct Outcome {
@@ -38,26 +38,27 @@ class Stage {
   Outcome write(NodeId node, const Command& command) {
     return await(begin_write(node, command), patience());
   }
-  /// A new command, which must succeed.
+  /// Writes a new command, and requires that it succeeds.
   Outcome write(NodeId node);
   Outcome change(NodeId node, const MembershipChange& change);
   Outcome transfer(NodeId node, NodeId target);
   Outcome take_snapshot(NodeId node);
   void restart(NodeId node);
 
-  /// The scenario has staged its situation, and so counts as reached. Each check implies this.
+  /// Records that the scenario has set up its situation, so that it counts as covered. require()
+  /// does this too.
   void is_staged() { has_staged_ = true; }
   /// Returns whether a scenario has staged something since the last call.
   bool take_staged() { return std::exchange(has_staged_, false); }
 
   // --- checks; each returns whether the run goes on ---
   bool require(bool is_so, const char* invariant, const std::string& what);
-  /// V22: the call has ended with this error, or without one.
+  /// Requires that the call has failed with `error`, or has succeeded if `error` is absent (V22).
   bool expect(const Outcome& outcome, std::optional<Errc> error, const std::string& what);
   bool succeeds(const Outcome& outcome, const std::string& what) {
     return expect(outcome, std::nullopt, what);
   }
-  /// Waits until `wrong` returns an empty text; else that is the violation.
+  /// Waits until `wrong` returns an empty text. After `at_most`, reports its text as a violation.
   bool eventually(const char* invariant, Duration at_most,
                   const std::function<std::string()>& wrong);
   /// Waits until all nodes are members and have applied the whole log.
@@ -74,15 +75,15 @@ class Stage {
   const Membership& members() const { return *world.checkers().membership().membership; }
   Status status(NodeId node) const { return world.replica(node)->status(); }
   NodeId anyone();
-  /// The voters but the leader, in a drawn order.
+  /// Returns the voters other than the leader, in random order.
   std::vector<NodeId> followers();
   /// A voter that does not lead; 0: there is none.
   NodeId follower();
-  /// Returns a follower that every group can do without, in a run whose leaders stay where they
-  /// are.
+  /// Returns a follower whose loss leaves every group a quorum. Returns 0 if there is none, or if
+  /// priorities may move the leadership in this run.
   NodeId spare();
   bool chance(std::uint64_t percent) { return random.between(0, 100) < percent; }
-  /// For a call that may wait for workers.
+  /// The time limit for a call, long enough for one that waits for worker threads.
   Duration patience() const;
 
   World& world;

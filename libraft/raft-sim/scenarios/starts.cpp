@@ -1,4 +1,5 @@
-// First starts: lists, bootstraps, joins, backups, old directories and wiped disks, in any order.
+// Tests how clusters form, with member lists, bootstraps, joins, backups, old data directories and
+// wiped disks in random order.
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -19,12 +20,13 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// A member that has named a node for so long has dialled it, and the node has asked it back.
+/// Within this time, a member connects to each node in its membership, and that node queries it
+/// back.
 constexpr Duration reached_within = seconds(3);
-/// No answer and no agreement is older when it takes effect.
+/// The maximum age of a reply or an agreement to bootstrap when it takes effect.
 constexpr Duration in_flight_max = seconds(1);
 
-/// Since when something has been true at every look.
+/// Tracks how long a condition has been true without interruption.
 class Streak {
  public:
   void see(bool is_so, Duration now) { since_ = is_so ? std::min(since_, now) : Duration::max(); }
@@ -40,8 +42,10 @@ struct Computer {
     Founding founding;
     Duration since{0};
     Status status{};
-    std::map<NodeId, Streak> names{};  ///< Its membership has that node, so it dials there.
-    Streak is_among_others{};          ///< By its committed membership.
+    /// How long each node has been in this node's membership, and thus been dialled.
+    std::map<NodeId, Streak> names{};
+    /// How long its committed membership has included both itself and other nodes.
+    Streak is_among_others{};
   };
 
   const Membership& members() const {
@@ -59,7 +63,7 @@ struct Computer {
   std::optional<Life> life{};  ///< Absent: it is down.
 };
 
-/// Computers on a calm network of their own, and the checks of what they do. A node whose group
+/// Runs computers on a separate, fault-free network, and checks what they do. A node whose group
 /// has failed exits.
 class Site {
  public:
@@ -80,7 +84,7 @@ class Site {
     trace_.remark(computer.id, "starts with " + describe(founding));
     const Result<void> started = computer.node->start(founding);
     if (started) computer.life = {founding, world_.now()};
-    // A directory without data needs a way to begin.
+    // invalid_argument is correct for an empty directory without an option to bootstrap or join.
     require(started || started.code() == Errc::invalid_argument, "O3", computer,
             "does not start: " + (started ? "" : started.error().detail));
     look();
@@ -90,7 +94,7 @@ class Site {
     computer.node->stop();
     computer.life.reset();
   }
-  /// The former directory may come back later.
+  /// Gives the computer an empty data directory, and keeps the old one for bring_back().
   void wipe(Computer& computer) {
     stop(computer);
     trace_.remark(computer.id, "is wiped");
@@ -191,7 +195,8 @@ class Site {
 
   void check_failure(Computer& computer) {
     const Error why = *computer.life->status.failure;
-    // A cluster's only member gives way to a caller, also if it was not alone at the last look.
+    // A sole member may stop when another cluster contacts it, even if it had peers at the last
+    // poll.
     const bool has_others = computer.members().members.size() > 1 &&
                             computer.life->is_among_others.lasts(in_flight_max, world_.now());
     const bool is_expelled = why.code == Errc::removed || has_others;
@@ -219,19 +224,20 @@ class Site {
   Effects effects_;
   World world_;
   std::set<InstanceId> founders_;
-  std::set<InstanceId> dismissed_;  ///< The operator has asked for their removal.
+  std::set<InstanceId> dismissed_;  ///< The members that the operator has asked to remove.
   std::set<ClusterId> clusters_;
 
  public:
-  std::vector<Computer> computers;  ///< After the world, on which they run.
+  std::vector<Computer> computers;  ///< Declared after `world_`, so that they are destroyed first.
 };
 
-/// An operator who has usual options for each node, and sometimes gives others.
+/// A simulated operator, who mostly starts each node with its planned options and sometimes with
+/// others.
 class Installer {
  public:
   Installer(Site& site, core::Random& random) : site_(site), random_(random) {}
 
-  /// The first nodes found the cluster, and the others join it.
+  /// Plans that the first `founders` nodes bootstrap the cluster, and that the others join it.
   void plan(std::size_t founders, ClusterId cluster = {}) {
     founders_ = founders;
     const bool restores = !cluster && chance(25);
@@ -245,7 +251,7 @@ class Installer {
     }
   }
 
-  /// In whichever order the nodes start, they all come to vote in one cluster.
+  /// Starts the nodes in random order, and requires that all become voters of one cluster.
   void install() {
     for (Computer* computer : shuffled(all_.size())) {
       site_.start(*computer, computer->usual);
@@ -289,10 +295,11 @@ class Installer {
     pause();
   }
 
-  /// All founders lose their disks while the others are down. If the options name the cluster's
-  /// id, a second cluster has it too. Its membership is newer, and lacks the others.
+  /// Wipes the initial members while the others are down, so that they bootstrap a second cluster.
+  /// It has the same id if the options fix that. Its membership is newer, and lacks the other
+  /// nodes.
   void founds_twin() {
-    // A node that is still joining would ask its seeds again, and cannot tell the two apart.
+    // Let all joins finish: a joining node would ask again, and cannot tell the two clusters apart.
     site_.wait(in_flight_max);
     for (Computer& computer : all_) site_.stop(computer);
     for (std::size_t at = 0; at < founders_; ++at) {
@@ -358,7 +365,7 @@ class Installer {
       pause();
     }
   }
-  /// The node is bootstrapped on a new disk for a trial, and then gets the list of all nodes.
+  /// Bootstraps the node alone on a new disk, and then restarts it with the list of all nodes.
   void try_alone(Computer& computer) {
     site_.wipe(computer);
     site_.start(computer, {.bootstrap = true});
@@ -392,7 +399,7 @@ class Installer {
     }
     return nullptr;
   }
-  /// The first computers, in a drawn order.
+  /// Returns the first `count` computers in random order.
   std::vector<Computer*> shuffled(std::size_t count) {
     std::vector<Computer*> order;
     for (std::size_t at = 0; at < count; ++at) {

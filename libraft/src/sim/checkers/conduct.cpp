@@ -20,7 +20,8 @@ bool is_removed_for_good(const replica::Replica& replica) {
   return replica.failure() && replica.failure()->code == Errc::removed;
 }
 
-/// The answer that a node owes at once; absent: none, or one that may take a while.
+/// Returns the kind of reply that the node must send at once. Returns nothing if the message needs
+/// no reply, or the reply may take a while.
 std::optional<ServiceBody> answer_due(const replica::Replica* replica, bool runs_group,
                                       const ServiceMessage& message) {
   if (!runs_group && is_any<SleepRequest>(message.body)) return WakeRequest{};
@@ -66,7 +67,7 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
 void Conduct::gets(GroupId group, const ServiceMessage& message,
                    const std::function<void()>& deliver) {
   const replica::Replica* const replica = world_.replica(node_.id, group);
-  // These name their sender's directory, or concern the whole node.
+  // These are never ignored: they carry the sender's instance id, or concern the whole node.
   const bool is_for_all =
       is_any<JoinRequest, FoundingRequest, AdmissionRequest, NodeHeartbeat>(message.body);
   if (!is_for_all && must_ignore(group, message.from)) {
@@ -86,8 +87,8 @@ void Conduct::gets(GroupId group, const ServiceMessage& message,
   require(false, group, "V30", std::string("does not answer a ") + name);
 }
 
-/// A forwarded read that the leader takes, and that waits for no round, is granted at once. Without
-/// a lease, the asker and the leader must then be a majority of each half.
+/// If the leader grants a forwarded read without a heartbeat round or a lease, then the leader and
+/// `asker` alone must form a quorum (of both configurations, during a joint change).
 void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()>& deliver) {
   const replica::Replica& replica = *world_.replica(node_.id, group);
   const core::Core& core = replica.core();
@@ -109,7 +110,8 @@ void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()
               to_string(members));
 }
 
-// Peers ask for the versions once for each connection, and the options may have changed.
+// A restarted group must announce its versions: its options may have changed, and peers ask only
+// once per connection.
 void Conduct::restarts(GroupId group, const std::function<void()>& start) {
   answers_.emplace();
   start();
@@ -124,7 +126,7 @@ void Conduct::restarts(GroupId group, const std::function<void()>& start) {
       group, "V30", "starts a group again, and tells no peer");
 }
 
-// --- other directories of members ---
+// --- peers with a member's id but a different data directory ---
 
 bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   const auto directory = directories_.find(peer);
@@ -135,7 +137,8 @@ bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   return core.is_leader() && member != nullptr && member->instance != directory->second;
 }
 
-// A replica that has stood still or slept moves all its instants, also the election deadline.
+// Times are relative to the election deadline, because a replica shifts all its timestamps after a
+// process pause or a sleep.
 Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
   const core::Progress& progress = leader.leader_state()->peers.at(peer);
   return {leader.term(),
@@ -165,7 +168,9 @@ void Conduct::ignores(GroupId group, NodeId peer, const std::string& what,
   require(is_unmoved, group, "M11", "leads, and heeds another directory's " + what);
 }
 
-/// Node heartbeats and arriving bytes reach the groups at a later tick. So this compares the turns.
+/// Checks that the leader's record of each ignored peer stays the same between event loop
+/// iterations. ignores() is not enough, since node heartbeats and arriving bytes take effect at a
+/// later tick.
 void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
   const core::Core& core = leader.core();
   const std::map<NodeId, Credit> earlier = std::exchange(groups_[group].credits, {});
@@ -177,7 +182,7 @@ void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
                               last->second.session == credit.session;
     require(!is_same_link || last->second == credit, group, "M11",
             "leads, and counts another directory of " + node_name(member.id));
-    if (core.log().has_unstaged()) continue;  // A gathered entry has had no turn yet.
+    if (core.log().has_unstaged()) continue;  // A new entry has not been acted on yet.
     const bool is_connected = node_.process->host().driver().transport().is_connected(member.id);
     require(!is_connected || world_.groups().size() > 1, group, "refusal",
             "leads, and stays connected to another directory of " + node_name(member.id));
@@ -186,7 +191,7 @@ void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
 
 void Conduct::lets_in(const Hello& hello) {
   if (hello.purpose == Purpose::introduce) return;
-  // Only a leader knows for certain that its group does not name a directory.
+  // Only a leader knows for certain that a data directory is not a member of its group.
   const auto may_name_it = [&](GroupId group) {
     if (!world_.works(node_.id, group)) return false;
     const core::Core& core = world_.replica(node_.id, group)->core();
@@ -205,7 +210,7 @@ void Conduct::lets_in(const Hello& hello) {
   }
 }
 
-// --- what it tells ---
+// --- what the node reports ---
 
 void Conduct::greets(const Hello& hello) {
   std::vector<Standing> standings;
@@ -238,7 +243,8 @@ void Conduct::sets_peers(const PeerAddresses& peers) {
   }
 }
 
-// A node may lead that no membership here names yet, or any more. A removed leader may owe answers.
+// The node must dial exactly the peers that its groups know. It may also dial a leader outside its
+// memberships, and a removed leader that still owes it answers.
 void Conduct::check_peers() {
   std::set<NodeId> known;
   std::set<NodeId> tolerated = leaders_;
@@ -290,7 +296,7 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
       return id == node_.id ||
              now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
     };
-    // The core has yet to learn of a suspension that has just ended, which is no silence.
+    // Use the core's clock, so that a recent process pause does not count as the peers' silence.
     const auto was_heard = [&](NodeId id) {
       return id == node_.id ||
              core.now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;

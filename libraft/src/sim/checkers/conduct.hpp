@@ -1,4 +1,5 @@
-// How a process behaves towards its peers and its driver, apart from Raft's own messages.
+// Checks how a process behaves towards its peers and its driver, apart from Raft's own messages.
+// Codes such as D5 name the invariants in docs/internals/invariants.md.
 #pragma once
 
 #include <cstdint>
@@ -19,31 +20,34 @@ class Conduct {
  public:
   Conduct(World& world, Node& node) : world_(world), node_(node) {}
 
-  /// D5: a failed replica takes no part. R9: a read goes to the leader of the present term.
+  /// Checks that a failed replica no longer takes part in its group (D5), and that a read is
+  /// forwarded only to the leader of the present term (R9).
   void sends(GroupId group, const ServiceMessage& message);
-  /// V30: `deliver` gives the message to the host, which must answer what needs no waiting.
+  /// Calls `deliver` to hand over the message, and checks that the node replies at once if it has
+  /// nothing to wait for (V30).
   void gets(GroupId group, const ServiceMessage& message, const std::function<void()>& deliver);
   void restarts(GroupId group, const std::function<void()>& start);
 
   void lets_in(const Hello& hello);
   void connected(const Hello& hello) { directories_[hello.node] = hello.instance; }
   void lost(NodeId peer) { directories_.erase(peer); }
-  /// Whether this node leads, and the peer is another directory than the membership names.
+  /// Whether this node leads, and the peer runs on a different data directory than the membership
+  /// records for its id.
   bool must_ignore(GroupId group, NodeId peer) const;
-  /// M11: `deliver` gives the host a message of such a peer, which must have no effect.
+  /// Delivers a message from a peer that must be ignored, and checks that nothing changes (M11).
   void ignores(GroupId group, NodeId peer, const std::string& what,
                const std::function<void()>& deliver);
 
-  /// A12: hellos, the set of peers and the news of leaders are true.
+  /// These three check that the node reports its state, its peers and its leader correctly (A12).
   void greets(const Hello& hello);
   void sets_peers(const PeerAddresses& peers);
   void names_leader(GroupId group, NodeId leader) { groups_[group].leader = leader; }
-  /// Also V31: only an idle group falls asleep.
+  /// Runs the checks after each event loop iteration, such as that only idle groups sleep (V31).
   void turn_ended();
   void group_closed(GroupId group);
 
  private:
-  /// What a leader has counted for a peer.
+  /// The progress and the last contact that a leader has recorded for a peer.
   struct Credit {
     Term term;
     PeerSession session;
@@ -57,7 +61,7 @@ class Conduct {
   struct Group {
     NodeId leader;
     bool is_asleep = false;
-    std::map<NodeId, Credit> credits;  ///< Of the peers that it had to ignore in the last turn.
+    std::map<NodeId, Credit> credits;  ///< For each ignored peer, as of the last turn_ended().
   };
 
   static Credit credit_of(const core::Core& leader, NodeId peer);
@@ -71,10 +75,10 @@ class Conduct {
   World& world_;
   Node& node_;
   std::map<GroupId, Group> groups_;
-  std::map<NodeId, InstanceId> directories_;  ///< Of the connected peers.
+  std::map<NodeId, InstanceId> directories_;  ///< The instance id of each connected peer.
   std::set<NodeId> peers_;
-  std::set<NodeId> leaders_;  ///< When `peers_` was set.
-  /// While a message is delivered: the kinds of those that were sent.
+  std::set<NodeId> leaders_;  ///< The leaders that were known when `peers_` was set.
+  /// The kinds of message that the node has sent during the present delivery. Absent otherwise.
   std::optional<std::set<std::size_t>> answers_;
   std::uint64_t turns_ = 0;
 };

@@ -132,7 +132,8 @@ void Inquiries::back_up(NodeId node) {
   ask(node, "backup", call, {});
 }
 
-/// A backup is a whole snapshot file of a committed entry that covers its read.
+/// Checks that the backup is a valid snapshot file that ends at a committed entry, at or after the
+/// read index `granted`.
 void Inquiries::check_backup(NodeId node, SnapshotReader& backup, Index granted) {
   const Result<Bytes> bytes = read_all(backup);
   if (!bytes) {
@@ -191,7 +192,7 @@ void Inquiries::read_log(NodeId node) {
   ask(node, "log read", call, {});
 }
 
-/// A page has the commands that were executed, and no others.
+/// Checks that the page holds exactly the commands that were executed in its range.
 void Inquiries::check_page(NodeId node, Index from, const LogPage& page) {
   auto given = page.commands.begin();
   bool is_right = page.next > from;
@@ -242,7 +243,7 @@ void Inquiries::await_membership(NodeId node) {
       require(told.index > after && committed.index == told.index &&
                   *committed.membership == *told.membership,
               "A6", node, "reports a membership that is not new or not committed");
-      // A member that is erased without a removal goes on with the same membership.
+      // The membership is outdated only if the node was removed before its replica was erased.
       bool is_former = false;
       for (Index at = world_.node(node).erased_under[group_]; at > told.index && !is_former;) {
         const LoggedMembership later = checkers_.log().membership_at(at);
@@ -387,7 +388,7 @@ void Inquiries::pipeline(NodeId node) {
   });
 }
 
-/// Each command is submitted before the next one's event is made, so they cannot change places.
+/// Schedules the next command only when this one is submitted, so that they cannot be reordered.
 void Inquiries::send_next(NodeId node, const std::shared_ptr<Pipeline>& line) {
   if (has_stopped_ || line->sent == line->commands.size()) return;
   const Command& command = line->commands[line->sent++];
@@ -401,7 +402,7 @@ void Inquiries::send_next(NodeId node, const std::shared_ptr<Pipeline>& line) {
   ask(node, "write", call, [this, node, line, request](const Result<Applied>& result) {
     if (result) checkers_.acknowledged(request, result->id, digest_of(result->reply));
     check_order(node, *line);
-    // A command whose outcome is open may still be applied.
+    // Check again later, since a command with an unknown outcome may still be applied.
     world_.later(inquiry_patience, [this, node, line] { check_order(node, *line); });
   });
 }

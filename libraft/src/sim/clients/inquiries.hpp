@@ -1,4 +1,5 @@
-// The calls of one group beside its clients' writes and reads, each with a check of its effect.
+// Makes a group's other API calls, beyond the clients' writes and reads, and checks their results.
+// Codes such as A3 name the invariants in docs/internals/invariants.md.
 #pragma once
 
 #include <chrono>
@@ -14,7 +15,7 @@
 
 namespace raft::sim {
 
-/// Then a call is cancelled: those that only wait have no deadline.
+/// A call is cancelled after this time, because the calls that only wait have no deadline.
 inline constexpr Duration inquiry_patience = std::chrono::seconds(3);
 
 class Inquiries {
@@ -23,22 +24,24 @@ class Inquiries {
 
   Inquiries(World& world, Calls& calls, GroupId group);
 
-  /// Makes calls at random, and on replicas that enter a short phase, until stop().
+  /// Makes calls at random times, and when a replica enters a Phase, until stop() is called.
   void start();
   void stop() { has_stopped_ = true; }
 
-  void read_stale(NodeId node);        ///< R8.
-  void back_up(NodeId node);           ///< A3.
-  void compare(NodeId node);           ///< A4.
-  void await_leadership(NodeId node);  ///< A1, also for a proposal that is bound to the term.
-  void await_membership(NodeId node);  ///< A2.
-  void await_applied(NodeId node);     ///< A11.
-  void read_log(NodeId node);          ///< A11.
-  void pipeline(NodeId node);          ///< D12.
-  void propose_invalid(NodeId node);   ///< A5.
-  /// A5: a command of the simulator with at least so many bytes is refused if they are too many.
+  void read_stale(NodeId node);  ///< R8: it sees what was committed before a restart.
+  void back_up(NodeId node);     ///< A3: the backup is intact and recent enough.
+  void compare(NodeId node);     ///< A4: the reported comparison began after the call.
+  /// A1: only a leader is told that it leads, and a proposal bound to its term is logged in no
+  /// other.
+  void await_leadership(NodeId node);
+  void await_membership(NodeId node);  ///< A2: an erased replica reports no outdated membership.
+  void await_applied(NodeId node);     ///< A11: the entry is applied when the call completes.
+  void read_log(NodeId node);          ///< A11: the page holds exactly the executed commands.
+  void pipeline(NodeId node);          ///< D12: pipelined commands are applied in order.
+  void propose_invalid(NodeId node);   ///< A5: an invalid command is never accepted.
+  /// Proposes a command of at least `bytes`, and checks that the size limit is exact (A5).
   void propose_sized(NodeId node, std::size_t bytes, const Answer& answer = {});
-  /// A command that no other one equals.
+  /// Returns a unique command.
   Command fresh_command(std::size_t bytes = 0);
   void propose(NodeId node, const replica::Proposal& proposal, const Answer& answer,
                Duration patience = inquiry_patience);
@@ -65,11 +68,12 @@ class Inquiries {
   const GroupId group_;
   Checkers& checkers_;
   core::Random random_;
-  std::uint64_t last_number_;  ///< Of commands and requests; far above those of the clients.
+  /// Numbers the commands and requests. It starts far above the numbers that the clients use.
+  std::uint64_t last_number_;
   bool has_stopped_ = false;
 };
 
-/// The callback of a call without a reply.
+/// Adapts `answer` to a call that completes without a reply.
 replica::Done without_reply(const Inquiries::Answer& answer);
 
 }  // namespace raft::sim

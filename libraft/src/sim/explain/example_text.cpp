@@ -16,7 +16,7 @@ std::string right_aligned(const std::string& text, std::size_t width) {
   return std::string(width - std::min(width, text.size()), ' ') + text;
 }
 
-/// "12.034 s".
+/// Formats the time as in "12.034 s".
 std::string seconds_text(LogTime time) {
   const auto millis = std::chrono::floor<std::chrono::milliseconds>(time.since_founding).count();
   return std::to_string(millis / 1000) + "." + std::to_string(1000 + millis % 1000).substr(1) +
@@ -163,7 +163,8 @@ class ExampleText {
 
   static std::size_t escaped_size(const Bytes& bytes) { return one_line(bytes).size(); }
 
-  /// The table may show equal texts, because they are shortened or Subject::describe omits a part.
+  /// Returns both raw replies if they look equal in the table. That happens when they are
+  /// shortened, or when Subject::describe omits the part that differs.
   std::string hidden_difference_of_replies() const {
     const Bytes& command = result_.steps.back().command->bytes;
     const bool is_hidden = exchange_text(subject_, command, result_.first) ==

@@ -8,7 +8,8 @@
 
 namespace raft::sim {
 
-/// The steps as a table, what is wrong after them, and the likely cause. The run had `commands`.
+/// Returns a table of the steps, the failure, and its likely cause. `commands` is the number of
+/// commands in the original run.
 std::string text_of(const Reduced& reduced, std::size_t commands, const Subject& subject);
 
 }  // namespace raft::sim

@@ -17,19 +17,19 @@
 namespace raft::sim {
 namespace {
 
-/// A report also has two lines of headline, and three for the command that replays it.
+/// With two lines of headline and three for the replay command, a report has at most 30 lines.
 constexpr std::size_t detail_lines_max = 25;
 constexpr std::size_t lines_before_gap = 10;
 constexpr std::size_t what_bytes_max = 400;
-/// A longer list of faults was not shrunk, and says nothing.
+/// More faults than this are not listed, since such a list was not shrunk and gives no clue.
 constexpr std::size_t listed_faults_max = 6;
 
 /// An invariant that a state machine can violate.
 struct Rule {
   std::string_view invariant;
   const char* words;
-  std::optional<Symptom> symptom;  ///< Absent: no example can show it.
-  bool explains_itself = false;    ///< Its check says what has happened to the store.
+  std::optional<Symptom> symptom;  ///< Absent if it cannot be reproduced without a cluster.
+  bool explains_itself = false;    ///< The check's own message already explains the cause.
 };
 
 constexpr std::array<Rule, 12> rules = {{
@@ -69,7 +69,7 @@ std::string line_at(const Transcript::Place& place, const std::string& text) {
   return "  " + who + ", index " + to_string(place.index) + ": " + text + '\n';
 }
 
-/// The command at which the check has failed or the replies have differed, on the nodes concerned.
+/// Describes the command at which the check failed or the replies differed, for each node involved.
 std::string place_in_cluster(const Transcript& transcript, const Subject& subject) {
   if (const auto& other = transcript.other_replier) {
     const RecordedCommand& command = transcript.commands.at(other->index);
@@ -102,7 +102,7 @@ std::string releases_in_cluster(const Transcript& transcript, const Subject& sub
   return parts.empty() ? "" : "  " + joined(parts) + '\n';
 }
 
-/// What the cluster has shown about a violation that has no example.
+/// Returns hints from the cluster's run, for a violation that could not be reduced to an example.
 std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
   if (violation.what.find(detail::phrase::has_another_snapshot) != std::string::npos) {
     return "  so capture() is not a frozen view of the state, or gives other bytes for equal "
@@ -117,7 +117,7 @@ std::string clues_in_cluster(const Summary::Violation& violation, const Transcri
   return {};
 }
 
-/// "crash (2 times)" for each kind of action, and the faults that the run draws without an action.
+/// Lists the script's faults: scheduled actions, as in "crash (2 times)", and unscheduled faults.
 std::vector<std::string> faults_of(const Script& script) {
   std::map<std::string, std::size_t> counts;
   for (const Action& action : script.schedule.value_or(Schedule{})) {

@@ -1,4 +1,4 @@
-// The parts of a report. Each is a text of whole lines.
+// Builds the parts of a violation's report. Each part consists of whole lines.
 #pragma once
 
 #include <string>
@@ -12,18 +12,18 @@ namespace raft::sim {
 /// The seed, the rule that is violated, and what has violated it.
 std::string headline_of(const Summary::Violation& violation);
 
-/// Sets the violation's explanation: its place in the cluster, and an example if there is one.
+/// Sets the violation's explanation: the node and log index, and a minimal example if one is found.
 void explain(Summary::Violation& violation, const Transcript& transcript, const Subject& subject);
 
-/// Whether the explanation leads to the bug without a search for the faults that it needs.
+/// Whether the explanation is enough to find the bug, so that the faults need not be shrunk.
 bool is_explained(const Summary::Violation& violation);
-/// For a violation that is not explained: the faults of its shrunk script.
+/// Lists the faults that remain in the shrunk script. Used if is_explained() is false.
 std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,
                            bool is_cut_short);
-/// For one that a second run of its seed does not show.
+/// Returns the advice for a violation that does not recur when its seed is run again.
 std::string text_of_unrepeatable_run();
 
-/// Leaves out lines in the middle, so that a report with these details has at most 30.
+/// Drops lines from the middle of `details`, so that the whole report has at most 30 lines.
 std::string shortened(const std::string& details);
 
 }  // namespace raft::sim

@@ -13,16 +13,18 @@
 namespace raft::sim {
 namespace {
 
-/// How often the final example is run again, and each trial of a failure that is not certain.
+/// How often the final example is rerun, and how often each candidate is tried if the failure is
+/// flaky.
 constexpr std::size_t reruns_max = 20;
-/// The search for a still smaller example ends after so many rounds, or after so much work.
+/// These limit the search for a still smaller example.
 constexpr std::size_t rounds_max = 24;
 constexpr std::size_t work_max = 30'000;
-/// A command is one unit of work, and a durable machine's new folder counts as many.
+/// The units of work charged for creating a durable machine's folder. A command costs one unit.
 constexpr std::size_t work_of_store = 300;
 
-/// For each command of a trial that clients send only after a certain reply: the earlier command
-/// that has got this reply, or 0 if the trial has none. One reply leads to one command.
+/// Clients send some commands only in response to a certain reply. Maps each such command to its
+/// parent, the earlier command that got that reply in this trial, or to 0 if there is none. A
+/// command is the parent of at most one other.
 std::map<Index, Index> parents_in(const TrialResult& result, const Transcript& transcript) {
   std::map<Index, Index> parents;
   if (transcript.parents.empty()) return parents;
@@ -61,7 +63,8 @@ class Reducer {
     reduced.is_simplified = !is_out_of_time_;
     minimise(reduced, *start);
     if (reduced.failed_reruns < reduced.reruns && attempts_ == 1) {
-      // A command that is not needed may have stayed because a trial without it was lucky.
+      // The failure is flaky, so a needless command may have stayed because a trial without it
+      // passed by chance. Minimise again with more attempts.
       attempts_ = reruns_max;
       work_ = 0;
       minimise(reduced, *start);
@@ -76,7 +79,8 @@ class Reducer {
   using Route = Example::Route;
   using Commands = std::vector<const RecordedCommand*>;
 
-  /// Tries the plain routes, and then each restore of the run, from the last one backwards.
+  /// Looks for an example that fails with all commands. Tries the routes without a restore first,
+  /// and then each restore of the run, newest first.
   std::optional<Example> first_failing() {
     std::vector<Example> routes{{.route = Route::applies}};
     if (subject_.durable_machine) routes.push_back({.route = Route::commits_once});
@@ -108,8 +112,8 @@ class Reducer {
     return std::nullopt;
   }
 
-  /// An example from which no command can be removed may still be larger than another one. So
-  /// further rounds change it a little, or begin at `start` again and remove in another order.
+  /// Shrinking finds only a local minimum. So further rounds vary the example a little, or begin
+  /// again at `start` and remove commands in a different order.
   void minimise(Reduced& reduced, const Example& start) {
     failure_ = reduced.result;
     shrink(reduced.example, false);
@@ -142,7 +146,8 @@ class Reducer {
     }
   }
 
-  /// Leaves out B, its step, what it applies before it loads, and one of the two releases.
+  /// Drops each of these if the example still fails without it: machine B, B's load or reopening,
+  /// the commands that B applies before it loads, and one of the two releases.
   void simplify(Example& example) {
     const auto try_with = [&](const auto& change) {
       Example simpler = example;
@@ -184,7 +189,7 @@ class Reducer {
     }
   }
 
-  /// Removes a command, and lets B load or reopen after another command than in the run.
+  /// Tries to remove a command while moving the point at which machine B loads or reopens.
   bool move_step(Example& example) {
     if (example.route != Route::loads && example.route != Route::reopens) return false;
     const std::size_t work_end = work_ + work_max / 3;
@@ -203,7 +208,8 @@ class Reducer {
     return false;
   }
 
-  /// Replaces two commands by one of the run, such as two small deposits by a large one.
+  /// Tries to replace two commands with a single one from the run, such as two small deposits with
+  /// a large one.
   bool exchange(Example& example) {
     const std::size_t work_end = work_ + work_max / 3;
     for (std::size_t second = 1; second < example.commands.size(); ++second) {
@@ -228,8 +234,8 @@ class Reducer {
     return false;
   }
 
-  /// Whether the example fails with commands that clients can send. If so, it loses the others:
-  /// those that follow from a reply that it does not have.
+  /// Whether the example still fails without the commands that no client would send, because the
+  /// reply that triggers them is missing. If so, removes those commands from `example`.
   bool fails(Example& example) {
     Example rest = example;
     while (std::optional<TrialResult> result = failure_of(rest)) {
@@ -246,7 +252,7 @@ class Reducer {
     return false;
   }
 
-  /// If the example fails, it loses the commands after the failure.
+  /// Runs the example. If it fails, drops the commands after the failure and returns the result.
   std::optional<TrialResult> failure_of(Example& example) {
     for (std::size_t attempt = 0; attempt < attempts_; ++attempt) {
       is_out_of_time_ = is_out_of_time_ || limit_.is_over();
@@ -260,7 +266,7 @@ class Reducer {
     return std::nullopt;
   }
 
-  /// Runs the example at least once, also when the time is over.
+  /// Reruns the example to count how often it fails: at least once, even past the time limit.
   void rerun(Reduced& reduced) const {
     const sandbox::TimeLimit limit(std::chrono::seconds(1));
     reduced.reruns = reduced.failed_reruns = 0;
@@ -303,10 +309,11 @@ class Reducer {
   const Commands all_ = example_of_all(transcript_).commands;
   const sandbox::TimeLimit limit_{reducing_time_max};
   core::Random random_{1};
-  TrialResult failure_;       ///< Of the last trial that has failed.
-  std::size_t attempts_ = 1;  ///< An example passes only if so many runs of it pass.
+  TrialResult failure_;       ///< The result of the last trial that failed.
+  std::size_t attempts_ = 1;  ///< An example passes only if this many runs of it pass.
   std::size_t work_ = 0;
-  /// These lack their parent among all commands too, since fresh machines give other replies.
+  /// Commands that have no parent (see parents_in()) even in the full example, because fresh
+  /// machines reply differently than the cluster did.
   std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };

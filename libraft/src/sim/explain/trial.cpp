@@ -268,7 +268,7 @@ class ExampleRun {
   TrialResult result_;
   std::optional<FreshMachine> a_;
   std::optional<FreshMachine> b_;
-  Index last_;  ///< Of the last command.
+  Index last_;  ///< The index of the last command applied.
   bool has_stepped_ = false;
 };
 

@@ -17,9 +17,10 @@ enum class Symptom : std::uint8_t { failed_check, exception, difference };
 /// Machine A applies all commands. Machine B reaches the same state in the way that `route` says.
 struct Example {
   enum class Route : std::uint8_t {
-    absent,        ///< There is no B.
-    applies,       ///< B applies all commands too.
-    loads,         ///< B applies those up to `b_stops_at`, and loads what A saves after `step_at`.
+    absent,   ///< There is no B.
+    applies,  ///< B applies all commands too.
+    /// B applies the commands up to `b_stops_at`, and then loads A's snapshot taken at `step_at`.
+    loads,
     reopens,       ///< B is durable, and is closed and opened again after `step_at`.
     commits_once,  ///< B is durable, and commits only after the last command.
   };
@@ -28,7 +29,7 @@ struct Example {
   Route route = Route::absent;
   Index b_stops_at{};
   Index step_at{};
-  bool a_is_earlier = false;  ///< A is of Subject::earlier_machine.
+  bool a_is_earlier = false;  ///< A runs the earlier release, Subject::earlier_machine.
   bool b_is_earlier = false;
   bool shares_date = false;  ///< Both machines read the same wall clock.
 
@@ -39,7 +40,7 @@ struct TrialResult {
   enum class Kind : std::uint8_t {
     passed,
     failed_check,
-    exception,  ///< Or an error that a call has returned.
+    exception,  ///< A call threw, or returned an error.
     replies_differ,
     remembered_replies_differ,
     states_differ,
@@ -49,7 +50,7 @@ struct TrialResult {
   /// One thing that a machine has done.
   struct Step {
     char machine = 'A';
-    const RecordedCommand* command = nullptr;  ///< Null: `note` says what the machine has done.
+    const RecordedCommand* command = nullptr;  ///< Null if the step is no command; see `note`.
     std::optional<Bytes> reply{};              ///< Absent: apply() has thrown.
     std::string note{};
     Bytes remembered{};  ///< The reply that a repeated request gets.
@@ -57,11 +58,12 @@ struct TrialResult {
 
   Kind kind = Kind::passed;
   std::vector<Step> steps{};
-  std::size_t commands_used = 0;  ///< The later ones of the example were not reached.
-  char machine = 'A';             ///< The one that was called last.
-  std::string call{};             ///< That call, such as "apply()".
-  std::string text{};             ///< Of the check or the exception.
-  Bytes first{};                  ///< What differs: that of A, or the state before a read.
+  std::size_t commands_used = 0;  ///< How many of the example's commands were run.
+  char machine = 'A';             ///< The machine that was called last.
+  std::string call{};             ///< The name of the last call, such as "apply()".
+  std::string text{};             ///< The message of the failed check or the exception.
+  /// The two values that differ: those of A and B, or the states before and after a read.
+  Bytes first{};
   Bytes second{};
   bool is_newer_format = false;  ///< The exception is a NewerFormat.
   bool has_read_clock = false;
@@ -74,16 +76,17 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
 /// All commands of the transcript on machine A alone.
 Example example_of_all(const Transcript& transcript);
 
-/// For a durable machine, whose commits in the cluster may have covered several commands. Returns
-/// the text of the first check that fails, and notes its place in the transcript.
+/// Replays the transcript on a fresh machine and runs Subject::check after every command, since in
+/// the cluster a durable machine may commit several at once. Returns the message of the first
+/// failed check, and records its index in `transcript`.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
-/// The state of a running machine, as a snapshot would bring it to another one.
+/// A running machine, and the metadata that would accompany its snapshot.
 struct SavedState {
   StateMachine& machine;
   bool is_earlier = false;
   Index last;
-  std::vector<MetaRecord> meta{};  ///< Of a durable machine.
+  std::vector<MetaRecord> meta{};  ///< Empty unless the machine is durable.
 };
 
 /// Loads the state into a fresh machine of the same release. Returns what has gone wrong, if the

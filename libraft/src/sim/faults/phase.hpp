@@ -1,5 +1,5 @@
-// The short states of a replica: faults are aimed at them, reach counters count them, and the
-// timeline shows them.
+// The transient states of a replica. The simulator aims faults at them, counts how often runs reach
+// them, and shows them in the timeline.
 #pragma once
 
 #include <array>
@@ -11,10 +11,10 @@
 
 namespace raft::sim {
 
-/// All can be seen from outside. A replica may be in several at once.
+/// Each phase is observable from outside the replica, which may be in several at once.
 enum class Phase : std::uint8_t {
-  replaying,     ///< It has not yet applied what its disk called committed at the start.
-  joining,       ///< No membership in its log names it, or it returns from an erasure.
+  replaying,     ///< It has not yet applied up to the commit index that it read at startup.
+  joining,       ///< No membership in its log includes it, or it is rejoining after being erased.
   campaigning,   ///< It asks for votes.
   elected,       ///< It leads, and has committed nothing in its term.
   joint,         ///< Its membership is joint.

@@ -13,8 +13,8 @@ std::uint32_t priority_of(const Profile& profile, NodeId id) {
   return static_cast<std::uint32_t>(core::Random(profile.seed * 100 + id.value).between(0, 3));
 }
 
-// Leaders that are spread move between equal priorities too, so the check waits until none has
-// moved for longer than a node waits after a few attempts.
+// With `spread_leaders`, leadership also moves between nodes of equal priority. So the check waits
+// until no leader has changed for longer than a node backs off after a few attempts.
 void check_priorities(World& world) {
   const Profile& profile = world.profile();
   if (!profile.has(Fault::priorities) || world.checkers().violation()) return;

@@ -9,7 +9,7 @@ namespace raft::sim {
 
 class World;
 
-/// From 0 to 2; 1 without Fault::priorities.
+/// Returns a priority from 0 to 2 with Fault::priorities, and otherwise the profile's priority.
 std::uint32_t priority_of(const Profile& profile, NodeId id);
 /// V13: without faults, a voter of the highest priority comes to lead.
 void check_priorities(World& world);

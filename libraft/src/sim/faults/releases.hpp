@@ -9,11 +9,11 @@ namespace raft::sim {
 
 /// The newest version that the newer release can run.
 ClusterVersion newer_release(const Subject& subject);
-/// The same for the release before it.
+/// The newest version that the earlier release can run.
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile);
 
-/// Upgrades each of the first nodes before `end`. Some go back once in between, and one tries that
-/// at any time.
+/// Schedules an upgrade of each initial node before `end`. Some nodes are downgraded and upgraded
+/// again, and one further downgrade is attempted at a random time.
 Schedule draw_upgrades(const Profile& profile, Duration end);
 
 }  // namespace raft::sim

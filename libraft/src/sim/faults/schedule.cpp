@@ -16,8 +16,8 @@ using std::chrono::microseconds;
 using std::chrono::milliseconds;
 
 constexpr Duration time_between_actions = milliseconds(120);
-/// In slow runs faults last longer: the next action does not end them, and a leader may be cut off
-/// for many election timeouts.
+/// Slow runs stretch the time between actions by this factor, so that faults last longer. A leader
+/// may then be cut off for many election timeouts.
 constexpr std::uint64_t slow_pace = 6;
 
 /// A kind of action, the fault that it brings, how often it is drawn, and its amount.
@@ -91,7 +91,7 @@ constexpr Choice choices[] = {
     {ActionKind::fail_start, Fault::read_error, 3, 0, 40},
 };
 
-/// Whether the action does something to its node, and so can be aimed at one.
+/// Whether the action affects a node, so that it can target one that enters a certain Phase.
 bool can_be_aimed(ActionKind kind) {
   switch (kind) {
     case ActionKind::set_rate:
@@ -109,7 +109,7 @@ bool can_be_aimed(ActionKind kind) {
   }
 }
 
-/// The choices of one run, each with a weight of that run.
+/// Draws kinds of actions, with weights that are randomised for each run.
 class WeightedChoices {
  public:
   WeightedChoices(const Profile& profile, core::Random& random, bool is_aimed) {
@@ -135,7 +135,7 @@ class WeightedChoices {
 };
 
 std::uint64_t draw_rate(Fault fault, core::Random& random) {
-  // Often switched off again: without calm phases the cluster does not get far enough to break.
+  // Often switch the fault off, since the cluster needs calm periods to get far enough for bugs.
   if (random.between(0, 2) == 0) return 0;
   switch (fault) {
     case Fault::reset:
@@ -155,7 +155,7 @@ std::uint64_t draw_amount(const Choice& choice, core::Random& random) {
   if (choice.amount_end == 0) return 0;
   if (kind == ActionKind::slow_disk && random.between(0, 2) == 0) return 0;
   if (kind == ActionKind::move && random.between(0, 3) == 0) return 0;
-  // Often so short that the other nodes do not notice.
+  // Often keep the downtime so short that the other nodes do not notice it.
   const bool is_down = kind == ActionKind::crash || kind == ActionKind::stop;
   if (is_down && random.between(0, 2) == 0) return random.between(0, 150);
   return random.between(choice.amount_min, choice.amount_end);
@@ -178,9 +178,9 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
   return action;
 }
 
-/// Adds the aimed actions. They have their own random numbers, so that they do not change the other
-/// actions of a seed. Several may wait for one phase, and one may cause the phase at which the next
-/// is aimed.
+/// Adds actions that fire when a replica enters a Phase. They have their own generator, so that
+/// they do not change a seed's other actions. Several may wait for the same phase, and one may
+/// cause the phase that triggers the next.
 void add_aimed(const Profile& profile, Schedule& schedule) {
   core::Random random(profile.seed * 16 + 15);
   const WeightedChoices weighted(profile, random, true);
@@ -196,7 +196,7 @@ void add_aimed(const Profile& profile, Schedule& schedule) {
   }
 }
 
-/// Slowness lasts beside the other faults, in half of the runs.
+/// In half of the runs, adds periods of slowness that overlap the other faults.
 void add_slowness(const Profile& profile, Schedule& schedule) {
   constexpr auto slownesses = static_cast<std::uint64_t>(Slowness::Kind::count_);
   core::Random random(profile.seed * 16 + 14);
@@ -211,7 +211,8 @@ void add_slowness(const Profile& profile, Schedule& schedule) {
   }
 }
 
-/// Peers notice an old copy only if its node has started twice since.
+/// Restarts the node twice before the rollback. Peers detect an old copy of a data directory only
+/// if the node has started twice since the copy was made.
 void add_rollback(Action action, Schedule& schedule) {
   for (const ActionKind kind : {ActionKind::restart, ActionKind::restart, ActionKind::roll_back}) {
     action.kind = kind;

@@ -6,7 +6,7 @@
 
 namespace raft::sim {
 
-/// Draws actions of the profile's faults, spread over its length.
+/// Returns random actions for the profile's faults, spread over the length of the run.
 Schedule draw_schedule(const Profile& profile);
 
 }  // namespace raft::sim

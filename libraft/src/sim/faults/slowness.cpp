@@ -11,7 +11,7 @@ namespace {
 struct SlownessRow {
   const char* name;
   Fault fault;
-  // `each`, in hundredths of an election timeout.
+  // The range of Slowness::each, in hundredths of an election timeout.
   std::uint64_t least;
   std::uint64_t most;
 };

@@ -13,12 +13,12 @@ class World;
 struct Slowness {
   enum class Kind : std::uint8_t {
     syncs,     ///< Most writes and syncs of the disk take `each`.
-    commands,  ///< Each command takes that long to apply.
-    pauses,    ///< Some commands do, the same on all nodes.
+    commands,  ///< Applying a command takes `each`.
+    pauses,    ///< Only some commands take `each`, the same ones on all nodes.
     captures,
     reads,
     hang,   ///< No call of the state machine returns.
-    links,  ///< `link_bytes` take that long from the node to any other.
+    links,  ///< Sending `link_bytes` to any other node takes `each`.
     count_  ///< Not a kind.
   };
   static constexpr std::uint64_t link_bytes = 100'000;
@@ -28,10 +28,10 @@ struct Slowness {
 };
 
 const char* to_string(Slowness::Kind kind);
-/// The fault that a run must allow.
+/// Returns the fault that a run must allow for this kind of slowness.
 Fault fault_of(Slowness::Kind kind);
 Slowness draw_slowness(Slowness::Kind kind, Duration election_timeout, core::Random& random);
-/// No two nodes are equally slow: each differs by some percent.
+/// Slows the node for `duration`. The delay varies by a few percent with the node's id.
 void slow_down(World& world, NodeId id, const Slowness& slowness, Duration duration);
 
 }  // namespace raft::sim

@@ -40,7 +40,7 @@ class BreakingReader final : public SnapshotReader {
 
 }  // namespace
 
-// --- what all machines have ---
+// --- calls common to all machines ---
 
 template <class Base>
 class FaultyMachine::Port : public Base {
@@ -198,7 +198,7 @@ FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, Grou
   }
 }
 
-// --- promises ---
+// --- checks of libraft's calls ---
 
 // A read that was queued before the machine failed may still run; its caller gets the failure.
 void FaultyMachine::is_read() {

@@ -1,5 +1,5 @@
-// The machine that a replica sees. It gives every answer that <libraft/state_machine.hpp> allows,
-// and checks the promises that the header makes in return.
+// Wraps a state machine. It injects every failure that <libraft/state_machine.hpp> allows, and
+// checks that the replica calls the machine only as that header promises.
 #pragma once
 
 #include <cstdint>
@@ -17,16 +17,17 @@ struct Node;
 
 class FaultyMachine {
  public:
-  /// Is durable if `inner` is. All three must outlive it.
+  /// The wrapper is durable if `inner` is. `inner`, `world` and `node` must outlive it.
   FaultyMachine(StateMachine& inner, World& world, Node& node, GroupId group);
 
-  /// For the replica.
+  /// Returns the state machine to give to the replica.
   StateMachine& port() { return *port_; }
-  /// A read function runs.
+  /// Called when a read function runs, to check that reading is allowed now.
   void is_read();
-  /// Calls so far that may block. A job that raises it waits for a machine that hangs.
+  /// Counts the calls that may block. A worker's job that makes one is delayed while the machine
+  /// hangs.
   std::uint64_t calls() const { return calls_; }
-  /// What these calls take while the machine is slow.
+  /// The total simulated time that these calls cost while the machine is slow.
   Duration spent() const { return spent_; }
   std::uint64_t restores() const { return restores_; }
   /// Its last commit, restore or quarantine found no space.
@@ -65,9 +66,9 @@ class FaultyMachine {
   std::uint64_t calls_ = 0;
   std::uint64_t restores_ = 0;
   Duration spent_{0};
-  Index reached_;              ///< By the last apply, commit or restore.
-  LogTime time_;               ///< Of the last apply.
-  std::set<Bytes> unwritten_;  ///< The keys of the records of a commit that found no space.
+  Index reached_;              ///< The index of the last apply, commit or restore.
+  LogTime time_;               ///< The log time of the last entry applied.
+  std::set<Bytes> unwritten_;  ///< The meta record keys of a commit that failed for lack of space.
 };
 
 }  // namespace raft::sim

@@ -34,9 +34,9 @@ struct MachineCosts {
 };
 
 struct MachineFaults {
-  Duration full_until{0};  ///< Its store answers storage_full.
-  Duration hung_until{0};  ///< No call on a worker returns before.
-  Duration slow_until{0};  ///< Its work has `costs`.
+  Duration full_until{0};  ///< Until then, the store returns storage_full.
+  Duration hung_until{0};  ///< Until then, no call on a worker returns.
+  Duration slow_until{0};  ///< Until then, `costs` apply.
   MachineCosts costs{};
   std::optional<MachineCall> failing;  ///< The next call of this kind fails.
   bool throws = false;                 ///< That call throws, even if it could return an error.

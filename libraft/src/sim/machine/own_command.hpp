@@ -1,5 +1,5 @@
-// Commands of the simulator itself, which never reach the subject's machine. So commands of any
-// size and with a known identity can be proposed, whatever the subject is.
+// The simulator's own commands, which never reach the state machine under test. They let the
+// simulator propose unique commands of any size, whatever that machine accepts.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,7 @@ namespace raft::sim {
 
 inline constexpr BytesView own_command_mark = "\xff(simulator)";
 
-/// Has at least `bytes`. `number` makes it unique.
+/// Returns a command that is padded to at least `bytes`. `number` makes it unique.
 inline Bytes own_command(std::uint64_t number, std::size_t bytes = 0) {
   Bytes command = Bytes(own_command_mark) + std::to_string(number);
   if (command.size() < bytes) command.resize(bytes, '.');

@@ -17,21 +17,21 @@ namespace raft::sim {
 class ObservedMachine;
 struct Store;
 
-/// Makes the user's machine on the files in a folder. Errors: what that has thrown.
+/// Opens the user's machine on the files in a folder. An exception is returned as an error.
 using StoreOpener = std::function<Result<std::unique_ptr<StateMachine>>(const std::string& folder)>;
 
 /// A violation of a store's contract that is not reported yet.
 struct Breach {
   const char* invariant;
-  std::string what;           ///< Continues "the store of node 3".
-  std::string explanation{};  ///< Whole lines.
+  std::string what;           ///< The rest of a sentence that begins "the store of node 3".
+  std::string explanation{};  ///< Further details, as lines that each end in a newline.
 };
 
 /// What has happened to a store before it is opened.
 struct Crash {
-  std::string when;   ///< Continues "after".
-  Index promised{};   ///< The highest durable_index() before it.
-  Index inherited{};  ///< What the store held when it last opened.
+  std::string when;   ///< Describes the event for the report, such as "a restart".
+  Index promised{};   ///< The highest durable_index() before the crash.
+  Index inherited{};  ///< The applied index that the store found when it last opened.
   bool is_in_restore = false;
   bool is_disk_full = false;
   std::vector<std::string> losses{};
@@ -44,7 +44,7 @@ bool is_index_record(BytesView key);
 class StoreChecks {
  public:
   struct Opened {
-    Index applied;  ///< Of the commit that the machine has found in its files.
+    Index applied;  ///< The index of the commit that the machine has found in its files.
     std::optional<Breach> breach;
   };
 

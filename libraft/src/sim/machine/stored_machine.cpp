@@ -233,8 +233,8 @@ std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   return store_.folder->after_kill();
 }
 
-/// A trial has a kill, a second machine and a power cut too, and any of them may expose a bug. So
-/// the report names the full disk only if the trial passes with space.
+/// Besides the full disk, a trial involves a kill, a reopening and a power cut, and any of them may
+/// expose a bug. So the report blames the full disk only if the trial passes with free space.
 void StoredMachine::try_on_full_disk(const Trial& trial) {
   core::Random random(store_.random.next());
   const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));

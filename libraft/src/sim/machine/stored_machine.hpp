@@ -23,15 +23,16 @@ struct Store {
   using Meta = std::map<Bytes, Bytes>;
   /// The result of a commit() or restore().
   struct Commit {
-    Index command;  ///< The last one in the state.
+    Index command;  ///< The index of the last command in the state.
     Bytes state;
     Meta meta;
   };
 
   Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false,
         bool tears_appends = false);
-  /// Draws what survives. Comes before the machine's destructor, which may write more. Some crashes
-  /// only kill the process, and leave the unsynced data for the next power cut.
+  /// Decides at random which data survives a crash. Call it before the machine's destructor, which
+  /// may write more. Some crashes only kill the process, and leave unsynced data for the next power
+  /// cut.
   void power_off();
   /// Moves what has survived to a new folder. True if something was lost.
   bool power_on();
@@ -42,21 +43,22 @@ struct Store {
   core::Random random;
   std::unique_ptr<sandbox::Folder> folder;
   sandbox::Image left;
-  std::vector<std::string> losses;  ///< What the last crash has taken.
-  bool was_killed = false;  ///< That crash has left unsynced data, and no start has followed.
-  /// By `applied`; 0 is the new store. Those that a power cut has taken stay: a store that
-  /// overwrites its log in place may find one of them again after the next cut.
+  std::vector<std::string> losses;  ///< Describes the data lost in the last crash.
+  /// The last crash only killed the process, and the store has not been opened since.
+  bool was_killed = false;
+  /// All commits by applied index; 0 is the empty store. Commits lost in a power cut stay here,
+  /// because a store that overwrites its log in place may find one again after the next power cut.
   std::map<Index, Commit> commits;
-  Index inherited;  ///< What the store held when it last opened.
+  Index inherited;  ///< The applied index that the store found when it last opened.
   Index promised;   ///< The highest durable_index() so far.
-  /// libraft learns of no higher durable_index(), and so compacts no further. Each restore() and
-  /// request_durable() raises it.
+  /// Caps the durable_index() that libraft sees, and thus how far it compacts the log. Each
+  /// restore() and request_durable() raises the cap.
   Index shown_max{~std::uint64_t{0}};
 };
 
-/// The simulation's power cuts fall between two calls. To cover those within a call, it opens a
-/// second machine on what such a cut would have left, and checks that one in the same way. A
-/// full disk is tried on a second machine too, since a store may stop on it.
+/// The simulation cuts the power only between calls. To cover power cuts during a call, this class
+/// opens a second machine on the files that such a cut would leave, and checks it in the same way.
+/// Full disks are also tested on a second machine, since they may stop a store for good.
 class StoredMachine final : public DurableStateMachine {
  public:
   /// `observed` wraps a DurableStateMachine in the store's folder.
@@ -81,7 +83,7 @@ class StoredMachine final : public DurableStateMachine {
   bool may_block() const override { return observed_.may_block(); }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
-  /// As of the last call, so that a thread of the machine does not change the run.
+  /// Returns a value cached at the last call, so that the machine's threads cannot affect the run.
   Index durable_index() const override { return std::min(store_.promised, store_.shown_max); }
   void request_durable(Index upto) override;
   std::optional<Error> damage() const override { return machine_.damage(); }
@@ -103,7 +105,7 @@ class StoredMachine final : public DurableStateMachine {
   struct Second {
     DurableStateMachine& machine;
     sandbox::Folder& folder;
-    Index found;     ///< The commit with which it has opened.
+    Index found;     ///< The applied index that it found when it opened.
     Index promised;  ///< Its durable_index() when that was last read.
   };
 
@@ -124,10 +126,12 @@ class StoredMachine final : public DurableStateMachine {
   Store& store_;
   const StoreChecks checks_;
   Index committed_;  ///< `applied` of the last commit() or restore().
-  Index reported_;   ///< By durable_index() in this process.
-  /// Since the last commit, with their commands, if the store's disk fills.
+  Index reported_;   ///< The last result of the machine's durable_index() in this process.
+  /// The entries applied since the last commit, with copies of their commands. Kept only if
+  /// Store::fills is set.
   std::vector<std::pair<AppliedEntry, Bytes>> staged_;
-  /// Owns the open captures: they end with the process, although events still refer to them.
+  /// Owns the open captures, so that they are destroyed with the simulated process even if pending
+  /// events still refer to them.
   std::vector<std::shared_ptr<std::unique_ptr<SnapshotReader>>> captures_;
 };
 

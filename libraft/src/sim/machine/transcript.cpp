@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t line_bytes_max = 160;
 
-/// The bytes may be so wrong that the user's decoder throws, and then a report needs them most.
+/// Falls back to the raw bytes if the user's `describe` throws, as it may for corrupt bytes.
 template <class Call>
 std::string text_or_bytes(BytesView bytes, Call describe) {
   try {

@@ -23,8 +23,8 @@ struct RecordedCommand {
   ClusterVersion version;
   Bytes bytes;
   NodeId replier{};  ///< The first node that has replied; 0: apply() has never returned.
-  Bytes reply{};     ///< Of that node.
-  Duration at{};     ///< The true time of the first apply().
+  Bytes reply{};     ///< The reply of `replier`.
+  Duration at{};     ///< The simulation time of the first apply().
 
   AppliedEntry entry() const { return {index, term, time, bytes, version}; }
 };
@@ -48,24 +48,27 @@ struct Transcript {
   std::vector<Restore> restores;  ///< In the order of the run.
   /// Whether each node ran the earlier release at the end. Empty: the run has no upgrade.
   std::map<NodeId, bool> runs_earlier;
-  std::optional<Place> failed_check;  ///< Node 0: a fresh machine after the run.
+  /// Where Subject::check failed. Node 0 stands for the replay on a fresh machine after the run.
+  std::optional<Place> failed_check;
   /// The first reply that differs from RecordedCommand::reply.
   std::optional<Place> other_replier;
   Bytes other_reply;
-  /// For each command that a client has made of a reply: the exchanges that have led to it.
+  /// For each command that a client derived from a reply: the exchanges that it was derived from.
   std::map<Bytes, std::set<Exchange>> parents;
-  /// What Subject::command has made, if the subject also makes commands of replies.
+  /// The commands from Subject::command. Recorded only if the subject also derives commands from
+  /// replies.
   std::set<Bytes> fresh_commands;
-  /// By the text of an exception: the call of libraft that it has ended.
+  /// Maps an exception's message to the name of the state machine's function that threw it.
   std::map<std::string, std::string> throwing_calls;
 };
 
-/// As Subject::describe gives them, or else the bytes. Neither is escaped or shortened.
+/// These return the text from Subject::describe, or else the raw bytes, without escaping or
+/// shortening.
 std::string described(const Subject& subject, BytesView command);
 std::string described(const Subject& subject, BytesView command, BytesView reply);
 /// Escapes and shortens a text, so that it fits into a line of a report.
 std::string one_line(BytesView text);
-/// "COMMAND -> REPLY", for one line.
+/// Formats "COMMAND -> REPLY" as one line.
 std::string exchange_text(const Subject& subject, BytesView command, BytesView reply);
 
 /// Writes what one machine does into the transcript of its group, the trace and the timeline. The

@@ -135,7 +135,7 @@ class Canvas {
     }
   }
 
-  /// A mark that finds no row with room for its text shows it as a tooltip only.
+  /// Draws the marks. If no row has room for a mark's label, the label is only a tooltip.
   void marks(Pixels top, const std::vector<Timeline::Mark>& all) {
     std::array<Pixels, label_rows> free_from{};
     for (const Timeline::Mark& mark : all) {

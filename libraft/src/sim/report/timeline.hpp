@@ -16,12 +16,12 @@ namespace raft::sim {
 
 class Timeline {
  public:
-  /// What a replica is from an instant on.
+  /// The state of a replica during one Span.
   struct Look {
     bool is_up = false;
     bool has_failed = false;
     RoleNow role = RoleNow::follower;
-    Term term;  ///< Of a leader.
+    Term term;  ///< Set only for a leader.
     Phases phases;
 
     bool operator==(const Look&) const = default;
@@ -38,15 +38,15 @@ class Timeline {
     std::string title;
     GroupId group;
     Duration end;
-    std::optional<Violation> violation;  ///< At the end.
+    std::optional<Violation> violation;  ///< The violation that ended the run, if any.
   };
 
   void saw(Duration now, NodeId node, GroupId group, const Look& look);
-  /// Node 0: the whole cluster.
+  /// Adds a labelled event to a node's lane. Node 0 stands for the whole cluster.
   void mark(Duration now, NodeId node, std::string text);
-  /// A command with its reply, when the first node has applied it.
+  /// Records a command and its reply. Called when the first node has applied it.
   void command(Duration now, GroupId group, std::string text);
-  /// As SVG. Of a long run with a violation it shows the last seconds.
+  /// Writes the picture as SVG. If the run has a violation, only its last seconds are shown.
   void draw(std::ostream& out, const Picture& picture) const;
 
  private:

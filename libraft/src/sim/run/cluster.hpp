@@ -1,4 +1,4 @@
-// A simulated world with all that acts on it and judges it.
+// A simulated world together with its clients, operator, fault injector and liveness checks.
 #pragma once
 
 #include <deque>
@@ -9,7 +9,7 @@
 
 namespace raft::sim {
 
-/// Operator::set_up() founds it. The subject must outlive it.
+/// Call Operator::set_up() to bootstrap the cluster. `subject` must outlive it.
 struct Cluster {
   Cluster(const Profile& profile, const Subject& subject, Trace::Sink sink = {},
           Comparison* comparison = nullptr)
@@ -20,13 +20,13 @@ struct Cluster {
   World world;
   Calls calls{world};
   Operator its_operator{world, calls};
-  std::deque<Clients> clients = clients_of_all_groups(world, calls);  ///< Of each group.
+  std::deque<Clients> clients = clients_of_all_groups(world, calls);  ///< One for each group.
   Nemesis nemesis{world, its_operator, clients};
   Liveness liveness{{world, its_operator, clients, calls, nemesis}};
 };
 
-/// Gets the cluster of a run once all its nodes have recovered. A user's run has none; raft-sim
-/// plays its scenarios there.
+/// Called at the end of a run, once all nodes have recovered. Only raft-sim sets one, to play its
+/// scenarios.
 using Epilogue = std::function<void(Cluster&)>;
 
 }  // namespace raft::sim

@@ -9,7 +9,7 @@
 
 namespace raft::sim {
 
-/// Gets a violation as soon as the run has ended, before the violation is explained.
+/// Called with the violation as soon as the run has ended, before the explanation is computed.
 using OnViolation = std::function<void(const Summary::Violation&)>;
 
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject,

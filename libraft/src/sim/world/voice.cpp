@@ -17,7 +17,7 @@ bool Voice::has_warned(std::string_view beginning) const {
   return found != kinds_.end() && found->first.starts_with(beginning);
 }
 
-/// V24: no trouble floods the log.
+/// Also checks that no warning is repeated so often that it floods the log (V24).
 void Voice::say(LogLevel level, std::string_view line) {
   constexpr Duration period = std::chrono::seconds(5);
   constexpr std::uint64_t repetitions_max = 40;

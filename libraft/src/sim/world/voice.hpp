@@ -17,7 +17,7 @@ class Voice {
  public:
   Voice(World& world, NodeId node) : world_(world), node_(node) {}
 
-  /// Must not be used after this object has ended.
+  /// The returned log must not outlive this object.
   util::Log log();
   /// Returns the number of warnings and errors.
   std::uint64_t warnings() const { return warnings_; }
@@ -35,7 +35,8 @@ class Voice {
   World& world_;
   const NodeId node_;
   std::uint64_t warnings_ = 0;
-  std::map<std::string, Repetitions, std::less<>> kinds_;  ///< Lines without their digits.
+  /// Keyed by the text of a warning without its digits, so that similar lines count together.
+  std::map<std::string, Repetitions, std::less<>> kinds_;
 };
 
 }  // namespace raft::sim

@@ -1,4 +1,4 @@
-// What happens to the data directories of a world: they are wiped, rolled back, or rot.
+// Wipes, rolls back and corrupts the data directories of simulated nodes.
 #include <algorithm>
 #include <chrono>
 
@@ -30,8 +30,8 @@ void World::wipe(NodeId id) {
   for (auto& [group, judged] : judged_) judged.checkers.forget(id);
 }
 
-// No peer can tell a node that its copy is old if the copy is from when it was the only voter: it
-// knows of none, and leads at once. docs/internals/policies.md says so.
+// Takes no copy of a sole voter. After a rollback to it, the node would know no peer that could
+// detect the rollback, and would lead at once. See docs/internals/policies.md.
 void World::back_up(NodeId id) {
   Node& node = *nodes_.at(id);
   if (replica(id) == nullptr || node.process->is_interrupted() || profile_.is_durable) return;
@@ -44,8 +44,8 @@ void World::back_up(NodeId id) {
                                     node.ledger.views(), node.erased_under});
 }
 
-// Peers notice an old copy by its boot number only if they have seen a higher one than its next
-// start uses; decision 8 in docs/internals says so.
+// Rolls back only if the node has started twice since the copy. Peers detect a rollback only if
+// they have seen a higher boot number than the next start uses; see decision 8 in docs/internals.
 bool World::roll_back(NodeId id) {
   const auto copy = copies_.find(id);
   Node& node = *nodes_.at(id);
@@ -81,7 +81,8 @@ void World::rot(NodeId id) {
   for (const std::string& name : node.disk->files().names()) {
     if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
   }
-  // Whether a real store needs a snapshot is known only once it is open.
+  // Skip the snapshots if there is a user's store: whether it needs one is known only once it is
+  // open.
   if (where < 6 && !snapshots.empty() && node.stores.empty()) {
     const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
     node.has_rotten_file = true;
@@ -130,7 +131,7 @@ void World::has_rotted(Node& node, const char* what) {
   node.unnoticed_until = now() + std::chrono::seconds(3);
 }
 
-/// Damages a record of the log, all of which a start reads.
+/// Corrupts a random record of the log. The next start must notice, since it reads all records.
 void World::rot_record(Node& node) {
   const SimulatedEngine::Backup& stored = node.disk->engine().backup();
   if (stored.empty()) return;
@@ -144,8 +145,9 @@ void World::rot_record(Node& node) {
   node.is_lost = true;
 }
 
-/// A machine that is volatile, or behind the log's beginning, is restored from the newest complete
-/// snapshot of an entry that the log has. All other files are removed or received to their end.
+/// Whether the next start restores the machine from `file`. A machine that is volatile, or older
+/// than the log's first entry, uses the newest complete snapshot that matches the log. Other files
+/// are deleted, or their transfer is completed.
 bool World::is_restored_from(const Node& node, GroupId group, const std::string& file) const {
   const DiskView& view = node.ledger.view(group);
   const auto points = node.points.find(group);

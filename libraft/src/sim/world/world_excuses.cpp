@@ -1,4 +1,5 @@
-// Whether a failure, a refused start or a refused hello has a reason that the world has caused.
+// Checks that each replica failure, refused start and refused handshake is explained by a fault
+// that the simulation has injected.
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -42,8 +43,7 @@ void World::judge_failure(Node& node, GroupId group) {
   }
 }
 
-/// A start may be refused only for a reason that the simulation has caused, and must be refused for
-/// that one.
+/// A start may fail only because of an injected fault, and its error must match that fault.
 void World::judge_start(Node& node, const Result<void>& started) {
   if (!started) {
     node.failures.emplace(GroupId{}, started.error());
@@ -103,7 +103,8 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   if (is_of_one_group && std::ranges::any_of(groups(), needs_guest)) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
-  if (why.reason != Refusal::rolled_back) return;  // The peer may be none of these nodes.
+  // For other reasons, `guest` may not be in `nodes_`.
+  if (why.reason != Refusal::rolled_back) return;
   const Node& other = *nodes_.at(guest.node);
   // A hello of an earlier process may arrive after one of a newer process.
   const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
