@@ -9,8 +9,8 @@
 namespace raft::node {
 namespace {
 
-// Each run of a group needs its own seed. Its requests are numbered from the seed, and a late
-// answer to an earlier run must match none of them.
+// A group needs a new seed each time it starts. Request ids derive from the seed, and a late reply
+// to a request from before the restart must not match a new request.
 std::uint64_t seed_of(const storage::Identity& identity, GroupId group,
                       std::uint64_t earlier_runs) {
   return identity.instance.low ^ (identity.boot.value << 32) ^ group.value ^ (earlier_runs << 48);
@@ -37,7 +37,8 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
-  // A lone founder asks no other node, so it could begin a second history beside the first.
+  // A node must not bootstrap an erased group alone. It would ask no other node, so it could start
+  // a second history of a group that still runs elsewhere.
   const GroupId id = hosted_.id();
   const Founding& how = hosted_.options().founding;
   const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;

@@ -1,4 +1,4 @@
-// One run of a group on a node, from its start to its stop: its machine and its ports.
+// Holds a group's state machine, storage and worker on one node, from its start to its stop.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@
 
 namespace raft::node {
 
-/// The user's machine, which the node destroys only if it was given to it.
+/// Points to the user's state machine. The deleter destroys it only if the node owns it.
 using MachinePtr = std::unique_ptr<StateMachine, void (*)(StateMachine*)>;
 
 /// Opened on any thread, then handed to the node's strand, which alone uses it from then on.
@@ -23,9 +23,9 @@ class GroupRun {
   GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine,
            std::uint64_t earlier_runs);
 
-  /// Recovers the log, or founds or joins as the options say. Blocks.
+  /// Recovers the log, or bootstraps or joins the group, as the options say. Blocks.
   Result<void> open();
-  /// The machine must outlive this object.
+  /// The caller must keep the returned state machine alive until this object is destroyed.
   MachinePtr take_machine() { return std::move(machine_); }
 
   replica::HostedGroup& hosted() { return hosted_; }

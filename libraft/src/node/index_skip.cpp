@@ -16,13 +16,15 @@ namespace {
 
 constexpr std::size_t copied_at_once = std::size_t{1} << 20;
 
-/// Moves a snapshot to an index after the skip. Its file becomes valid once a log begins after it.
+/// Raises a snapshot's index with index_after_skip(). The snapshot file becomes valid only once the
+/// log is reset to start after that index.
 SnapshotMeta skipped(SnapshotMeta meta) {
   meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
   return meta;
 }
 
-/// The same for the first snapshot of a new group, whose term follows that of the snapshot.
+/// Returns the metadata of a new group's first snapshot. Both index and term skip ahead, because
+/// the group continues from the snapshot's term.
 SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> founders) {
   state.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
   return replica::with_founders(std::move(state), std::move(founders));
@@ -54,7 +56,8 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
   storage::LogStore store(engine, group);
   const Result<RecoveredLog> log = store.recover();
   if (!log) return log.error();
-  // Only in a group of one is every entry certain to be committed.
+  // The whole log is applied below. All its entries are certain to be committed only if this node
+  // is the sole member.
   const Membership& membership =
       *(log->memberships.empty() ? log->base.membership : log->memberships.back()).membership;
   if (membership.members.size() != 1 || !membership.is_voter(self)) {
@@ -93,8 +96,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   const std::uint64_t least = clock <= std::max(last.value, earliest_clock)
                                   ? last.value + fallback_distance
                                   : std::max(clock, last.value + skipped_indexes_min);
-  // The index is rounded up, so that a state machine can tell a skip from a long run of entries
-  // that it never saw.
+  // Rounds up to a multiple of skipped_indexes_min. That lets a state machine distinguish this jump
+  // from an ordinary gap between the indexes that it sees.
   return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
@@ -135,8 +138,8 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
-  // The old replica is retired, because its store is about to get entries that may never be
-  // committed.
+  // The marker file `retired` keeps the old replica from starting again, because its store is about
+  // to apply entries that may never be committed.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
   if (done) done = apply_rest(machine, old_store, log->last);
   if (!done) return done;
@@ -171,13 +174,14 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   if (!verified) return verified.error();
   Result<storage::SnapshotHead> head = storage::read_snapshot_head(**folder, name);
   if (!head) return head.error();
-  // An interrupted attempt has left its copy under another name.
+  // Removes any copy left by an interrupted import, which has another index in its file name.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
   const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
   return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
     if (contents.remaining() > 0) return contents.read(max);
-    // The copy gets a checksum of its own, which must not vouch for a file that has changed.
+    // The copy gets a new checksum, which would hide a change of the backup during the copying. So
+    // the backup is verified again at the end.
     const Result<SnapshotInfo> again = storage::verify_snapshot(**folder, name);
     if (!again) return again.error();
     if (storage::is_same_file(*again, *verified)) return Bytes();

@@ -1,5 +1,5 @@
-// Starts the log of a restored or recovered cluster far ahead, so that it gives out no index that
-// the former cluster may have given out.
+// Starts the log of a restored or recovered cluster at a much higher index, so that it reuses no
+// index of the former cluster.
 #pragma once
 
 #include <chrono>
@@ -13,25 +13,30 @@
 
 namespace raft::node {
 
-/// The index after which a new cluster continues a state that ends at `last`: the time of day in
-/// microseconds, since no cluster averages a million entries a second. A fixed distance would
-/// repeat indexes when one backup is restored twice; it is the fallback for a clock that is behind.
+/// Returns the index after which a new cluster continues a state that ends at `last`. The index is
+/// the Unix time in microseconds, which is high enough because no cluster averages a million
+/// entries a second. If the clock is behind, a fixed distance is added to `last` instead. That is
+/// only the fallback, because it repeats indexes when one backup is restored twice.
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
-/// The same for terms, which serve as fencing tokens: the seconds since 2020, since no cluster
-/// averages an election a second. If the clock is behind, the distance still differs from second to
-/// second, but a later start need not have the higher term. Nodes refuse a leap of 2^32 terms.
+/// Returns the term from which a new cluster continues. Terms serve as fencing tokens, so they must
+/// not repeat either. The term is the number of seconds since 2020, which is high enough because no
+/// cluster averages an election a second. It must grow by less than 2^32, or nodes refuse it.
+///
+/// If the clock is behind, a distance that changes every second is added to `last` instead. A later
+/// restore then does not always get a higher term.
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
 
-/// Returns both the index and the term after a skip, for the present time.
+/// Returns term_after_skip() and index_after_skip() for the present time.
 EntryId entry_after_skip(EntryId last);
 
-/// See Node::recover_group(). `self`: this node, as the only member of `fresh`.
+/// Implements Node::recover_group(). `self` is this node, which becomes the only member of `fresh`.
 Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Member self,
                            storage::KvEngine& engine, storage::FileSystem& snapshots);
 
-/// Makes a backup the first snapshot of a group with these founders, at a skipped index. Errors
-/// name the file: data_missing, corrupt, newer_format, and those of the disk.
+/// Copies a backup as the first snapshot of a new group whose members are `founders`. The snapshot
+/// gets its index and term from entry_after_skip(). Errors name the file: data_missing, corrupt,
+/// newer_format, and those of the disk.
 Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
                                    storage::SnapshotFiles& files);
 

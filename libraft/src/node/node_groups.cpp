@@ -1,12 +1,12 @@
-// The groups of a node: they start, stop and are erased while the others run.
+// Starts, stops and erases single groups of a node while its other groups run.
 //
 // start_group() opens the group on the calling thread, and hands it to the strand. Before that it
-// uses only thread-safe objects: the identity, the engine and the sink of the log lines.
+// uses only thread-safe objects: the identity, the engine and the log sink.
 //
 // A group stops in the same order as a whole node. The next tick detaches its GroupRun from the
 // Group and from the host, which answers the pending requests. Jobs and writes in progress finish,
-// and their results are dropped. Only then is the run destroyed, and the id can be started or
-// erased. The Group itself stays, because other threads may hold it.
+// and their results are dropped. Only then is the GroupRun destroyed, and the group can be started
+// again or erased. The Group object stays, because other threads may point to it.
 #include <algorithm>
 #include <utility>
 
@@ -17,7 +17,7 @@
 
 namespace raft {
 
-/// Returns the number of the group's earlier runs.
+/// Reserves an idle group for `use`, and returns how often this node has started the group before.
 Result<std::uint64_t> Node::Impl::reserve(GroupId id, Use use) {
   const util::MutexLock lock(slots_mutex_);
   if (!takes_groups_) return node::node_stopped();
@@ -121,7 +121,7 @@ void Node::Impl::close_stopping_groups() {
   }
 }
 
-// A machine may take long to close its store or to free its memory.
+// A worker destroys the state machine, which may take long to close its store or free its memory.
 void Node::Impl::drained(GroupId id) {
   std::unique_ptr<node::GroupRun>& run = endings_.at(id).draining;
   node::MachinePtr machine = run->take_machine();

@@ -11,7 +11,7 @@ namespace {
 
 namespace asio = boost::asio;
 
-/// Owns the thread for the late calls of all nodes on one context.
+/// Owns the helper thread that refuses calls to stopped nodes. Each execution context has its own.
 class LateCalls final : public asio::execution_context::service {
  public:
   static inline asio::execution_context::id id;
@@ -27,7 +27,8 @@ class LateCalls final : public asio::execution_context::service {
   std::optional<asio::thread_pool> thread_{std::in_place, 1};
 };
 
-/// Asio cannot tell the kind of a context, so this looks through the strands that it knows.
+/// Asio cannot report the type of an executor's context. So this function unwraps the known types
+/// of strand, and checks the type of the inner executor.
 bool runs_on_io_context(asio::any_io_executor executor) {
   using Plain = asio::io_context::executor_type;
   while (const auto* const strand = executor.target<asio::strand<asio::any_io_executor>>()) {

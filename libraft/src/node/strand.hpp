@@ -1,4 +1,4 @@
-// The strand of a node, on any executor of the user.
+// The strand of a node. It works on any executor that the user supplies.
 #pragma once
 
 #include <boost/asio/any_completion_executor.hpp>
@@ -15,8 +15,8 @@
 
 namespace raft::node {
 
-/// A strand of a type-erased executor allocates memory for each operation. So the usual executor,
-/// that of an io_context, gets a strand of its own type.
+/// Wraps an Asio strand. A strand over a type-erased executor allocates memory for each operation,
+/// so the common case, an io_context, uses a strand over the concrete executor type.
 class Strand {
  public:
   explicit Strand(const boost::asio::any_io_executor& executor);
@@ -43,12 +43,16 @@ class Strand {
     return other != nullptr && direct_ && *other == *direct_;
   }
 
-  /// Keeps a thread pool from ending. A caller holds it from before it sees the node alive until
-  /// it has posted, or the node could stop in between. Empty for an io_context.
+  /// Returns a work guard that keeps a thread pool running; it is empty for an io_context. A caller
+  /// takes the guard before it checks that the node is alive, and holds it until it has posted.
+  /// Otherwise the node and the pool could stop between those two steps.
   boost::asio::any_io_executor work() const;
-  /// Where to refuse calls once the node has stopped. An io_context can be run again, but a thread
-  /// pool that was joined cannot, so a thread that lives as long as its context does that. That
-  /// thread also passes on handlers that name an executor, which then need not wait for this one.
+  /// Returns the strand on which calls are refused after the node has stopped. An io_context can be
+  /// run again, so it keeps this strand. A joined thread pool cannot, so it gets a helper thread
+  /// that lives as long as the pool.
+  ///
+  /// Unless the node runs directly on an io_context, the helper also forwards handlers that have
+  /// their own executor. They then need not wait for the node's executor.
   Strand for_late_calls(bool has_own_executor) const;
 
  private:

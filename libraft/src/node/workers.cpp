@@ -7,8 +7,8 @@ namespace raft::node {
 
 void Workers::tick(Instant now, std::size_t groups) {
   constexpr Duration patience = std::chrono::milliseconds(50);
-  // Only jobs longer than this make the pool grow. If shorter jobs queue, the node lacks cores and
-  // not threads.
+  // Only jobs longer than this make the pool grow. If shorter jobs queue, the CPU is the
+  // bottleneck, and more threads would not help.
   constexpr Duration long_job = std::chrono::milliseconds(2);
   constexpr auto long_jobs = static_cast<std::uint64_t>(patience / long_job);
   // Jobs also look long when they share few cores. So beyond this size, the pool grows only if no
@@ -25,7 +25,8 @@ void Workers::tick(Instant now, std::size_t groups) {
   try {
     added_.emplace_back([this] { pool_.attach(); });
   } catch (const std::system_error&) {
-    waiting_since_ = now;  // The process may have no more threads: jobs wait for the present ones.
+    // The system refuses another thread, so the jobs wait for the existing threads.
+    waiting_since_ = now;
   }
 }
 

@@ -15,7 +15,7 @@
 namespace raft::node {
 
 /// A pool that grows while long jobs occupy all of its threads, so that the slow state machines of
-/// some groups do not hold up the others. Added threads stay until the end.
+/// some groups do not hold up the others. Added threads stay until join().
 class Workers {
  public:
   explicit Workers(std::size_t threads) : threads_per_group_(threads), pool_(threads) {}
@@ -29,10 +29,10 @@ class Workers {
       ++finished_;
     });
   }
-  /// On the strand: adds a thread if jobs have had to wait behind long ones for a while. The pool
-  /// never has more than its initial number of threads for each of the `groups`.
+  /// Adds a thread if jobs have been queued behind long jobs for a while. The pool grows to at most
+  /// `groups` times its initial size. Call this on the node's strand.
   void tick(Instant now, std::size_t groups);
-  /// Waits for the jobs that run; the others are dropped.
+  /// Waits for the running jobs, and drops the queued ones.
   void join();
 
   std::size_t threads() const { return threads_per_group_ + added_.size(); }
@@ -45,7 +45,7 @@ class Workers {
   boost::asio::thread_pool pool_;
   std::vector<std::thread> added_;
 
-  Instant waiting_since_{};  ///< Since then, every tick has found jobs waiting behind long ones.
+  Instant waiting_since_{};            ///< When jobs began to queue continuously behind long jobs.
   std::uint64_t finished_before_ = 0;  ///< How many jobs had finished at `waiting_since_`.
 };
 

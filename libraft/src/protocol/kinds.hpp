@@ -15,7 +15,7 @@ struct Kind {
   std::uint32_t since = 1;  ///< The first version of libraft's protocol that has it.
 };
 
-/// A type that is not listed below gets number 0, with which the codec does not compile.
+/// A type that is not listed below gets number 0, which causes a compile error in the codec.
 template <class Body>
 inline constexpr Kind kind_of{};
 

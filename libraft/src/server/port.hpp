@@ -1,4 +1,4 @@
-// What a Server needs of its node, real or simulated.
+// The interface through which a Server uses its node, which may be real or simulated.
 #pragma once
 
 #include <algorithm>
@@ -24,22 +24,22 @@ class ServerPort {
   virtual ~ServerPort() = default;
 
   virtual Time now() const = 0;
-  /// Never 0, which would mean default_deadline.
+  /// Returns the time left. It is never 0, because a deadline of 0 selects default_deadline.
   Duration time_until(Time until) const { return std::max(until - now(), Duration{1}); }
   virtual void sleep(Duration duration) = 0;
-  /// Whether the caller is a thread that answers requests, and so must not wait for one.
+  /// Whether the calling thread is one that serves requests. A blocking call there could deadlock.
   virtual bool is_own_thread() const = 0;
   virtual SessionPool new_sessions() = 0;
 
-  // These end at their deadline by themselves.
+  // The node itself ends the next three requests at their deadline.
   virtual Result<Applied> propose(const Bytes& command, const ProposeOptions& options) = 0;
-  /// `function` must not throw. If it is empty, the read only waits.
+  /// `function` must not throw. If it is empty, the call is only a read barrier.
   virtual Result<void> read(ReadLevel level, Time until,
                             const std::function<void(Index)>& function) = 0;
-  /// Returns the error of the read, and throws that of the file.
+  /// Returns an error if reading the state fails, but throws if writing the file fails.
   virtual Result<Index> backup(const std::string& path, Time until) = 0;
 
-  // These are cancelled at `until`, and their error then has the detail "cancelled".
+  // The port cancels the following requests at `until`. Error::detail is then "cancelled".
   virtual Result<LogPage> read_log(Index from, std::size_t bytes_max, Time until) = 0;
   virtual Result<void> await_applied(Index index, Time until) = 0;
   virtual Result<Term> await_leadership(Time until) = 0;
@@ -48,7 +48,7 @@ class ServerPort {
   virtual Result<void> change_membership(const MembershipChange& change, Time until) = 0;
   virtual Result<void> transfer_leadership(NodeId target, Time until) = 0;
 
-  /// Returns an older copy if the node does not answer within `wait`.
+  /// Returns a cached status if the node does not answer within `wait`.
   virtual Status status(Duration wait) = 0;
   virtual std::vector<TransportStatus::Peer> peers() = 0;
   virtual std::string address() = 0;
@@ -56,7 +56,7 @@ class ServerPort {
   virtual Node& node() = 0;
 };
 
-/// Throws invalid_argument unless it is a valid ServerOptions::patience.
+/// Throws invalid_argument if `patience` is out of range for ServerOptions::patience.
 void check_patience(Duration patience);
 
 }  // namespace raft::detail

@@ -15,12 +15,13 @@ namespace {
 
 using Time = detail::ServerPort::Time;
 
-constexpr Duration patience_max = std::chrono::minutes(30);  // A session is remembered for longer.
+// The limit is below the lifetime of a client session, so that retries are still deduplicated.
+constexpr Duration patience_max = std::chrono::minutes(30);
 constexpr Duration retry_pause = std::chrono::milliseconds(10);
 
 Failure invalid(const std::string& why) { return Failure({Errc::invalid_argument, why}); }
 
-/// The caller has cancelled nothing: the port has, at the deadline.
+/// Rewords "cancelled" as a missed deadline, because the port cancelled the request, not the user.
 Error without_cancellation(const Error& error) {
   return error.detail == detail::phrase::cancelled
              ? Error{error.code, "no answer within the deadline"}
@@ -44,12 +45,12 @@ class Server::Impl {
   Impl(std::unique_ptr<detail::ServerPort> port, Duration patience)
       : patience_(patience), sessions_(port->new_sessions()), port_(std::move(port)) {}
 
-  /// Checks that the caller may block, and returns the end of its call.
+  /// Checks that the calling thread may block, and returns the call's absolute deadline.
   Time begin_call(Duration deadline);
-  /// Calls `attempt` again after each error that `may_pass`, for as long as there is time.
+  /// Repeats `attempt` while it fails with an error for which `may_pass` is true, up to `until`.
   template <class Attempt, class MayPass = bool (*)(Errc)>
   auto retried(Time until, Attempt attempt, MayPass may_pass = may_retry);
-  /// A whole call, whose `attempt` gets the port and the end of the call. Throws.
+  /// Runs `attempt(port, until)` with retries. Returns its value, or throws its error.
   template <class Attempt>
   auto call(Duration deadline, Attempt attempt);
   template <class Value>
@@ -72,7 +73,7 @@ class Server::Impl {
   util::Mutex mutex_;
   SessionPool sessions_ RAFT_GUARDED_BY(mutex_);
 
-  /// Last, because its destructor completes the pending calls, which use all of the above.
+  /// Declared last, because its destructor completes the pending calls, which use all of the above.
   const std::unique_ptr<detail::ServerPort> port_;
 };
 
@@ -112,7 +113,8 @@ Applied Server::Impl::propose(const Bytes& command, ProposeOptions options) {
     return port_->propose(command, options);
   };
   return value_of(retried(until, attempt, [&](Errc code) {
-    if (code == Errc::session_expired) return !has_session;  // The next attempt has a new one.
+    // Unless the caller has supplied the session, the next attempt uses a different one.
+    if (code == Errc::session_expired) return !has_session;
     return may_retry(code) && (code != Errc::not_leader || options.term == Term{});
   }));
 }
@@ -133,7 +135,7 @@ Result<Applied> Server::Impl::propose_in_own_session(const Bytes& command, Propo
 void Server::Impl::add(const Member& member, Duration deadline) {
   const Time until = begin_call(deadline);
   if (!member.id) throw invalid("0 is no id of a node");
-  // With timed_out, the new node may still be starting.
+  // timed_out is retried too, because the new node may still be starting.
   value_of(retried(
       until, [&] { return port_->add_member(member, until); },
       [](Errc code) { return may_retry(code) || code == Errc::timed_out; }));
@@ -144,7 +146,8 @@ void Server::Impl::add(const Member& member, Duration deadline) {
                                                  " was added, but does not vote yet" +
                                                  (why.empty() ? "" : ": " + why)});
   };
-  // The leader's answer may reach a follower before the entry that adds the member.
+  // On a follower, the leader's reply may arrive before the entry that adds the member. The read
+  // barrier waits for that entry.
   const auto current =
       retried(until, [&] { return port_->read(ReadLevel::linearizable, until, {}); });
   if (!current) throw not_voting(current.error());
@@ -160,8 +163,8 @@ void Server::Impl::add(const Member& member, Duration deadline) {
   }
 }
 
-/// The code says whether the request was carried out; the text adds why it failed, for example
-/// which nodes cannot be reached.
+/// Adds the cause to an error's text, for example which nodes cannot be reached. The error code
+/// stays, because it says whether the request was executed.
 Failure Server::Impl::explained(const Error& error) {
   const Status now = port_->status(std::chrono::milliseconds(100));
   if (now.failure) {
@@ -171,7 +174,7 @@ Failure Server::Impl::explained(const Error& error) {
   }
   std::string text = message(error.code);
   if (!error.detail.empty()) {
-    // The messages of these codes would only guess at the cause.
+    // The generic message of these codes would only guess at the cause, so the detail replaces it.
     const bool is_vague = error.code == Errc::conflict || error.code == Errc::invalid_argument;
     text = is_vague ? error.detail : text + " (" + error.detail + ")";
   }
@@ -191,7 +194,7 @@ Failure Server::Impl::explained(const Error& error) {
   return Failure({error.code, text});
 }
 
-// --- the handle ---
+// --- the public Server class ---
 
 Server::Server(std::unique_ptr<detail::ServerPort> port, Duration patience)
     : impl_(std::make_unique<Impl>(std::move(port), patience)) {}

@@ -7,8 +7,8 @@
 namespace raft {
 namespace {
 
-// The cluster drops a session after an hour without requests, or after a minute if there are a
-// thousand new ones a second.
+// The pool discards sessions that were unused for this long. The cluster expires an idle session
+// after an hour, but already after a minute if clients open a thousand sessions a second.
 constexpr auto unused_max = std::chrono::minutes(1);
 
 }  // namespace
@@ -21,7 +21,7 @@ SessionPool::SessionPool() : prefix_(1, '\0') {
 SessionPool::SessionPool(BytesView name) : prefix_('\0' + Bytes(name) + "/") {}
 
 Session SessionPool::take(Clock::time_point now) {
-  // The last one given back is the youngest: if that is too old, all are.
+  // The last session in `free_` was used most recently. If it is too old, all of them are.
   if (!free_.empty() && now - free_.back().since > unused_max) free_.clear();
   if (free_.empty()) return {prefix_ + std::to_string(++made_), 1};
   Session session = std::move(free_.back().session);

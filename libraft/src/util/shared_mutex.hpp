@@ -8,11 +8,11 @@
 
 namespace raft::util {
 
-/// A writer that waits holds new readers back. glibc's std::shared_mutex alone admits readers for
-/// as long as their reads overlap.
+/// A waiting writer blocks new readers. With glibc's std::shared_mutex alone, overlapping readers
+/// could keep a writer out for ever.
 ///
-/// A thread that holds any SharedMutex as a reader is never held back, so a visitor may read again.
-/// With glibc's lock that prefers writers, that thread and the writer would wait for each other.
+/// A waiting writer does not block a thread that already holds any SharedMutex as a reader, so
+/// reads may nest. With glibc's writer-preferring lock, that thread and the writer would deadlock.
 /// A lock must be released by the thread that took it.
 class SharedMutex {
  public:
