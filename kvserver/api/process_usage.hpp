@@ -6,7 +6,8 @@
 
 namespace kv {
 
-/// A number is absent if /proc cannot be read, as when the process has no descriptor left.
+/// This process's resource usage. The optional fields are empty if /proc cannot be read, for
+/// example when the process is out of file descriptors.
 struct ProcessUsage {
   double cpu_seconds = 0;
   std::uint64_t descriptors_max = 0;

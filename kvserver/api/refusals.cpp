@@ -73,8 +73,9 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
   return {ProblemCode::internal, "unexpected error", doubt};
 }
 
-// Whether the error's text may go to the client, because it names a node or a limit. A fault of
-// this node itself, such as the name of a file, belongs only in the log.
+// Whether the error describes the request, so that its text may be sent to the client. Such text
+// mentions a node or a limit. Other errors may contain internal details, such as file names, which
+// belong only in the server's log.
 bool is_about_the_request(raft::Errc error) {
   using raft::Errc;
   return error == Errc::busy || error == Errc::conflict || error == Errc::id_taken ||
@@ -89,8 +90,8 @@ Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   if (!refusal.attempt.is_write && error.code == raft::Errc::timed_out && status.shortage) {
     error.code = raft::Errc::storage_full;
   }
-  // A node that failed to join returns that error for every request. Report it as `stopped`, since
-  // the request is not at fault.
+  // A node that failed to join its cluster returns the join's error for every request. Report it as
+  // `stopped`, since the request is not at fault.
   if (status.failure && status.failure->code == error.code && is_about_the_request(error.code)) {
     error = {raft::Errc::stopped, {}};
   }

@@ -7,7 +7,8 @@
 
 namespace kv {
 
-/// Uses `backend` to add the leader's address, so that the client can ask there.
+/// Converts a Refusal to an HTTP error. `backend` supplies the leader's address, so that the client
+/// can retry at the leader.
 Problem problem_from(const Refusal& refusal, const Backend& backend);
 Problem problem_from(const raft::Error& error, const Attempt& attempt);
 

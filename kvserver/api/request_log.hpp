@@ -1,4 +1,4 @@
-// Logs which clients were refused and which have administered the cluster.
+// Logs administrative requests and requests that were denied access, with each client's address.
 #pragma once
 
 #include <cstddef>
@@ -13,16 +13,19 @@ namespace kv {
 class Call;
 class Tokens;
 
-/// A line has the client's address, the route, the status, and the token's line in its file. It has
-/// no token, key, value or query. Runs on the service's executor only.
+/// Logs requests. Each log line contains the client's address, the route, the status, and the
+/// token's line number in the token file. Tokens, keys, values and queries are never logged. Use it
+/// only on the service's executor.
 class RequestLog {
  public:
-  /// `writer` must outlive this object. `logs_all` also logs all other requests, at debug level.
+  /// By default, logs administrative requests and requests refused with status 401, 403 or 421.
+  /// With `logs_all`, also logs all other requests, at debug level. `writer` must outlive this
+  /// object.
   RequestLog(const raft::LogWriter& writer, bool logs_all) : writer_(writer), logs_all_(logs_all) {}
 
-  /// `tokens` is null if clients need none.
+  /// `tokens` is null if the server does not require tokens.
   void record(const Call& call, unsigned status, const Tokens* tokens);
-  /// Logs how many lines were held back, and begins a new period.
+  /// Logs how many lines the rate limit suppressed, and starts a new rate-limit period.
   void end_period();
 
  private:
@@ -40,7 +43,8 @@ class RequestLog {
 
   const raft::LogWriter& writer_;
   const bool logs_all_;
-  // Each has its own limit, so that refusals cannot keep an administrator's request out of the log.
+  // The two kinds of log line have separate rate limits, so that a flood of refused requests cannot
+  // suppress the logging of administrative requests.
   Period refused_{raft::LogLevel::warning, "refused", 20};
   Period administered_{raft::LogLevel::info, "administrative", 100};
 };

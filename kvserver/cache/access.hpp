@@ -10,7 +10,8 @@
 
 namespace kv {
 
-/// Belongs to the caller and outlives the operation.
+/// The options and result metadata of one cache operation. The caller owns this object and must
+/// keep it alive until the operation ends.
 class Access {
  public:
   using Clock = std::chrono::steady_clock;
@@ -18,14 +19,14 @@ class Access {
   // Set by the caller.
   raft::ReadLevel level = raft::ReadLevel::linearizable;
   raft::Session session;  ///< Makes a write exactly-once, unless its `client` is empty.
-  /// The session name that an opaque Idempotency-Key maps to below cluster version 3. Empty if that
-  /// is the same as in `session`.
+  /// The session name that cluster versions 1 and 2 derive from an opaque Idempotency-Key. Empty if
+  /// it equals `session.client`.
   raft::Bytes former_client;
   raft::Duration timeout = std::chrono::seconds(5);
   Clock::time_point begun{};    ///< The start of the timeout. If unset, time_left() sets it.
   WriteOrder* order = nullptr;  ///< Null if the client does not pipeline its writes.
-  /// The `as_of` of the client's previous read, if that read's barrier began after this request had
-  /// arrived. This request then needs no read barrier of its own.
+  /// Set if this request can share the read barrier of the client's previous read, because that
+  /// barrier began after this request arrived. The value is the previous read's `as_of`.
   std::optional<raft::Index> fresh_at;
 
   // Set by the cache.

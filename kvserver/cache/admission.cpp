@@ -1,6 +1,6 @@
-// Decides which writes a node proposes when the data is near its size limit. From cluster version 4
-// on, the state machine enforces the limit itself; refusing here then only avoids using up a log
-// entry and a sequence number of the client's session.
+// Admission control for writes when the data is near its size limit. From cluster version 4 on, the
+// state machine also enforces the limit. The check here is then only an optimization: a write
+// refused early consumes no log entry and no session sequence number.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -13,16 +13,16 @@
 namespace kv {
 namespace {
 
-// A measurement of the free room looks for `room_margin` more bytes than its write needs, so that
-// later writes can reuse it. It expires, because keys are not evictable in the last minute of their
-// time to live.
+// When a write measures how much space eviction could free, it counts up to `room_margin` bytes
+// more than it needs, so that later writes can reuse the result. The result is valid only for
+// `room_lifetime`, because keys stop being evictable a minute before they expire.
 constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
 constexpr auto room_lifetime = std::chrono::milliseconds(100);
-// How long the node reports "full" after a refusal: longer than the usual interval between metric
-// scrapes, but too short for a single refusal to raise the alert.
+// How long the node reports itself as full after refusing a write. This is long enough for a
+// typical metrics scrape to see it, but too short for a single refusal to trigger an alert.
 constexpr auto shortfall_shown = std::chrono::seconds(45);
-// The room is measured for at most this many bytes of unapplied writes, because measuring takes
-// time.
+// When admit() checks whether eviction can free enough space for a write, it adds the size of this
+// node's unapplied writes. The added size is capped at this value to keep the check fast.
 constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
 
 // Returns how many bytes the command would add to State::bytes, or 0 if the data would not grow.
@@ -44,17 +44,20 @@ raft::Result<std::uint64_t> growth_in(const Store& store, const Command& command
   return static_cast<std::uint64_t>(std::max<std::int64_t>(growth, 0));
 }
 
-// Returns an upper bound of the growth, from the size of the encoded command.
+// Returns an upper bound on the bytes that `command` adds to the store, based on its encoded size.
 std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
   return 2 * (command.size() + operations * State::key_overhead);
 }
 
-// Returns how much could be added to the data if all evictable keys were evicted, except the
-// command's own. It stops counting at `wanted` bytes.
+// Returns how many more bytes would fit under the data size limit after eviction. The keys in
+// `command` do not count as evictable. To stay fast, the search for evictable keys stops once
+// `wanted` bytes fit. The search also stops at 2 * `wanted` evictable bytes, in which case `wanted`
+// bytes are assumed to fit.
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
-  // Cap the count, which would take too long if the data is far above a lowered limit.
+  // Search for at most 2 * `wanted` evictable bytes. If `state.limit` has been lowered, the data
+  // may far exceed it, and finding enough keys to cover that excess would take too long.
   const std::uint64_t needed = std::min(minus(state.bytes + wanted, state.limit), 2 * wanted);
   const auto evictable = store.evictable_bytes(needed, command);
   if (!evictable) return evictable.error();
@@ -73,9 +76,10 @@ bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const Sta
          fits_into(room_, bytes);
 }
 
-// Refuses a write that adds data while the store is over its limit, before it uses a log entry.
-// Also refuses an evictable key that does not fit beside the non-evictable keys, since the next
-// entry would evict it. Delays a write if this node's unapplied writes may have filled the store.
+// Checks a write against the data size limit before it is proposed. A write that adds data is
+// refused while the store is over the limit. An evictable key is also refused if it would not fit
+// even after eviction, since the next log entry would evict it. A write is delayed if this node's
+// unapplied writes may have filled the store.
 Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
   State state;
@@ -95,8 +99,9 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     room.limit = state.limit;
     return {};
   };
-  // Refuse only after a linearizable read, since a lagging node may have missed a deletion. A write
-  // waits for other writes only once, or a steady stream of them could starve it.
+  // Check the local state first, but refuse only after a linearizable read, because a lagging node
+  // may have missed a deletion that freed space. Wait for in-flight writes at most once, so that a
+  // steady stream of them cannot starve this write.
   for (bool is_current = false, has_waited = false;; is_current = true) {
     wanted = growth_max_of(command, shape.operations) + room_margin +
              std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);
@@ -121,7 +126,8 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
   }
   Refusal refusal(Refusal::Cause::full, why_full(state));
-  // This node cannot tell whether an earlier attempt with this sequence number was applied.
+  // With a session, the request may be a retry, and this node cannot tell whether an earlier
+  // attempt was applied.
   refusal.may_have_written = !access.session.client.empty();
   throw std::move(refusal);
 }
@@ -134,14 +140,15 @@ bool Cache::fits_into(const Room& room, std::uint64_t bytes) const {
   return bytes + (store_.pinned_growth() - room.pinned_growth) <= room.bytes;
 }
 
-// Proposes an empty command and waits for its reply. A read barrier does not cover writes that are
-// in flight, but after this it covers all of this node's earlier writes.
+// Waits for this node's writes in flight, by proposing an empty command behind them. A linearizable
+// read that follows then sees all of them.
 Cache::Awaitable<> Cache::wait_for_own_writes(Access& access) {
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {false, true});
   raft::ProposeOptions options(access.time_left());
   options.frees_space = true;
   const auto applied = co_await backend_.propose(encode(Command()), std::move(options));
-  // The client's write has not been proposed, so its outcome is never unknown.
+  // Do not report `unknown_outcome`. That error applies only to the empty command above. The client
+  // would wrongly conclude that its own write, which is not yet proposed, may have been applied.
   if (applied || applied.code() == raft::Errc::unknown_outcome) co_return;
   throw Refusal(applied.error(), {false, access.is_late()});
 }

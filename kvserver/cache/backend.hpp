@@ -26,28 +26,32 @@ struct Position {
   raft::Index commit{};
 };
 
-/// One node of the cluster as the cache sees it. Used on executor() only.
+/// The cache's interface to the local Raft node. Must be used only on executor().
 class Backend {
  public:
-  /// The error's `detail` is set where it says more than the code. Reads throw a Refusal instead,
-  /// because their callers never have to work out whether a failed call changed anything.
+  /// The result of an asynchronous call. An error's `detail` is empty unless it adds information to
+  /// the error code. Reads throw a Refusal instead of returning a Task, because a failed read has
+  /// no effects for the caller to examine.
   template <class T = void>
   using Task = boost::asio::awaitable<raft::Result<T>>;
 
-  /// A function that reads from the store and returns the store's error, if any. It may be empty.
+  /// A function that reads from the store and returns the store's error, if any. A Look may be
+  /// null.
   using Look = std::function<raft::Result<void>(const Store&)>;
 
   virtual ~Backend() = default;
 
   virtual boost::asio::any_io_executor executor() const = 0;
-  /// Returns the threads for small reads from disk, which keep such reads from delaying Raft's
-  /// messages and the writes.
+  /// Returns the thread pool for small disk reads. Running them there avoids delaying Raft messages
+  /// and client writes.
   virtual boost::asio::thread_pool& readers() = 0;
 
-  /// Whether pipelined writes take effect in the order of their proposal. A leader of an earlier
-  /// release may refuse one write and accept the next, which reorders them.
+  /// Whether pipelined writes take effect in the order in which they were proposed. A leader that
+  /// runs an older release may refuse one write and accept the next, so that the retry of the first
+  /// takes effect last.
   virtual bool keeps_order() { return has(store().state().version, Feature::ordered_writes); }
-  /// May be some milliseconds old; asked for with every reply, so it must be cheap.
+  /// Returns this node's view of the cluster, which may be a few milliseconds old. It is called for
+  /// every reply, so it must be cheap.
   virtual Position position() const = 0;
   /// Returns a member's HTTP address as "host:port", or an empty string if it is unknown.
   virtual std::string client_address(raft::NodeId id) const = 0;
@@ -57,15 +61,15 @@ class Backend {
 
   /// False until this node has found its cluster and read its log. Reads wait until it is true.
   virtual bool has_group() const = 0;
-  /// Proposes the command. It reaches libraft before this coroutine first suspends, so commands
-  /// keep the order of the calls.
+  /// Proposes the command. The command is passed to libraft before this coroutine first suspends,
+  /// so commands are proposed in call order.
   virtual Task<raft::Applied> propose(Bytes command, raft::ProposeOptions options) = 0;
-  /// Calls `look` once the store is as fresh as `level` demands. For an in-memory store it runs on
-  /// this executor, otherwise on a thread that may wait for the disk.
+  /// Waits until the store satisfies the consistency `level`, and then calls `look`. For an
+  /// in-memory store, `look` runs on executor(). Otherwise it runs on a thread that may block.
   virtual boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
                                             Look look) = 0;
-  /// Returns a backup as the bytes of a file, as fresh as the level asks for. Reading them may
-  /// block.
+  /// Returns a reader for a backup file, taken at consistency level `level`. Calls to the reader
+  /// may block.
   virtual boost::asio::awaitable<std::unique_ptr<raft::SnapshotReader>> back_up(
       raft::ReadLevel level, raft::Duration deadline) = 0;
 
@@ -78,8 +82,8 @@ class Backend {
   virtual Task<> transfer_leadership(raft::NodeId to) = 0;
   /// Compares the stores of all members. The result is in status().
   virtual Task<> compare() = 0;
-  /// Repeats a comparison that found no majority. Members whose store differs from that of
-  /// `trusted` then replace their store.
+  /// Repeats a comparison of the members' stores in which no majority agreed. Each member whose
+  /// store differs from the store of node `trusted` then replaces its own.
   virtual Task<> trust(raft::NodeId trusted) = 0;
 
   virtual raft::Status status() const = 0;

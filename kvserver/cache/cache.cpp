@@ -37,7 +37,9 @@ Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
   raft::Result<void> result = raft::Errc::unknown_outcome;
   const auto ended = co_await (store_result(std::move(change), result) ||
                                deadline.async_wait(boost::asio::use_awaitable));
-  // The deadline cancels the change. If it was waiting for a restore, libraft then names the node.
+  // At the deadline, `change` is cancelled. If `change` was waiting for a node to restore a
+  // snapshot, it fails with a `conflict` error that identifies the node. Return that error instead
+  // of a timeout.
   if (ended.index() == 0 || (!result && result.code() == raft::Errc::conflict)) co_return result;
   throw Refusal({raft::Errc::unknown_outcome}, {.deadline_passed = true});
 }

@@ -28,17 +28,20 @@ namespace kv {
 
 struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
-  std::size_t watchers_max = 1024;   ///< Watches and long polls together.
+  std::size_t watchers_max = 1024;   ///< The limit on watches and long polls combined.
   raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
-  /// The larger default limit of cluster version 1, if `data_bytes_max` is a default. Otherwise 0.
+  /// The default data size limit of cluster version 1, which is higher than the current default.
+  /// This field is 0 if `data_bytes_max` was set explicitly or is 0.
   std::uint64_t former_bytes_max = 0;
-  /// Watches and long polls end once the node has had no leader, or been healing, for this long.
+  /// Watches and long polls end once the node has had no leader, or a damaged store, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
-  /// Large requests wait while unread replies and the memory reserved for new ones reach this size.
+  /// Large requests wait while unread replies plus memory reservations total at least this many
+  /// bytes.
   std::size_t reply_bytes_max = std::size_t{64} << 20;
 
-  /// Returns the data limit that this node sets for the cluster when it leads. The smaller default
-  /// of later versions is not applied while it would evict data that cluster version 1 accepted.
+  /// Returns the data limit that this node sets for the cluster when it leads. Cluster version 2
+  /// lowered the default limit. An upgraded cluster keeps its old limit until the data fits the new
+  /// one, so that the upgrade evicts nothing.
   std::uint64_t limit_for(const State& state, std::uint32_t version) const {
     if (former_bytes_max == 0) return data_bytes_max;
     if (!has(version, Feature::present_limit)) return former_bytes_max;
@@ -47,7 +50,7 @@ struct CacheLimits {
   }
 };
 
-/// Whether the reply to the operation has a stored value.
+/// Whether the reply to the operation includes the key's value.
 inline bool reads_value(const Operation& operation) {
   return operation.kind == Kind::get || operation.kind == Kind::touch;
 }
@@ -56,20 +59,22 @@ inline bool reads_value(const Operation& operation) {
 struct Lookup {
   Access& access;
   Bytes key;
-  std::span<const Index> known{};  ///< The change indexes that the client has; see Glance::known.
-  std::optional<Item> item{};      ///< The result. Absent if the key does not exist.
+  /// The log indexes of the key's versions that the client already has. If the current version is
+  /// one of them, its value is not copied into `item`.
+  std::span<const Index> known{};
+  std::optional<Item> item{};  ///< The result. Absent if the key does not exist.
 };
 
-/// What a long poll waits for.
+/// The parameters of a long poll.
 struct Poll {
-  Index after;  ///< A change of the key after this entry ends the wait.
+  Index after;  ///< The wait ends when the key changes at a log index greater than this.
   raft::Duration wait{0};
-  /// Registers a function that ends the wait when the client leaves; null removes it. Returns false
-  /// if the client has left already.
+  /// Registers a callback to run when the client disconnects, so that the wait can end. A null
+  /// callback unregisters it. Returns false if the client has already disconnected.
   std::function<bool(std::function<void()>)> on_leaving;
 };
 
-/// The result of reading several keys from one consistent state.
+/// The result of reading several keys from one consistent view of the store.
 struct Listing {
   enum class Shown : std::uint8_t { items, keys, count };
   /// How many bytes a key counts towards the data limit, and when it expires.
@@ -81,17 +86,17 @@ struct Listing {
   Shown shown = Shown::items;
   std::size_t count = 0;
   std::vector<Bytes> keys;
-  /// With Shown::items, one element for each key. It is absent if the key does not exist.
+  /// For Shown::items: the item of each key, or nullopt if that key does not exist.
   std::vector<std::optional<Item>> items;
   std::vector<Size> sizes;     ///< Set by list(): one for each key.
-  std::uint64_t bytes = 0;     ///< The sum of the sizes of a page's keys.
-  std::size_t expiring = 0;    ///< How many of a page's keys have a time to live.
+  std::uint64_t bytes = 0;     ///< The bytes that this page's keys count towards the data limit.
+  std::size_t expiring = 0;    ///< The number of keys in this page that have a TTL.
   std::optional<Bytes> next;   ///< If set, the next page begins after this key.
   LogTime first_deadline{};    ///< The earliest deadline of a page's keys; 0 if none expires.
   std::vector<Bytes> folders;  ///< Common prefixes up to the delimiter; see Cache::list().
 };
 
-/// All data as the bytes of a file. Reading them may block.
+/// An open backup of all data. `bytes` reads the backup file's content, and may block.
 struct Backup {
   std::shared_ptr<raft::SnapshotReader> bytes;
   std::shared_ptr<const void> place;  ///< The backup counts as open while this is held.
@@ -118,16 +123,19 @@ class Cache {
   Awaitable<> poll(Lookup& lookup, Job& job, const Poll& poll);
   /// Reads the given keys, and returns them in the same order.
   Awaitable<Listing> get(Access& access, Job& job, std::vector<Bytes> keys);
-  /// A page of at most `limit` keys and folders, or about a mebibyte. A folder is the beginning of
-  /// a key up to the first `delimiter` after the prefix; without a delimiter there are none.
+  /// Returns one page of keys and folders, limited to `limit` results and about 1 MiB. A folder is
+  /// the leading part of a key, up to the first `delimiter` after the range's prefix. If
+  /// `delimiter` is empty, only keys are returned.
   Awaitable<Listing> list(Access& access, Job& job, const Range& range, Listing::Shown shown,
                           std::size_t limit, BytesView delimiter = {});
-  /// Checks that a new watcher may start at log index `from` (by default, now), and returns its
-  /// first index. The watcher then registers with watchers() and reads their change history.
+  /// Checks that a watch may start at log index `from`, and returns the start index. Without
+  /// `from`, the watch starts at the next change. The caller then registers with watchers() and
+  /// reads changes from Watchers::history().
   Awaitable<Index> begin_watch(Access& access, std::optional<Index> from);
   Awaitable<Backup> back_up(Access& access);
 
-  // Writes: writes.cpp, admission.cpp for the limit on data, and proposals.cpp for their order.
+  // Write operations are defined in writes.cpp. admission.cpp checks them against the data size
+  // limit, and proposals.cpp keeps them in order.
 
   /// Returns the time to live for a put or an increment. An explicit 0 is kept and means no expiry.
   raft::Duration ttl_of(std::optional<raft::Duration> asked) const {
@@ -138,21 +146,22 @@ class Cache {
   /// holds when its key was last changed at any of them.
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
-  /// Reserves memory for the values that the command will read, by their present size.
+  /// Reserves memory for the values that the command will read, based on their current sizes.
   Awaitable<> reserve_replies(Access& access, Job& job, const Command& command);
-  /// Erases the keys in several entries, so that no entry takes long to apply. Returns the number
-  /// of keys erased.
+  /// Erases all keys with the prefix and returns how many were erased. The work is split over
+  /// several log entries, so that each is quick to apply.
   Awaitable<std::int64_t> erase_prefix(Access& access, Job& job, BytesView prefix);
 
-  /// Whether this node has lately refused an evictable key that did not fit beside the keys that
-  /// may not be evicted, and the data has not shrunk since.
+  /// Whether this node recently refused to write an evictable key because non-evictable keys left
+  /// too little space. Becomes false if the data shrinks or the data size limit changes.
   bool lacks_room() const;
 
   // The node and its cluster: cache.cpp.
 
   /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
-  /// Awaits `change`, and throws a Refusal with `unknown_outcome` if the deadline passes first.
+  /// Awaits `change`, and cancels it at the deadline. After a cancellation, throws a Refusal with
+  /// `unknown_outcome`, unless `change` failed with `conflict`, which is returned instead.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
   /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
@@ -160,13 +169,15 @@ class Cache {
   /// Like facts(), but also sets Facts::is_current, which takes a round trip to the leader.
   Awaitable<Facts> confirmed_facts();
 
-  /// Whether this node has had no leader, or has been healing, for `cut_off_after`. Its watchers
-  /// get no changes then, and should ask another node.
+  /// Whether this node has had no leader, or has been replacing a damaged store, for at least
+  /// `cut_off_after`. Watchers receive no changes in that state, so their clients should switch to
+  /// another node.
   bool is_cut_off() const;
-  /// To be called several times a second. Wakes the watchers of a node that is cut off.
+  /// Wakes the watchers if this node is cut off from the cluster. Call it several times a second.
   void check_contact();
 
-  /// Prepares for shutdown: ends watches and long polls. Other operations keep working.
+  /// Prepares for shutdown: ends watches and long polls. Other operations continue for as long as
+  /// they can.
   void drain();
   bool draining() const { return watchers_.is_closed(); }
 
@@ -187,15 +198,16 @@ class Cache {
     std::uint32_t version = 1;
     std::size_t operations = 0;
     std::bitset<operations_max> increments;
-    /// The position in the command and the key of each get and touch.
+    /// For each get and touch operation: its position in the command, and its key.
     std::vector<std::pair<std::size_t, Bytes>> reads;
     bool is_evictable = false;  ///< The command writes a key that may be evicted.
-    /// The most non-evictable bytes that the command can add, or 0 if they are not tracked.
+    /// An upper bound on the non-evictable bytes that the command adds, or 0 if not tracked.
     std::uint64_t pinned_bytes = 0;
     bool frees_space = false;
-    /// The client's next write may overlap this one, which takes one entry and has a small reply.
+    /// Whether the client's next write may begin before this one is answered. That requires this
+    /// write to take a single log entry and to have a small reply.
     bool lets_next_begin = true;
-    Fingerprint fingerprint;  ///< A hash of the request. Set if the client has named a session.
+    Fingerprint fingerprint;  ///< A hash of the request. Set if the client specified a session.
     bool sends_fingerprint = false;
     std::optional<Index> begun;
 
@@ -204,22 +216,23 @@ class Cache {
     }
   };
 
-  /// A cached lower bound of the space available after eviction. It spares most writes a count.
+  /// A cached lower bound of the space available after eviction, so that most writes need not count
+  /// the evictable keys.
   struct Room {
     std::uint64_t bytes = 0;
     std::uint64_t limit = 0;          ///< The limit on data at the time of the measurement.
-    std::uint64_t pinned_growth = 0;  ///< Store::pinned_growth() at that time.
+    std::uint64_t pinned_growth = 0;  ///< Store::pinned_growth() when `bytes` was measured.
     Access::Clock::time_point valid_until{};
   };
 
-  /// The state in which an evictable key was last refused.
+  /// The data size and limit when a write of an evictable key was last refused for lack of room.
   struct Shortfall {
     std::uint64_t bytes = 0;
     std::uint64_t limit = 0;
     Access::Clock::time_point shown_until{};
   };
 
-  /// Whether a read is the one that its client gets, or only decides whether a long poll waits.
+  /// Why a key is read: to reply to the client, or to check whether a long poll must wait.
   enum class Purpose : std::uint8_t { reply, check };
 
   raft::ReadLevel level_for(const Access& access) const;
@@ -249,7 +262,7 @@ class Cache {
   Awaitable<> mark_read_keys();
   Awaitable<std::size_t> keys_to_erase(Job& job, BytesView prefix);
 
-  // The limit on data: admission.cpp.
+  // Enforcement of the data size limit, defined in admission.cpp.
   bool is_admitted_at_once(BytesView command, const Shape& shape, const State& state);
   Awaitable<> admit(Access& access, BytesView command, const Shape& shape);
   std::uint64_t bytes_ahead_of(const Shape& shape, Index applied);
@@ -280,13 +293,14 @@ class Cache {
   Index last_reader_;
   bool is_marking_ = false;
   raft::SessionPool sessions_;
-  // The log time at which this node first saw cluster version 3, which renames sessions.
+  // The log time at which this node first saw cluster version 3. That version changes the session
+  // names of opaque Idempotency-Keys.
   std::optional<raft::Duration> renamed_by_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Room room_;
   const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
-  // The first commit index that facts() has seen while there was a leader.
+  // The commit index at the first call of facts() during which this node knew of a leader.
   mutable std::optional<Index> first_commit_;
   // Declared last, so that its worker threads end before the other fields are destroyed.
   const std::shared_ptr<Scheduler> scheduler_;

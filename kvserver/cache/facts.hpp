@@ -10,13 +10,13 @@
 
 namespace kv {
 
-/// Everything that status, health and metrics are made from.
+/// The input data for the status, health and metrics responses.
 struct Facts {
   raft::Status status;
   raft::TransportStatus transport;
   raft::NodeIdentity identity;
   State state;
-  std::uint64_t data_bytes_max = 0;  ///< See Cache::own_limit().
+  std::uint64_t data_bytes_max = 0;  ///< The data limit that this node sets when it leads.
   std::uint64_t hits = 0;            ///< Reads on this node that found their key.
   std::uint64_t misses = 0;          ///< Reads on this node that did not find their key.
   std::uint64_t watchers = 0;
@@ -28,14 +28,15 @@ struct Facts {
   /// The node is replaying its log after a start, so the store's totals are still too low.
   bool is_replaying = false;
   bool is_current = false;  ///< A linearizable read has just succeeded on this node.
-  bool lacks_room = false;  ///< See Cache::lacks_room().
+  bool lacks_room = false;  ///< An evictable key was recently refused for lack of space.
 
-  /// Whether writes are refused for want of room below the limit.
+  /// Whether writes that add data are refused because of the data size limit (--max-data).
   bool is_full() const { return state.full != 0 || lacks_room; }
 };
 
-/// Returns the members that do not answer, even if their connections are open. The leader hears
-/// from all members anyway, and a follower probes them.
+/// Returns the members that are unresponsive, even if their connections are open. A leader uses the
+/// time since its last contact with each peer. A follower also uses the results of probing the
+/// other members.
 inline std::vector<raft::NodeId> silent_members(const raft::Status& status) {
   std::vector<raft::NodeId> silent;
   for (const raft::PeerStatus& peer : status.peers) {

@@ -41,8 +41,8 @@ GroupBackend::GroupBackend(raft::Node& node, Store& store)
 
 Position GroupBackend::position() const {
   const auto now = Clock::now();
-  // Never reuse a cached position without a leader. Otherwise a request that has just waited for a
-  // leader could be told that there is none.
+  // Always refresh a cached position that names no leader. Otherwise a request that has just waited
+  // for an election could be told that there is no leader.
   if (!position_.leader || now - position_taken_ >= position_age_max) {
     const raft::Status status = this->status();
     position_ = {
@@ -115,9 +115,9 @@ struct GroupBackend::Pending {
   std::exception_ptr thrown{};
 };
 
-// Picks the next queued read. Its size is unknown until it runs, so under a backlog this alternates
-// between the oldest and the newest. Small reads then need not wait for a whole burst of large
-// ones.
+// Picks the next queued read. Under a backlog, it alternates between the oldest and the newest, so
+// that a small read need not wait for a whole burst of large ones. Picking by size is not possible,
+// because a read's size is unknown until it runs.
 std::shared_ptr<GroupBackend::Pending> GroupBackend::next_look() {
   const std::lock_guard lock(looks_mutex_);
   takes_newest_ = !takes_newest_ && Clock::now() - looks_.front()->queued > backlog_age;
@@ -168,8 +168,8 @@ asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(
   co_return std::move(backup);
 }
 
-// A store in memory is written as a snapshot, one on disk is compacted; either lets the log be
-// compacted too. After a failure the files stay as they are.
+// Writes a snapshot of an in-memory store, or compacts an on-disk store. In both cases the Raft log
+// can then be compacted too. A failure leaves the files unchanged.
 asio::awaitable<void> GroupBackend::rewrite_files() {
   store_.request_compaction();
   co_await group_->async_take_snapshot(as_results);

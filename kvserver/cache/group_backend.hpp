@@ -1,5 +1,5 @@
-// The real backend: a group of a libraft node and the store it replicates. Before there is a group,
-// while the node still looks for a cluster to join, it answers that no leader is known.
+// The Backend implementation for a libraft group and its replicated store. While the node is still
+// searching for a cluster to join, there is no group, and requests fail with `no_leader`.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,7 @@ class GroupBackend final : public Backend {
   /// `node` and `store` must outlive the backend.
   GroupBackend(raft::Node& node, Store& store);
 
-  /// Sets the group once it has started. It must outlive the backend.
+  /// Call this once `group` has started. `group` must outlive the backend.
   void attach(raft::Group& group) { group_ = &group; }
 
   boost::asio::any_io_executor executor() const override { return executor_; }

@@ -24,21 +24,25 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr raft::Duration look_interval = std::chrono::milliseconds(100);
-// The longest pause between proposals. Keys expire only when an entry is applied, and the pause
-// grows with the last proposal's latency, so one disk stall would otherwise delay expiry for long.
+// Caps the pause between proposals, which is a multiple of the last proposal's latency. Keys expire
+// only when a log entry is applied, so without the cap one disk stall could delay expiry for a long
+// time.
 constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
 constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
-// The files are not rewritten to free less than this.
+// The store's files are worth rewriting only if the data has shrunk by at least this many bytes.
 constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
-// A shortage despite this much free space means that the node lacks file descriptors.
+// If libraft reports a shortage while this much disk space is free, the node lacks file descriptors
+// rather than space.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
-// While the data is still shrinking, a rewrite is put off for this many calls of look().
+// While the data is still shrinking, rewriting the store's files is delayed for this many calls of
+// DeadSpace::look().
 constexpr unsigned shrinking_looks_max = 10;
 
-// The limit on repacking passes that free nothing. With small gaps, the first pass only merges them
-// and the second frees pages.
+// Heap defragmentation (Store::repack()) stops after this many passes that free no memory. One pass
+// is not enough: if the heap's gaps are small, the first pass only merges them, and the second pass
+// frees pages.
 constexpr unsigned futile_passes_max = 2;
 
 }  // namespace
@@ -48,8 +52,8 @@ bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
   note_peak(bytes);
   const bool is_worth_it = (is_short || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
   looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
-  // Always rewrite when the disk becomes short of space: overwritten values waste space too, which
-  // the data size does not show.
+  // Always rewrite the files when the disk first runs low on space. They may contain overwritten
+  // values, whose space cannot be detected from the live data size.
   const bool has_become_short = !std::exchange(was_short_, is_short) && is_short;
   if (!has_become_short && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
   peak_ = bytes;
@@ -65,8 +69,9 @@ std::uint64_t SpareMemory::measure() const {
   return bytes - std::min(bytes, store_.state().bytes);
 }
 
-// Trimming locks the heap, so it is done after every `margin_` bytes instead of once at the end. It
-// cannot release gaps smaller than a page; repacking closes those.
+// Frees memory in two ways: repacking moves records to close small gaps in the heap, and trimming
+// releases whole free pages. Trimming locks the heap, so it is kept short by running after every
+// `margin_` repacked bytes.
 SpareMemory::Next SpareMemory::step() {
   if (has_data_shrunk()) return Next::trim;
   const std::uint64_t spare = measure();
@@ -94,8 +99,8 @@ SpareMemory::Next SpareMemory::step() {
   return next;
 }
 
-// Triggers a trim after each small drop in the data size. Trimming `allowance_` bytes at once would
-// lock the heap for tens of milliseconds.
+// Returns true after each small drop in the data size, so that the heap is trimmed in small steps.
+// Trimming `allowance_` bytes at once would lock the heap for tens of milliseconds.
 bool SpareMemory::has_data_shrunk() {
   const std::uint64_t bytes = store_.state().bytes;
   data_peak_ = std::max(data_peak_, bytes);
@@ -128,14 +133,15 @@ asio::awaitable<void> Housekeeper::rest(raft::Duration pause) {
   co_await timer.async_wait(asio::as_tuple(asio::deferred));
 }
 
-// Keys expire and are evicted only when entries are applied, so the leader proposes empty entries
-// if clients write too little. These normally take a tenth of the time, however many keys are due.
+// On the leader, proposes empty log entries if clients write too little, because keys expire and
+// are evicted only when an entry is applied. To limit the load, the loop pauses after each
+// successful proposal for nine times the proposal's latency, up to `pause_max`.
 asio::awaitable<void> Housekeeper::tick() {
   const Store& store = backend_.store();
   raft::ProposeOptions options(proposal_deadline);
   options.frees_space = true;
   raft::Term led;
-  std::optional<Index> awaited;  // The end of the log when this node became the leader.
+  std::optional<Index> awaited;  // The last log index when this node became leader.
   raft::Duration pause = look_interval;
   for (;;) {
     co_await rest(std::exchange(pause, look_interval));
@@ -149,13 +155,13 @@ asio::awaitable<void> Housekeeper::tick() {
     const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    // The default limit depends on the data size, so a new leader first waits for its store to
-    // catch up.
+    // In an upgraded cluster, limit_for() chooses the old or the new default limit based on the
+    // data size. A new leader therefore leaves the limit unchanged until its store has caught up.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
     auto command = next_tick(state, store.now(), limit);
-    // A new leader proposes once to advance the store's clock, which may lag behind the log's
-    // because it stood still while this node was down.
+    // A new leader proposes one empty command to bring the store's clock up to the log time. The
+    // store's clock may be behind, because it does not advance while the node is down.
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
@@ -164,9 +170,13 @@ asio::awaitable<void> Housekeeper::tick() {
   }
 }
 
-// Reports in the log which keys were read here, but only while the data is near its limit. These
-// proposals take at most 1/20 of the time, or 1/60 under a backlog that would slow the reads. A
-// lost report only makes its keys look less used.
+// Proposes commands that report this node's reads to the eviction policy, but only while the data
+// is near its size limit. Otherwise reads accumulate in `marks`, which is cleared when full. A lost
+// proposal only makes the policy underestimate the use of some keys.
+//
+// To avoid slowing client reads, the loop pauses after each proposal for about 19 times the
+// proposal's latency, or 59 times if more commands are waiting. The pause stays between
+// `marks_interval` and `pause_max`.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);
@@ -206,7 +216,7 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
 
 // Repacking takes at most a tenth of this thread's time. The heap is trimmed on a worker thread.
 asio::awaitable<void> Housekeeper::reclaim_memory() {
-  // A store on disk needs none of this, since its caches have a fixed size.
+  // An on-disk store needs no repacking or trimming, because its memory caches have a fixed size.
   if (backend_.store().machine().may_block()) co_return;
   SpareMemory spare(backend_.store());
   const auto is_trimming = std::make_shared<std::atomic<bool>>(false);
@@ -237,8 +247,8 @@ asio::awaitable<void> Housekeeper::watch_contact() {
   }
 }
 
-// Whether the disk is low on space but still has room for a rewrite. An in-memory store needs room
-// for a snapshot of all its data.
+// Whether the store's files should be rewritten because disk space is low. An in-memory store is
+// rewritten as a full snapshot, so it qualifies only if the free space exceeds twice `live_bytes`.
 bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
   const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
   if (free >= ample_bytes || !backend_.status().shortage) return false;

@@ -1,6 +1,6 @@
-// The cache's background tasks. Each node reports in the log which keys were read on it, frees the
-// disk space and memory of deleted keys, and notices when it is cut off. The leader also proposes
-// the entries that expire keys and set the data limit.
+// The cache's background tasks. Every node reports its clients' reads in the Raft log, frees the
+// disk space and memory of deleted keys, and detects when it is cut off from the cluster. The
+// leader also proposes the log entries that expire keys and set the data size limit.
 #pragma once
 
 #include <algorithm>
@@ -18,22 +18,23 @@ class DeadSpace {
   /// `stored` is the size of the files at startup.
   explicit DeadSpace(std::uint64_t stored) : peak_(stored) {}
 
-  /// Records a size that the data has reached since the last call of look().
+  /// Records a data size observed between two calls of look(), so that a brief peak is not missed.
   void note_peak(std::uint64_t bytes) { peak_ = std::max(peak_, bytes); }
-  /// Takes the live data size, and returns true if the files should be rewritten now. If the disk
-  /// `is_short` of space, that is worthwhile even when most of the data is live.
+  /// Returns true if the store's files should be rewritten now. `bytes` is the live data size.
+  /// `is_short` means that disk space is low, which justifies a rewrite even if most of the data is
+  /// live.
   bool look(std::uint64_t bytes, bool is_short = false);
 
  private:
-  std::uint64_t peak_;  // The largest size since the files were last rewritten.
+  std::uint64_t peak_;  // The peak data size since the files were last rewritten.
   std::uint64_t last_ = 0;
-  unsigned looks_dead_ = 0;  // Consecutive calls of look() that found a rewrite worthwhile.
+  unsigned looks_dead_ = 0;  // How many consecutive look() calls found a rewrite worthwhile.
   bool was_short_ = false;
 };
 
-/// Keeps the process's memory close to the data size of an in-memory store. Freed records leave
-/// gaps in the heap, which are too small for larger values and which the allocator does not
-/// release.
+/// Keeps the process's memory close to the data size of an in-memory store by reducing heap
+/// fragmentation. Freed records leave gaps that larger values cannot reuse and that the allocator
+/// does not return to the OS.
 class SpareMemory {
  public:
   enum class Next : std::uint8_t {
@@ -42,13 +43,15 @@ class SpareMemory {
     trim,   ///< Call trim_heap() before the next step.
   };
 
-  /// Nothing is repacked while the process takes at most `allowance` bytes more than the data.
+  /// Records are repacked only if the process's memory exceeds the data size by more than
+  /// `allowance` bytes.
   explicit SpareMemory(Store& store, std::uint64_t allowance = std::uint64_t{160} << 20)
       : store_(store), allowance_(allowance), margin_(allowance / 5) {}
 
   /// Returns the spare memory: resident memory minus mapped files and the data size. 0 if unknown.
   std::uint64_t measure() const;
-  /// Does less than a millisecond of work. Call it on the thread that applies entries.
+  /// Runs one step of heap defragmentation, which takes less than a millisecond. Call it on the
+  /// thread that applies log entries.
   Next step();
 
  private:
@@ -57,20 +60,24 @@ class SpareMemory {
 
   Store& store_;
   const std::uint64_t allowance_;
-  const std::uint64_t margin_;  // Smaller changes of the spare memory are ignored.
-  // The lowest spare memory since the last trim. Absent right after a trim.
+  const std::uint64_t margin_;  // Changes in spare memory smaller than this are ignored.
+  // The lowest result of measure() since the heap was last trimmed. Unset right after trimming.
   std::optional<std::uint64_t> lowest_ = 0;
-  std::optional<Bytes> cursor_;  // Where the present pass of repacking continues.
+  std::optional<Bytes> cursor_;  // Where the current Store::repack() pass resumes.
   std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
-  std::uint64_t settled_ = 0;    // The spare memory when it last changed by the margin.
-  unsigned passes_ = 0;          // The repacking passes begun since `settled_` changed.
-  std::uint64_t data_peak_ = 0;  // The largest size since has_data_shrunk() last returned true.
+  // The baseline result of measure(). A new result replaces it if the two differ by `margin_` or
+  // more.
+  std::uint64_t settled_ = 0;
+  // The number of repacking passes started since `settled_` last changed.
+  unsigned passes_ = 0;
+  std::uint64_t data_peak_ = 0;  // The peak data size since has_data_shrunk() last returned true.
 };
 
-/// Used on the backend's executor only. That executor must run no handler after this is destroyed.
+/// Must be used only on the backend's executor. Stop that executor before destroying this object.
 class Housekeeper {
  public:
-  /// `cache` must outlive this. `stored_bytes` is the size of the store's and the snapshots' files.
+  /// `cache` must outlive this object. `stored_bytes` is the total size of the store and snapshot
+  /// files.
   Housekeeper(Cache& cache, std::uint64_t stored_bytes);
 
   void start();

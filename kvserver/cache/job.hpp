@@ -11,8 +11,8 @@
 
 namespace kv {
 
-/// Every operation whose cost is not bounded takes a job. It costs nothing until it is used, and
-/// holds its memory until it is destroyed.
+/// One request's handle to the Scheduler. Every operation of unbounded cost takes a Job. An unused
+/// Job costs nothing, and destroying a Job releases its reserved memory.
 class Job {
  public:
   using Use = Scheduler::Use;
@@ -20,15 +20,16 @@ class Job {
   /// Work on up to this many bytes of values bypasses the scheduler.
   static constexpr std::size_t small_bytes = std::size_t{16} << 10;
 
-  /// Both arguments must outlive the job's use. It waits for memory until the deadline of `access`.
+  /// `scheduler` and `access` must stay alive while the job is in use. The deadline of `access`
+  /// limits how long the job waits for memory.
   Job(Scheduler& scheduler, Access& access) : scheduler_(scheduler), access_(access) {}
   Job(Job&&) = default;
 
   /// Returns how many bytes of values the job may hold now.
   std::size_t bytes() const { return reservation_ ? reserved_ : small_bytes; }
-  /// Waits until `wanted` bytes (capped at `values_read_max`) are reserved, and then for a time
-  /// slice. Does nothing for up to `small_bytes`. Releases any earlier reservation before it waits
-  /// for memory, so that two jobs cannot deadlock. Throws a Refusal at the deadline.
+  /// Reserves `wanted` bytes (at most `values_read_max`), waiting first for the memory and then for
+  /// a time slice. Does nothing if `wanted` <= `small_bytes`. Releases any earlier reservation
+  /// before waiting for memory, so that two jobs cannot deadlock. Throws a Refusal at the deadline.
   boost::asio::awaitable<void> reserve(std::size_t wanted, Use use);
   /// Like reserve(), but never waits. Returns false if the memory is not available now.
   bool try_reserve(std::size_t wanted, Use use);
@@ -43,7 +44,8 @@ class Job {
 
   /// Waits for a time slice. bytes() decides whether the job queues as short or as long work.
   boost::asio::awaitable<void> turn() { return scheduler_.turn(Scheduler::queue_for(bytes())); }
-  /// Counts bytes copied, encoded or decoded. Returns true if the caller must now await turn().
+  /// Adds `count` bytes of copying, encoding or decoding to the job's work. Returns true if the
+  /// caller must now yield by awaiting turn().
   [[nodiscard]] bool spend(std::size_t count);
 
   /// Calls `work` on a thread where it may block.

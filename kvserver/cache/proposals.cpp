@@ -1,4 +1,5 @@
-// How a write reaches the log: in its client's order, and with a session if it is forwarded.
+// Proposes writes to Raft in each client's order. A write that is forwarded to the leader is given
+// a session, so that it can be resent safely.
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -17,10 +18,11 @@ constexpr raft::Duration session_lifetime = std::chrono::hours(1);
 
 }  // namespace
 
-// Checks whether an Idempotency-Key was used before cluster version 3, when its session had another
-// name. An empty command under that former name gets the replies of the first attempt, if there was
-// one. Otherwise the empty command uses up the sequence number, so that an attempt which is still
-// under way is not executed.
+// Returns whether the write must use its old session name, the one derived from its Idempotency-Key
+// before cluster version 3. After the upgrade, that is necessary only if an earlier attempt ran in
+// the old session. To find out, this proposes an empty command in the old session, which returns
+// the cached replies of such an attempt. If there was none, the empty command consumes the sequence
+// number, so that a delayed attempt can no longer run in the old session.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
   const auto is_raised = [this] {
     return has(backend_.status().version.machine, Feature::renamed_sessions);
@@ -41,10 +43,11 @@ Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape)
   co_return !replies || !replies->empty();
 }
 
-// This must not suspend before libraft has the command, or the next write could overtake it.
+// Proposes the command. This function must not suspend before it passes the command to libraft, or
+// the client's next write could be proposed first.
 Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const Shape& shape) {
-  // A late write is refused, because its client may have given up and written a newer value through
-  // another node.
+  // Refuse a write whose deadline has passed. Its client may have given up and written a newer
+  // value through another node, which this write would overwrite.
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {.deadline_passed = true});
   raft::ProposeOptions options(access.session, access.time_left());
   options.machine_version = shape.version;
@@ -54,7 +57,8 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
     ++order->unanswered;
     if (shape.lets_next_begin && backend_.keeps_order()) order->let_next_begin();
   }
-  // The leader's own writes need no session: if it dies, its clients lose their connections too.
+  // A forwarded write needs a session, so that it can be resent safely if the leader fails. A write
+  // received by the leader needs none: if the leader dies, the client's connection ends too.
   const Position where = backend_.position();
   if (options.session.client.empty() && where.leader != where.self) {
     return forward(access, std::move(command), std::move(options));
@@ -62,8 +66,9 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
   return backend_.propose(std::move(command), std::move(options));
 }
 
-// Proposes with a session from this node's pool. The client does not know of that session, so if it
-// has expired, this retries with a new one.
+// Proposes the command with a session from this node's pool. If the session has expired, this
+// retries with a new one when that is safe. The client cannot handle the expiry, because the
+// session is internal to this node.
 Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
                                             raft::ProposeOptions options) {
   const std::uint64_t number = access.order != nullptr ? access.order->proposed : 0;
@@ -75,8 +80,9 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
     if (applied || applied.code() != raft::Errc::session_expired) co_return applied;
     sessions_ = raft::SessionPool();  // The idle sessions of the pool have expired too.
 
-    // libraft may have sent the command twice. The first attempt can have been applied only if
-    // enough entries have followed for the cluster to forget the session.
+    // Retry only if the command cannot have been applied. libraft may have sent it twice, and the
+    // session may have expired between the two attempts. Such an expiry requires at least
+    // `remembered_clients` new log entries, so catch up and check how much the log has grown.
     try {
       co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     } catch (const Refusal&) {
@@ -97,8 +103,9 @@ void Cache::count_answer(const Access& access) {
   std::exchange(order->on_all_answered, nullptr)();
 }
 
-// Waits for the client's earlier writes first, because a read barrier covers only answered writes.
-// The wait needs no timeout, since those writes have their own deadlines.
+// Runs `look` as a linearizable read that sees the client's earlier pipelined writes. A read
+// barrier covers only answered writes, so this first waits for those writes to be answered. The
+// wait needs no timeout, since each write has its own deadline.
 Cache::Awaitable<> Cache::read_after_earlier_writes(Access& access, const Look& look) {
   if (access.order != nullptr && access.order->unanswered != 0) {
     boost::asio::steady_timer timer(backend_.executor(), Access::Clock::time_point::max());

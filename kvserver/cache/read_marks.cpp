@@ -8,7 +8,7 @@ namespace kv {
 namespace {
 
 constexpr std::size_t held_bytes_max = std::size_t{2} << 20;
-constexpr std::size_t bytes_per_mark = 96;  // The approximate overhead, in addition to the key.
+constexpr std::size_t bytes_per_mark = 96;  // Approximate memory per key, excluding its name.
 constexpr std::size_t command_bytes_max = std::size_t{64} << 10;
 
 }  // namespace

@@ -1,4 +1,5 @@
-// The evictable keys that clients have read on this node, until the node reports them in the log.
+// Records which evictable keys clients have read on this node. A key stays recorded until the node
+// reports the read in a Raft log entry.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +16,7 @@ class ReadMarks {
  public:
   void add(const Bytes& key, LogTime expires);
   bool is_full() const;
-  /// Forgets all keys, and returns the commands that mark them as read.
+  /// Returns commands that mark the recorded keys as read, and removes the keys from this object.
   std::vector<Bytes> take();
 
  private:

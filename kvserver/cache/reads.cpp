@@ -1,4 +1,5 @@
-// Reads of the cache: their freshness, their deadlines, and who may wait for changes.
+// The cache's read operations, including their consistency levels and deadlines, and the admission
+// of watches and long polls.
 #include <algorithm>
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
@@ -15,32 +16,38 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::size_t page_bytes = std::size_t{1} << 20;
-constexpr std::size_t page_bytes_max = 2 * page_bytes;  // The last value may exceed a whole page.
-// The most that one scan reserves. Two such scans can run at once, and leave room for short ones.
+constexpr std::size_t page_bytes_max = 2 * page_bytes;  // The last value may overshoot the page.
+// The maximum bytes that one scan reserves in the scheduler. Two scans of this size can run
+// concurrently and still leave capacity for short scans.
 constexpr std::size_t scan_bytes_max = std::size_t{3} << 20;
 constexpr long backups_max = 4;
-// The leader's entries let a key expire within this time, if the log can be written.
+// The leader removes an expired key within this time, provided that the log can be written.
 constexpr raft::Duration expiry_delay_max = std::chrono::milliseconds(500);
 
-// At most this many keys wait to be marked as read. Further keys are not marked.
+// At most this many keys are buffered before their reads are recorded for the eviction policy.
+// Reads of further keys are not recorded.
 constexpr std::size_t unmarked_max = 1024;
 constexpr auto marking_patience = std::chrono::seconds(1);
-// A look-up in the store takes as long as encoding so many bytes.
+// The scheduler cost of one store lookup. The unit of cost is the work of encoding one byte.
 constexpr std::size_t lookup_bytes = 1024;
-// A request that reads more keys is long work, whatever their values are.
+// A request that reads more than this many keys goes through the scheduler, even if the values are
+// small.
 constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
-// A listed key's text has about so many bytes beside its name and value.
+// The approximate size of a key's entry in a list response, excluding its name and value.
 constexpr std::size_t listed_bytes = 64;
-// RocksDB copies a value even to tell its size. Between two turns it copies about so many bytes of
-// large values on the executor, and further reads go to the readers.
+// Limits the bytes of large on-disk values that the executor reads inline between two scheduler
+// time slices. Further reads run on other threads. Reading only a value's size counts too, because
+// RocksDB still copies the value.
 constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
-// A read of unknown size reserves so much if there is room, so that it reads its files only once.
+// A disk read of unknown size reserves this many bytes if they are available. A value that fits is
+// then read once, instead of once for its size and again for its content.
 constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
-constexpr Index any_change[] = {Index{0}};  // See Glance::known.
+// Pass this as Glance::known to read a key's metadata without copying its value.
+constexpr Index any_change[] = {Index{0}};
 
-// A page ends when it has skipped this many keys inside folders. The next page begins after the
-// folder.
+// A listing reports a folder once and skips the other keys in it. After skipping this many keys,
+// the page ends, and the next page starts after the current folder.
 constexpr std::size_t folded_max = 10'000;
 
 // Returns the folder that contains the key, or an empty view if the key is in none.
@@ -50,8 +57,8 @@ BytesView folder_of(BytesView key, BytesView prefix, BytesView delimiter) {
   return at == key.npos ? BytesView() : key.substr(0, at + delimiter.size());
 }
 
-// If the range resumes at a key inside a folder, makes it resume after that whole folder. The
-// result points into `after`.
+// If the cursor `range.after` is inside a folder, returns `range` with the cursor moved past that
+// folder. The parameter `after` is the buffer for the new cursor, and must outlive the result.
 Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   after = folder_of(range.after.value_or(""), range.prefix, delimiter);
   if (after.empty()) return range;
@@ -70,15 +77,17 @@ struct PageCost {
 
 constexpr std::size_t unlimited = ~std::size_t{0};
 
-// A page's cost is unknown until it is read, so on a busy node a list retries with growing limits.
+// Returns a larger budget for retrying a page whose cost, `found`, exceeded the previous budget,
+// `last`. A page's cost is unknown until it is read, so a busy node starts with a small budget and
+// increases it as needed.
 PageCost next_allowance(const PageCost& last, const PageCost& found) {
   std::size_t work = last.work;
   while (work < found.work) work = work < Scheduler::step_bytes ? 4 * work : unlimited;
   return {work, std::max(last.held, found.held) > Job::small_bytes ? work : Job::small_bytes};
 }
 
-// Reserves the time and memory of the largest page, so that a list reads its keys only once.
-// Returns null if it would have to wait, since the page may turn out to be cheap.
+// Tries to reserve enough bytes for the largest possible page, so that the page is read only once.
+// Returns null rather than wait for the reservation, since the page may be much smaller.
 Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::Shown shown) {
   if (scheduler.has_long_requests()) return nullptr;
   Scheduler::Reservation scan = scheduler.try_reserve(scan_bytes_max, Job::Use::scan);
@@ -86,7 +95,8 @@ Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::S
   return job.try_reserve(page_bytes_max, Job::Use::read) ? scan : nullptr;
 }
 
-// The page is incomplete if the cost that it returns exceeds `allowed`.
+// Reads one page into `listing`, and returns its cost. If the cost exceeds `allowed`, the page is
+// incomplete.
 raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t limit,
                             BytesView delimiter, const PageCost& allowed, Listing& listing) {
   Bytes last;
@@ -136,7 +146,9 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
   if (!*resume_after) return cost;
   if (expired_max < passed_over_max) return PageCost{allowed.work + 1, cost.held};
   listing.next = **std::move(resume_after);
-  // The scan has ended among expired keys, and the next page will skip their folder.
+  // The scan stopped because it skipped too many expired keys. If the cursor `listing.next` is
+  // inside a folder, the next page would skip that folder. So add the folder to this page or, if
+  // this page is full, move the cursor back before the folder.
   const BytesView folder = folder_of(*listing.next, range.prefix, delimiter);
   if (folder.empty() || is_listed(folder)) return cost;
   if (listing.count + listing.folders.size() < limit) {
@@ -156,7 +168,8 @@ raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance& glance) {
   return {};
 }
 
-// Returns false if the read needs the disk or more memory than its Glance allows. Throws on errors.
+// Returns whether the read succeeded. False means that it must be retried with disk access or more
+// memory. Throws on any other error.
 bool has_succeeded(const raft::Result<void>& looked) {
   if (looked || looked.code() == raft::Errc::busy) return looked.has_value();
   throw Refusal(looked.error(), {.is_write = false});
@@ -164,7 +177,9 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// A store that is being replaced may have a lower applied index than at the last read barrier.
+// Returns the consistency level for a read: `stale`, which skips the read barrier, if an earlier
+// barrier covers this request. The store must still have applied `fresh_at`, because its applied
+// index can decrease while a damaged store is replaced.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;
@@ -174,8 +189,8 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-// Tries the read on the executor. Returns false if it needs the disk or more memory, or if the
-// executor has copied too much since its last turn.
+// Tries `read` inline on the executor. Returns false if it needs disk access or more memory, or if
+// inline reads have already copied `glanced_bytes_max` bytes since the scheduler's last time slice.
 template <class Reader>
 bool Cache::glance_at(Glance& glance, const Reader& read) {
   glance.measured_max = Scheduler::step_bytes;
@@ -190,7 +205,8 @@ bool Cache::glance_at(Glance& glance, const Reader& read) {
   return has_succeeded(looked);
 }
 
-// A small value that is in memory or in a cache is read at once.
+// Reads one key into `lookup`. A small value that needs no disk access is read inline. Any other
+// value is read by finish_read().
 Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel level,
                                    Purpose purpose) {
   co_await backend_.read(level, lookup.access.time_left(), {});
@@ -203,8 +219,8 @@ Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel lev
   if (purpose == Purpose::reply) count_lookup(lookup.key, lookup.item);
 }
 
-// Completes a read for which glance_at() has returned false. Large values are read again once the
-// job has reserved memory for them.
+// Completes a read that could not run inline (glance_at() returned false). Reads from disk if
+// necessary. If the values exceed the job's memory reservation, reserves more and reads them again.
 Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, bool is_long,
                                       const Read& read) {
   if (!glance.needed) {
@@ -216,7 +232,8 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
   }
   while (glance.needed) {
     co_await job.reserve(*glance.needed, Job::Use::read);
-    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // Throws if healing.
+    // This empty read only checks the store: it throws if the store is damaged and being replaced.
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
     glance = {job.bytes(), glance.known};
     if (!has_succeeded(read(store_, glance)) && !glance.needed) {
       co_await read_from_disk(access, job, glance, true, read);
@@ -224,7 +241,8 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
   }
 }
 
-// Repeats a read on a thread that may block. If the values are too large, it only finds their size.
+// Retries `read` on a thread that may block on disk. If the values exceed `glance.bytes_max`, only
+// their size is determined.
 Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
                                          const Read& read) {
   glance.may_block = true;
@@ -241,12 +259,16 @@ Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glanc
 Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   Access& access = lookup.access;
   co_await backend_.read(access.level, access.time_left(), {});
-  // Taken before the key is read, so that the wait finds every change that the read has missed.
+  // Record the history position before reading the key, so that the wait sees every later change.
   const Index next = watchers_.history().next();
   co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::check);
   const std::optional<Item>& item = lookup.item;
-  // The client may have seen a change of a former cluster that this one has never had.
-  // Data of version 1 has no founded_at, but only a restore or recovery skips beyond index 2^50.
+  // Reply without waiting if the key exists and `poll.after` lies between the key's last change and
+  // this cluster's first log index, `founded_at`. The client may then hold a value that was lost in
+  // a restore or recovery.
+  //
+  // Cluster version 1 does not record `founded_at`. If the log has passed index 2^50, use 2^50 as a
+  // lower bound for it, because only a restore or recovery makes the index jump that far.
   const State state = store_.state();
   const Index skipped{state.applied.value >> 50 != 0 ? std::uint64_t{1} << 50 : 0};
   const bool may_be_lost =
@@ -254,8 +276,9 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   if (may_be_lost || is_foreign(access, poll.after) || (item && item->change_index > poll.after)) {
     co_return co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::reply);
   }
-  // An existing key records its own last change. For an absent key, only the history knows whether
-  // it was deleted since.
+  // Choose where to start reading the change history. If the key exists, its `change_index` was
+  // checked above, so only new changes matter. If it is absent, search from `poll.after`, because
+  // the key may have been deleted since then.
   const Index from = item ? std::max(next, poll.after.next()) : poll.after.next();
   admit_watcher(access, from);
   co_await wait_for_key(lookup.key, from, poll);
@@ -304,7 +327,8 @@ Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes
   const bool is_long = listing.keys.size() > few_keys;
   if (is_long) {
     co_await job.turn();
-    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});  // Throws if healing.
+    // This empty read only checks the store: it throws if the store is damaged and being replaced.
+    co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
   }
   Glance glance{job.bytes()};
   if (!glance_at(glance, read)) co_await finish_read(access, job, glance, is_long, read);
@@ -315,8 +339,9 @@ Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes
   co_return listing;
 }
 
-// Without disk space the log's clock stands still, so an overdue key is refused. Hiding it instead
-// would let it reappear, since only an entry can remove it on all nodes.
+// Throws if the key is past its expiry time and a full disk prevents this node from applying the
+// log entry that removes it. Reporting the key as absent would be wrong: the key exists until that
+// entry is applied, so a later read could still return it.
 void Cache::refuse_if_overdue(LogTime expires) const {
   if (expires == LogTime{}) return;
   const raft::Duration late = store_.now().since_founding - expires.since_founding;
@@ -326,15 +351,16 @@ void Cache::refuse_if_overdue(LogTime expires) const {
                 "ask another one");
 }
 
-// Lists do not call this, because listing a key is no sign that it is wanted.
+// Counts a hit or miss, and marks the key as read for the eviction policy. Lists do not call this,
+// because a listed key is not necessarily in use.
 void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item) refuse_if_overdue(item->expires);
   ++(item ? hits_ : misses_);
   if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
-// A touch and a get in a batch are reads too. Far below the data limit, applying them does not mark
-// their keys as read, so this node does.
+// Marks the keys of a command's gets and touches as read, for the eviction policy. The state
+// machine does not record those reads while the data is far below its limit.
 void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry) {
   for (const auto& [at, key] : shape.reads) {
     if (replies[at].ttl.count() == 0 || unmarked_.size() >= unmarked_max) continue;
@@ -345,8 +371,10 @@ void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry)
   asio::co_spawn(backend_.executor(), mark_read_keys(), asio::detached);
 }
 
-// A read mark contains its key's expiry time, so a follower first waits until it has applied the
-// entry. A lost mark only makes a key look less used.
+// Moves the keys in `unmarked_` to `read_marks_`, each with its expiry time. The log entries that
+// read these keys may also have changed their expiry times, so this first waits for the store to
+// apply the last such entry, `last_reader_`. On an error the keys are dropped, which only makes the
+// eviction policy underestimate their use.
 Cache::Awaitable<> Cache::mark_read_keys() {
   Access access;
   Job job(*scheduler_, access);
@@ -412,8 +440,8 @@ Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& ran
   co_return listing;
 }
 
-// Runs a read that may take milliseconds, on a worker if the store is on disk. Call it in the job's
-// turn of the scheduler.
+// Runs `look`, a read that may take milliseconds. If the store is on disk, `look` runs on a worker
+// thread. Call this only during a scheduler turn of `job`.
 Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& look) {
   if (!store_.machine().may_block()) {
     co_return co_await backend_.read(raft::ReadLevel::stale, access.time_left(), look);
@@ -427,8 +455,9 @@ Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& l
   co_await job.turn();
 }
 
-// The reserved size is an estimate, since other entries may be applied first. A value that this
-// node cannot read counts as a mebibyte.
+// Reserves memory for the values that `command` will read. The size is an estimate, because other
+// writes may change the values before `command` is applied. If this node cannot read the values, it
+// assumes 1 MiB for each.
 Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Command& command) {
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {
@@ -462,8 +491,9 @@ Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Comman
   co_await job.reserve(std::max(bytes, body_bytes), Job::Use::write_reply);
 }
 
-// Every node applies the same changes in the same order. But only the leader knows where "from now
-// on" begins, and whether an index is still to come.
+// A watch needs no read barrier if this node has already reached log index `from`, because all
+// nodes apply the same changes in the same order. If `from` is absent or not yet reached, the node
+// first catches up as `access.level` requires.
 Cache::Awaitable<Index> Cache::begin_watch(Access& access, std::optional<Index> from) {
   const ChangeHistory& history = watchers_.history();
   const bool is_known = from && *from <= history.next();
@@ -487,10 +517,10 @@ void Cache::admit_watcher(const Access& access, Index from) const {
   throw std::move(refusal);
 }
 
-// Whether the index comes from a former cluster at the same address. That is so if it lies beyond
-// all that this node has applied after catching up. Both the store's and libraft's applied index
-// count: a store on disk shows an entry before libraft counts it, and libraft counts entries that
-// the store never sees.
+// Detects an `index` that the client received from an earlier cluster at the same address: this
+// node has caught up, yet has not applied `index`. The applied indexes of both the store and
+// libraft are checked, because either can be higher. An on-disk store advances its index before
+// libraft does, and libraft also counts entries that never reach the store.
 bool Cache::is_foreign(const Access& access, Index index) const {
   return access.level != raft::ReadLevel::stale && index > store_.applied() &&
          index > backend_.status().applied;
@@ -498,8 +528,8 @@ bool Cache::is_foreign(const Access& access, Index index) const {
 
 Cache::Awaitable<Backup> Cache::back_up(Access& access) {
   refuse_if_draining();
-  // A store in memory allows one backup at a time, because it keeps the overwritten values for each
-  // open backup.
+  // An in-memory store allows only one backup at a time, because the store must retain overwritten
+  // values for each open backup.
   const long places = store_.machine().may_block() ? backups_max : 1;
   if (backup_places_.use_count() > places) {
     throw Refusal(Refusal::Cause::crowded, "no more backups can be read at once");

@@ -1,4 +1,4 @@
-// Why an operation of the cache has failed, in the cache's own terms.
+// The errors of cache operations, independent of HTTP.
 #pragma once
 
 #include <cstddef>
@@ -12,25 +12,30 @@
 
 namespace kv {
 
-/// The circumstances of a call of libraft that has failed.
+/// Describes a failed libraft call.
 struct Attempt {
-  bool is_write = true;          ///< A read that fails has never applied anything.
-  bool deadline_passed = false;  ///< The operation's own timeout is over.
+  bool is_write = true;          ///< False for a read, whose failure cannot have changed data.
+  bool deadline_passed = false;  ///< The operation's own timeout has expired.
 };
 
 /// Thrown by the operations of Cache and by the reads of Backend.
 struct Refusal : std::exception {
   enum class Cause : std::uint8_t {
-    cluster,     ///< libraft or the store reported `error`.
-    condition,   ///< The condition of `operation` fails, or it increments a non-number.
-    too_large,   ///< At `operation`, the total size of the values read exceeds values_read_max.
-    malformed,   ///< The store could not apply the command.
-    full,        ///< The data is above its limit, and no key may be evicted.
-    crowded,     ///< Too many watchers, lists or backups are open.
-    forgotten,   ///< The history no longer has the changes that were asked for.
-    draining,    ///< This node is shutting down.
-    reused,      ///< A different request has already used this session and sequence number.
-    reply_gone,  ///< A retried request was already executed, and a value that it read is gone.
+    cluster,  ///< libraft or the store reported `error`.
+    /// The operation at position `operation` failed its condition, or tried to increment a value
+    /// that is not a number.
+    condition,
+    /// The values read up to and including `operation` exceed values_read_max in total.
+    too_large,
+    malformed,  ///< The store could not apply the command.
+    full,       ///< The data is above its limit, and no key may be evicted.
+    crowded,    ///< Too many watchers, lists or backups are open.
+    forgotten,  ///< The history no longer has the changes that were asked for.
+    draining,   ///< This node is shutting down.
+    reused,     ///< A different request has already used this session and sequence number.
+    /// A retried request was already executed, but its reply cannot be rebuilt because a value that
+    /// it read is no longer stored.
+    reply_gone,
     /// A key has passed its deadline, but a full disk keeps this node from applying its expiry.
     overdue,
   };

@@ -16,15 +16,16 @@ constexpr auto turn_length = std::chrono::milliseconds(1);
 constexpr auto long_step_pause_max = std::chrono::milliseconds(3);
 constexpr auto check_interval = std::chrono::milliseconds(5);
 
-// The largest reservation that goes into the first lane.
+// Reservations are queued by size class. This is the upper bound of the smallest class.
 constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;
-// The limit on all reservations of one Use. Encoding the values as text takes as much memory again,
-// or six times as much at worst.
+// The limit on the total bytes reserved for one Scheduler::Use. Encoding the reserved values as
+// text needs additional memory: typically the same amount, and at worst six times as much.
 constexpr std::size_t use_bytes = std::size_t{8} << 20;
-// A lane may always hold this many bytes, or one reservation, whatever the other lanes hold.
+// Each lane (reservation queue) may reserve this many bytes regardless of the other lanes. A lane
+// that holds nothing may also make one larger reservation.
 constexpr std::size_t lane_bytes_min = std::size_t{512} << 10;
 
-// Suspends the coroutine, and passes `keep` the step that resumes it.
+// Suspends the coroutine and calls `keep` with a Step that resumes the coroutine.
 template <class Keep>
 asio::awaitable<void> suspend(Keep keep) {
   return asio::async_initiate<const asio::use_awaitable_t<>&, void()>(
@@ -71,8 +72,8 @@ void Scheduler::run_turn(Turns& turns) {
     if (const auto self = weak.lock()) self->run_turn(turns);
   };
   if (taken < 2 * turn_length) return asio::post(pause.get_executor(), next);
-  // Pause after a long step. A small request needs several handlers on the executor, and each of
-  // them would otherwise wait for another long step.
+  // Pause after a long step, so that small requests can finish. A small request runs as several
+  // handlers on the executor. Without the pause, each handler would wait behind another long step.
   pause.expires_after(std::min<Clock::duration>(taken / 2, long_step_pause_max));
   pause.async_wait(next);
 }
@@ -100,8 +101,9 @@ Scheduler::Lane& Scheduler::lane_for(std::size_t bytes, Use use) {
   return lanes_[static_cast<std::size_t>(use) * sizes + std::min(size, sizes - 1)];
 }
 
-// The total may exceed its limit by one reservation. Otherwise small ones could keep it so near the
-// limit that a large one never fits.
+// Reserves `bytes`, or returns null if the caller must wait. The check against `bytes_max_` ignores
+// the new reservation's own size. Otherwise small reservations could keep memory use so near
+// `bytes_max_` that a large reservation never fits.
 Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
   Lane& lane = lane_for(bytes, use);
   std::size_t& of_use = reserved_[static_cast<std::size_t>(use)];
@@ -122,7 +124,9 @@ Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
             if (!self) return;
             lane.reserved -= bytes;
             of_use -= bytes;
-            // Admit waiters later, since the finished work's reply is not counted as unread yet.
+            // Grant the waiting reservations in a later time slice. The request that released this
+            // reservation has not yet added its reply to the unread bytes, so free memory would be
+            // overestimated now.
             if (self->is_check_due_)
               self->post(Queue::short_requests, [at = self.get()] { at->admit_waiters(); });
           }};
@@ -142,7 +146,8 @@ void Scheduler::admit_waiters() {
   }
 }
 
-// Polls for free memory. Replies are sent on other threads, which do not notify the scheduler.
+// Polls for free memory. The scheduler is not notified when a reply has been sent, because that may
+// happen on any thread.
 void Scheduler::check_waiters_soon() {
   if (std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.waiting.empty(); })) return;
   if (std::exchange(is_check_due_, true)) return;

@@ -1,5 +1,5 @@
-// Gives time and memory to all work whose cost grows with a request or a backlog, so that such work
-// delays neither Raft nor small requests.
+// Schedules CPU time and memory for expensive work, such as large requests and backlogs, so that it
+// does not delay Raft or small requests.
 #pragma once
 
 #include <array>
@@ -31,54 +31,59 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
  public:
   using Clock = std::chrono::steady_clock;
   using Step = boost::asio::any_completion_handler<void()>;
-  /// Holds its bytes until it is destroyed. It may outlive the scheduler.
+  /// A handle that releases the reserved bytes when destroyed. It may outlive the scheduler.
   using Reservation = std::shared_ptr<const void>;
 
   /// Processing this many bytes takes about a millisecond.
   static constexpr std::size_t step_bytes = std::size_t{256} << 10;
 
-  /// Long requests and watchers get turns alternately, so that a thousand watchers do not slow down
-  /// one list.
+  /// Time slices alternate between long requests and watchers, so that a thousand watchers do not
+  /// slow down one list request.
   enum class Queue : std::uint8_t { requests, watchers, short_requests };
-  /// Work of up to two steps is short.
+  /// Work counts as short if it processes at most twice `step_bytes`.
   static Queue queue_for(std::size_t bytes) {
     return bytes <= 2 * step_bytes ? Queue::short_requests : Queue::requests;
   }
 
   enum class Use : std::uint8_t {
     read,         ///< The values in the reply to a read.
-    write_reply,  ///< The values in the reply to a write. They are reserved while it waits for
-                  ///< Raft.
-    proposal,     ///< A write with a small reply. It does not wait for unread replies.
-    scan,         ///< A read with a small reply. Its reserved bytes stand for work, not memory.
+    write_reply,  ///< The values in a write's reply, reserved while the write is replicated.
+    /// A write with a small reply. Its reservation is granted even if unread replies have reached
+    /// the memory limit.
+    proposal,
+    scan,  ///< A read with a small reply. Its reservation limits work, not memory.
   };
 
-  /// Once reservations and unread replies total `bytes_max`, the lanes of Use::read and
-  /// Use::write_reply get only their guaranteed minimum.
+  /// `bytes_max` limits the total size of reservations and unread replies. At that limit, each lane
+  /// of Use::read and Use::write_reply may still reserve its guaranteed minimum, but no more.
   Scheduler(const boost::asio::any_io_executor& executor, std::size_t bytes_max);
 
-  /// `bytes` is the size of all unread replies. Any thread may change it.
+  /// Registers the counter that holds the total size of the replies not yet read by clients. Any
+  /// thread may update the counter.
   void count_unread_replies(const std::atomic<std::uint64_t>& bytes) { unread_ = &bytes; }
 
-  /// Runs the step in a turn, never within this call.
+  /// Queues `step` to run in a later time slice. It never runs inline.
   void post(Queue queue, Step step);
-  /// Suspends the caller, and resumes it in a turn of `queue`.
+  /// Suspends the calling coroutine until the scheduler gives `queue` a time slice to run it.
   boost::asio::awaitable<void> turn(Queue queue);
-  /// Whether a step waits in Queue::requests.
+  /// Whether any long-running request is waiting for a time slice.
   bool has_long_requests() const { return !long_turns_.queues[0].empty(); }
 
-  /// Returns null if the caller would have to wait. `bytes` must not exceed `values_read_max`.
+  /// Reserves `bytes` without waiting, or returns null if they are not available. `bytes` must not
+  /// exceed `values_read_max`.
   Reservation try_reserve(std::size_t bytes, Use use);
-  /// Waits for the memory, and resumes in a turn. Returns null if the deadline passes first.
+  /// Waits until `bytes` are reserved, then resumes the caller in a time slice. Returns null if the
+  /// deadline passes first.
   boost::asio::awaitable<Reservation> reserve(std::size_t bytes, Use use,
                                               Clock::time_point deadline);
-  /// Returns a token that counts one unread reply against the guaranteed minimum of its lane. Any
-  /// thread may destroy the token.
+  /// Returns a token that the caller holds until the client has read a reply. While the token
+  /// exists, the reply counts against the guaranteed memory of its lane (the reservation queue for
+  /// `bytes` and `use`). Any thread may destroy the token.
   std::shared_ptr<const void> count_reply(std::size_t bytes, Use use) {
     return lane_for(bytes, use).replies;
   }
 
-  /// For work that may block. Small reads never wait for these threads.
+  /// Returns the thread pool for work that may block. Small reads do not use this pool.
   boost::asio::thread_pool& workers() { return workers_; }
 
  private:
@@ -91,19 +96,21 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   };
   struct Lane {
     std::size_t reserved = 0;
-    // Each unread reply holds a copy, so the use count gives their number.
+    // Counts unread replies through its use_count(): each unread reply holds a copy of this
+    // pointer.
     std::shared_ptr<const void> replies = std::make_shared<char>();
     std::list<Waiter> waiting;
   };
   struct Turns {
     boost::asio::steady_timer pause;
     std::array<std::deque<Step>, 2> queues{};  // [0] holds requests, [1] watchers.
-    std::size_t last_queue = 0;                // The queue that had the last turn.
-    bool is_due = false;                       // A turn runs, or will run.
+    std::size_t last_queue = 0;                // The queue that had the last time slice.
+    bool is_due = false;                       // A time slice is running or scheduled.
   };
 
   static constexpr std::size_t uses = 4;
-  static constexpr std::size_t sizes = 8;  // Up to 32 KiB, 64 KiB, and so on to 4 MiB.
+  // The number of size classes of reservations: up to 32 KiB, 64 KiB, and so on to 4 MiB.
+  static constexpr std::size_t sizes = 8;
 
   void run_turn(Turns& turns);
   Lane& lane_for(std::size_t bytes, Use use);
@@ -123,7 +130,8 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
   bool is_check_due_ = false;
   boost::asio::steady_timer check_;
 
-  // At most two scans of the largest size run at once, which leaves one thread free.
+  // Three threads, so that one remains free when two maximum-size scans run. The limit on
+  // reservations allows no third scan of that size.
   boost::asio::thread_pool workers_{3};
 };
 

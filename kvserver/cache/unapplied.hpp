@@ -12,15 +12,17 @@
 
 namespace kv {
 
-/// Below cluster version 4 the state machine executes every write, and a follower answers a write
-/// before it applies it. Without this count, a lagging node would keep admitting writes, because
-/// its store would not look full.
+/// Counts the bytes of writes that this node has proposed but not yet applied, so that they count
+/// towards the data size limit. A follower replies to a write before applying it, so a lagging
+/// follower's store may not look full. This matters below cluster version 4, where the state
+/// machine does not enforce the limit.
 class Unapplied {
  public:
   /// Counts one write as in flight for the lifetime of this object.
   class Write {
    public:
-    /// `earliest` is the lowest log index that the write can get. It is used if no answer arrives.
+    /// `earliest` is the lowest log index at which the write can be appended. It serves as the
+    /// write's index until answered() supplies the actual index.
     Write(std::shared_ptr<Unapplied> owner, std::uint64_t bytes, raft::Index earliest)
         : owner_(std::move(owner)), bytes_(bytes), entry_(earliest) {
       owner_->bytes_ += bytes_;
@@ -32,12 +34,14 @@ class Unapplied {
     void answered(raft::Index entry) { entry_ = entry; }
 
    private:
-    const std::shared_ptr<Unapplied> owner_;  // At a shutdown, a write outlives the cache.
+    // Shared, because a write can outlive the cache during shutdown.
+    const std::shared_ptr<Unapplied> owner_;
     const std::uint64_t bytes_;
     raft::Index entry_;
   };
 
-  /// Returns the bytes of the writes that are under way, or in an entry after `applied`.
+  /// Returns the total size of the writes that are in flight or have a log index greater than
+  /// `applied`.
   std::uint64_t bytes_after(raft::Index applied) {
     for (; !ended_.empty() && ended_.front().entry <= applied; ended_.pop_front()) {
       bytes_ -= ended_.front().bytes;
@@ -50,7 +54,7 @@ class Unapplied {
     raft::Index entry{};
     std::uint64_t bytes = 0;
   };
-  // Beyond this size, writes are merged into the last element of `ended_`.
+  // The maximum length of `ended_`. Further writes are merged into its last element.
   static constexpr std::size_t ended_max = 4096;
 
   void end(raft::Index entry, std::uint64_t bytes) {

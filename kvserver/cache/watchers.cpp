@@ -48,7 +48,8 @@ void Watchers::schedule() {
   });
 }
 
-// Wakes the watchers that the new changes concern. Returns false if the history has dropped some.
+// Wakes the watchers whose filters match the new changes. Returns false if some of those changes
+// have already been dropped from the history.
 bool Watchers::match_changes() {
   while (!by_key_.empty() || !by_prefix_.empty()) {
     const auto page = history_.read(next_, {"", true}, ChangeHistory::bytes_max_usual);
@@ -65,7 +66,10 @@ bool Watchers::match_changes() {
 
 void Watchers::wake_watchers_of(BytesView key) {
   wake(by_key_, by_key_.equal_range(key));
-  // Each watched prefix of the key is also a prefix of the key's predecessor in the map.
+  // Wake the watchers of every prefix of `key`. Let `before` be the greatest watched prefix that
+  // sorts at or before `key`. Any watched prefix of `key` is also a prefix of `before`, so `key`
+  // can be cut to the part that the two share. wake() erases the entries that it wakes, so the loop
+  // advances.
   while (!by_prefix_.empty() && by_prefix_.begin()->first <= key) {
     const Bytes& before = std::prev(by_prefix_.upper_bound(key))->first;
     key = BytesView(key.begin(), std::ranges::mismatch(key, before).in1);

@@ -13,20 +13,26 @@
 
 namespace kv {
 
-/// Use it on one executor, which must run no handler after this object is destroyed. Any thread may
-/// publish changes to the history. Without watchers, publishing only reads a flag. Otherwise it
-/// posts one handler, which covers all changes that are published until the handler runs.
+/// Wakes watches and long polls when their keys change. Use it on one executor, which must run no
+/// handler after this object is destroyed.
+///
+/// Any thread may publish changes to the ChangeHistory. If there are no watchers, publishing only
+/// reads a flag. Otherwise it posts one handler, which processes all changes published before the
+/// handler runs.
 class Watchers {
  public:
   using Wake = std::function<void()>;
 
-  /// A watch or long poll. Its owner only passes it back, and may keep it longer than this object.
+  /// A watch or long poll. The caller of add() treats it as an opaque handle. It may outlive the
+  /// Watchers object that created it.
   struct Watcher {
     KeyFilter filter;
     Wake wake;
-    std::shared_ptr<const void> place;  ///< Counts it in size().
+    std::shared_ptr<const void> place;  ///< Watchers::size() counts the copies of this pointer.
     bool is_asleep = false;
-    Index woken_at{};  ///< No entry before this one concerned it while it last slept.
+    /// The log index at which the watcher was last woken. The entries applied before this index
+    /// while the watcher slept did not match its filter.
+    Index woken_at{};
   };
 
   /// The history must outlive this object.
@@ -37,13 +43,16 @@ class Watchers {
 
   const ChangeHistory& history() const { return history_; }
 
-  /// Registers a watcher until the result is destroyed. Many may be woken together, so `wake` only
-  /// asks the scheduler for a turn. It runs in a handler of this object, and must not call sleep().
+  /// Registers a watcher, which stays registered until the returned handle is destroyed. `wake` is
+  /// always called asynchronously, on the executor, and must not call sleep(). Many watchers may be
+  /// woken at once, so `wake` should only schedule the work.
   std::shared_ptr<Watcher> add(KeyFilter filter, Wake wake);
-  /// The watcher has just read the history to its end, `next`. It is woken once, by the next change
-  /// that passes its filter, by a gap in the history, or by notify().
+  /// Puts a watcher to sleep after it has read the whole history; `next` is the first index that it
+  /// has not read. It is woken once: by the next change that matches its filter, by a gap in the
+  /// history, or by notify().
   void sleep(const std::shared_ptr<Watcher>& watcher, Index next);
-  /// Advances `next` past the entries that the watcher has slept through.
+  /// Returns the log index at which `watcher` should resume reading the history. This is `next`,
+  /// advanced past any non-matching entries that were applied while the watcher slept.
   Index skip_quiet(const Watcher& watcher, Index next) const;
   std::size_t size() const { return static_cast<std::size_t>(places_.use_count() - 1); }
 
@@ -53,7 +62,7 @@ class Watchers {
   void close();
   bool is_closed() const { return closed_; }
 
-  /// Counts a watcher that was dropped because its next change has left the history.
+  /// Counts a watcher that was dropped because it fell too far behind the change history.
   void count_overflow() { ++overflows_; }
   std::uint64_t overflows() const { return overflows_; }
 
@@ -74,7 +83,7 @@ class Watchers {
   const std::shared_ptr<const void> places_ = std::make_shared<char>();
   Sleepers by_key_;
   Sleepers by_prefix_;
-  Index next_;  // The first entry that has not been matched against the sleepers.
+  Index next_;  // The first log index not yet checked against the sleeping watchers' filters.
   std::uint64_t overflows_ = 0;
   bool closed_ = false;
 };

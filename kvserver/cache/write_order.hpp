@@ -7,16 +7,17 @@
 
 namespace kv {
 
-/// libraft applies commands in the order in which they are proposed. So the client's next write
-/// begins only when this one is proposed, and a write is proposed again only while it is the
-/// newest.
+/// libraft applies commands in the order in which they are proposed. To keep a client's order, each
+/// write begins only after the previous one has been proposed. A write is retried only if no later
+/// write has been proposed.
 struct WriteOrder {
-  /// The number of writes proposed so far, which also identifies the newest.
+  /// The number of writes proposed so far. It doubles as the sequence number of the newest write.
   std::uint64_t proposed = 0;
-  std::size_t unanswered = 0;  ///< How many of those writes have no answer yet.
-  /// Called to let the next write begin as soon as the present one suspends.
+  std::size_t unanswered = 0;  ///< How many proposed writes have no answer yet.
+  /// Called by the current write. The client's next write may then start as soon as the current
+  /// write's coroutine suspends.
   std::function<void()> let_next_begin{};
-  /// Set by a write that waits until `unanswered` is 0.
+  /// Called when `unanswered` drops to 0. Set by a write that is waiting for the earlier writes.
   std::function<void()> on_all_answered{};
 };
 

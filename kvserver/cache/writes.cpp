@@ -1,4 +1,4 @@
-// Writes of the cache: what is proposed, and what their replies mean.
+// The cache's write operations: builds the commands to propose and interprets their replies.
 #include <openssl/sha.h>
 
 #include <algorithm>
@@ -13,18 +13,20 @@
 namespace kv {
 namespace {
 
-// The message gives no sizes, since this node may lag behind the state that refused the write.
+// Builds the error for a write that the state machine refused for lack of space. The message omits
+// the data size, because this node's store may be out of date.
 Refusal no_room(bool has_session) {
   Refusal refusal(Refusal::Cause::full,
                   "the data has reached --max-data, and too little of it can be evicted; delete "
                   "keys, give them a ttl, or raise the limit");
-  // Another attempt of the same request may find room, and be applied.
+  // With a session, the client may have sent this request more than once, and another attempt may
+  // still be applied.
   refusal.may_have_written = has_session;
   return refusal;
 }
 
-// Returns how many non-evictable bytes the operation may add. An increment always counts, since its
-// key may already be non-evictable, whatever ttl it names.
+// Returns how many non-evictable bytes the operation may add. An increment is counted regardless of
+// its ttl, because the existing key may be non-evictable.
 std::uint64_t pinned_bytes_of(const Operation& operation) {
   const bool stores = operation.kind == Kind::put || operation.kind == Kind::touch;
   const bool pins =
@@ -32,8 +34,8 @@ std::uint64_t pinned_bytes_of(const Operation& operation) {
   return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
 }
 
-// A prefix deletion reserves this many bytes in the scheduler for each key, so that only about a
-// thousand keys are erased in a row.
+// Throttles prefix deletions: each reserves this many bytes in the scheduler per key to delete.
+// Given the scheduler's limit on reserved bytes, about a thousand keys can be deleted at a time.
 constexpr std::size_t erasure_bytes = std::size_t{8} << 10;
 
 // Builds the refusal for a failed command from its last reply, which holds the reason.
@@ -56,8 +58,8 @@ Refusal refusal_of(const Replies& replies) {
   return refusal;
 }
 
-// Hashes what the client has asked for, so that the result is the same on every node and in every
-// attempt.
+// Hashes the request as the client specified it. A default ttl is excluded, because the hash must
+// be the same on every node and for every retry.
 std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   for (Operation& operation : command) {
     if (operation.has_default_ttl) operation.ttl = raft::Duration(-1);
@@ -72,8 +74,8 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
-// Both sources give a committed cluster version, so the leader need not check the version of a
-// command that uses the feature.
+// Whether the cluster version supports `feature`. Both the store and libraft report only committed
+// versions. A command can therefore use the feature without another version check on the leader.
 bool cluster_has(Backend& backend, Feature feature) {
   return has(backend.store().state().version, feature) ||
          has(backend.status().version.machine, feature);
@@ -90,7 +92,8 @@ bool frees_space(const Command& command) {
   return std::ranges::any_of(command, erases) && std::ranges::all_of(command, stores_nothing);
 }
 
-// The value that the entry at `index` gave to a key, if the store or its history still has it.
+// Returns the value written to `key` at log index `index`, if the store or the change history still
+// holds that value.
 raft::Result<std::optional<Bytes>> value_at(const Bytes& key, Index index, const Store& store,
                                             const ChangeHistory& history) {
   auto present = store.get(key);
@@ -138,8 +141,9 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
   if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
-  // This node may not know yet that the cluster version was raised, so catch up first. A node with
-  // a full disk cannot catch up, but must still forward writes.
+  // This node may not have seen the cluster upgrade that enables fingerprints (request hashes).
+  // Catch up with the leader and check the cluster version again. Skip this step if the disk is
+  // full: the node then cannot catch up, but must still forward writes.
   if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
@@ -171,8 +175,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // An empty command of keeps_former_name() has used up this sequence number, so the
-  // Idempotency-Key was used under another session name.
+  // Empty `replies` mean that this write was not executed: keeps_former_name() has already used its
+  // sequence number for an empty probe command, and the session returned the probe's cached result.
+  // Another attempt may have executed the write under the new session name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }
@@ -180,8 +185,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }
-  // A retry gets a new log entry, but the client needs the index of the attempt that was executed.
-  // Replies to changes hold that index; replies to reads hold an older one.
+  // Report the log index at which the write was executed, not the index of a deduplicated retry. A
+  // successful put, delete or increment returns the execution index in `change_index`. A get or
+  // touch is skipped, because its `change_index` refers to an earlier write.
   for (std::size_t at = 0; at < replies->size(); ++at) {
     const Reply& reply = (*replies)[at];
     if (reply.outcome < Outcome::found || shape.increments[at]) {
@@ -195,8 +201,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   co_return *std::move(replies);
 }
 
-// A condition can name only one index. This reads the key, and picks the index of `any_of` that
-// matches its last change.
+// Implements the condition "the key last changed at one of the log indexes in `any_of`". A
+// command's condition can hold only one index, so this reads the key's current `change_index`. If
+// `any_of` contains that index, the first operation's condition is set to it.
 Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, const Shape& shape,
                                            std::span<const Index> any_of) {
   Command decoded = decode_command(command).value();
@@ -213,8 +220,9 @@ Cache::Awaitable<> Cache::choose_condition(Access& access, Bytes& command, const
   command = shape.encode(decoded);
 }
 
-// A session remembers only the index of each value that was read. This looks the values up by those
-// indexes.
+// Fills in the values that are missing from the replies to a retried command. For a get or touch,
+// the session caches only the log index at which the value was written. This function looks up each
+// value by its key and that index.
 Cache::Awaitable<> Cache::read_values_again(Access& access, const Shape& shape, Replies& replies) {
   const Look look = [&](const Store& store) -> raft::Result<void> {
     for (const auto& [at, key] : shape.reads) {
@@ -245,7 +253,8 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   try {
     std::size_t keys = co_await keys_to_erase(job, prefix);
     for (Index left{1}; left != Index{}; keys = erased_at_once) {
-      // try_reserve() avoids waiting for a time slice, which a mere proposal does not need.
+      // Call try_reserve() first. reserve() would also wait for a scheduler time slice, which is
+      // unnecessary for a proposal.
       const std::size_t bytes = keys * erasure_bytes;
       if (!job.try_reserve(bytes, Job::Use::proposal)) {
         co_await job.reserve(bytes, Job::Use::proposal);
@@ -264,8 +273,9 @@ Cache::Awaitable<std::int64_t> Cache::erase_prefix(Access& access, Job& job, Byt
   co_return count;
 }
 
-// Only an estimate, since other entries may be applied first. A node that cannot read its store
-// still forwards the deletion.
+// Estimates how many keys one prefix deletion command will erase. The actual number may differ if
+// other writes are applied first. If the local store is unreadable, returns `erased_at_once`
+// instead of failing, so that the deletion can still be forwarded to the leader.
 Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
   std::size_t keys = erased_at_once;
   const std::function<void()> count = [&] {
@@ -275,7 +285,8 @@ Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
     co_await job.turn();
     if (is_readable()) count();
   } else if (!job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) {
-    // On disk, counting may pass over many tombstones, so it is scheduled like other scans.
+    // Counting the keys of an on-disk store may iterate over many tombstones, so schedule the count
+    // as a scan.
     co_await job.reserve(2 * Scheduler::step_bytes, Job::Use::scan);
     if (is_readable()) co_await job.run_on_worker(count);
     job.release();

@@ -1,5 +1,6 @@
-// A client of kvserver that needs only the headers of Boost. For https, define KVSERVER_CLIENT_TLS
-// and link OpenSSL. Threads may share a Cache, and a forked process may use its parent's.
+// A header-only kvserver client that needs only Boost headers. For https, define
+// KVSERVER_CLIENT_TLS and link OpenSSL. A Cache may be shared between threads, and remains usable
+// in a child process after fork().
 #pragma once
 #include <fcntl.h>
 #include <poll.h>
@@ -45,15 +46,18 @@ namespace base64 = boost::beast::detail::base64;
 using boost::system::error_code;
 using Clock = std::chrono::steady_clock;
 using Duration = std::chrono::milliseconds;
-using Json = boost::property_tree::ptree;  // Boost.JSON would need a library.
+using Json = boost::property_tree::ptree;  // Boost.JSON would require linking a library.
 
-// The limit on the calls of one Cache in flight. Each has a connection and a client name.
+// The maximum number of concurrent calls per Cache. Each call uses its own connection, and each
+// deduplicated write its own session.
 inline constexpr std::size_t calls_max = 64;
-// A call's first attempt has a short timeout, unless its body is larger than this.
+// A request with a body larger than this may be slow, so the wait for its response is never
+// shortened.
 inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
-// After a slow attempt, all attempts get the full timeout for this long.
+// After a slow attempt, the client stops using its short failover timeouts for this long.
 inline constexpr std::chrono::minutes slow_for{1};
-inline constexpr const char* not_a_url = " is not a URL such as https://host:6001";  // For kvctl.
+// kvctl searches error messages for this text.
+inline constexpr const char* not_a_url = " is not a URL such as https://host:6001";
 
 inline std::string to_base64(const std::string& bytes) {
   std::string text(base64::encoded_size(bytes.size()), '\0');
@@ -68,7 +72,8 @@ inline Json parse_json(const std::string& text) {
   return json;
 }
 
-// The server sends bytes that are not UTF-8 as NAME_base64.
+// Returns the JSON field `name`. If the value is not valid UTF-8, the server sends it in the field
+// `<name>_base64` instead, which this decodes.
 inline std::optional<std::string> bytes_in(const Json& json, const std::string& name) {
   if (const auto text = json.get_child_optional(name)) return text->data();
   const auto text = json.get_child_optional(name + "_base64");
@@ -105,7 +110,7 @@ inline std::optional<std::string> parameter_in(const std::string& query, const s
   return value;
 }
 
-// Reads a duration such as "5", "500ms" or "1m30s". The server refuses one that is malformed.
+// Parses a duration such as "5", "500ms" or "1m30s". Validation is left to the server.
 inline Duration parse_duration(std::string text) {
   for (char& each : text) each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
   const char* const numerals = "0123456789.";
@@ -133,7 +138,8 @@ struct Broken : std::runtime_error {
   bool is_refusal;
 };
 
-// A blocking TCP stream whose operations fail after `silence`, or once `stop` returns true.
+// A blocking TCP stream. An operation fails if it makes no progress for the duration `silence`, or
+// if the callback `stop` returns true.
 class Socket {
  public:
   using lowest_layer_type = asio::ip::tcp::socket;
@@ -182,7 +188,9 @@ class Socket {
     while (!moved && Clock::now() < deadline && !(stop && stop())) {
       io_.run_one_until(std::min(deadline, Clock::now() + Duration(100)));
     }
-    if (!moved) io_.poll();  // This thread may have been paused while the node answered.
+    // Poll once more before timing out: the response may have arrived while this thread was
+    // descheduled.
+    if (!moved) io_.poll();
     has_timed_out = !moved;
     if (moved) return *moved;
     socket_.close(error);
@@ -195,7 +203,7 @@ class Socket {
   lowest_layer_type socket_{io_};
 };
 
-// An HTTP connection. All functions throw Broken.
+// An HTTP connection. Its functions throw Broken on failure.
 class Connection {
  public:
   using Response = http::response<http::string_body>;
@@ -270,8 +278,8 @@ struct TlsFiles {
 };
 using MakeConnection = std::function<std::unique_ptr<Connection>()>;
 
-// Any file that is compiled with KVSERVER_CLIENT_TLS sets this. So Cache is the same class in all
-// files of a program, with or without the macro.
+// Set if any source file of the program is compiled with KVSERVER_CLIENT_TLS. Using a pointer
+// instead of an #ifdef keeps the definition of Cache the same in all files.
 inline MakeConnection (*load_tls)(const TlsFiles&) = nullptr;
 
 #ifdef KVSERVER_CLIENT_TLS
@@ -310,7 +318,7 @@ class TlsConnection final : public Connection {
     if (files.ca.empty()) context->set_default_verify_paths(error);
     if (!files.ca.empty()) {
       context->load_verify_file(files.ca, error);
-      // The CA may be an intermediate one.
+      // Accept an intermediate CA as the trust anchor.
       X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
                                   X509_V_FLAG_PARTIAL_CHAIN);
     }
@@ -330,7 +338,8 @@ class TlsConnection final : public Connection {
     error_code error;
     const std::size_t bytes = stream_.read_some(buffer, error);
     if (error == asio::ssl::error::stream_truncated) return 0;
-    // With TLS 1.3, the node's verdict on our certificate arrives in place of the first response.
+    // With TLS 1.3, a rejected client certificate is reported by the first read, not by the
+    // handshake.
     if (error.category() == asio::error::get_ssl_category()) {
       const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
       if (reason == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED ||
@@ -355,21 +364,23 @@ class TlsConnection final : public Connection {
 inline const bool has_tls = (load_tls = TlsConnection::load) != nullptr;
 #endif
 
-// A connection that one call at a time uses.
+// A connection, used by one call at a time.
 struct Link {
   std::unique_ptr<Connection> connection;
-  std::string url;  // Where the connection leads.
+  std::string url;  // The URL of the connected node.
   Clock::time_point answered;
 };
 
-// A client's name for Idempotency-Keys, which one write at a time uses.
+// The client name in an Idempotency-Key, which identifies a session on the server. Only one write
+// at a time uses it.
 struct Name {
   std::string id;
   std::uint64_t sequence = 0;
   Clock::time_point written;
 
   std::string next_idempotency_key() {
-    // The cluster forgets a name after an hour without a write.
+    // Start a new session after 30 idle minutes. The cluster expires a session after an hour
+    // without a write.
     if (id.empty() || Clock::now() - written > std::chrono::minutes(30)) {
       std::random_device random;
       id = std::to_string(random());
@@ -384,13 +395,14 @@ struct Name {
 struct Credentials {
   std::string token;
   TlsFiles files;
-  MakeConnection tls;  // Made for the first https URL.
+  MakeConnection tls;  // Created when the first https URL is used.
   bool prefers_tls() const { return !files.ca.empty() || !files.cert.empty(); }
 };
 
 class Admission;
 
-// What the calls of one Cache share. A copy starts empty, since it is a client of its own.
+// State shared by all calls on one Cache. Copying it yields empty state, because a copied Cache is
+// an independent client.
 struct Shared {
   Shared() = default;
   Shared(const Shared&) noexcept {}
@@ -424,15 +436,15 @@ struct Shared {
     idle.push_back(std::move(item));
   }
 
-  std::mutex mutex;  // Also guards Cache::nodes.
+  std::mutex mutex;  // Guards the non-atomic fields below, and Cache::nodes.
   std::optional<Credentials> credentials;
-  pid_t owner = 0;  // The process that the fields below belong to.
+  pid_t owner = 0;  // The process that owns the fields below. Used to detect a fork().
   std::vector<Link> idle_links;
   std::vector<Name> idle_names;
   std::size_t in_flight = 0;
   std::list<Admission*> waiting;
   std::optional<std::string> outage;  // Why the last finished call found no serving node.
-  // Until this time, all attempts get the full timeout.
+  // Until this time, every attempt uses the full timeout rather than a shortened one.
   std::atomic<Clock::time_point> slow_until{Clock::time_point::min()};
 };
 
@@ -470,7 +482,8 @@ class Admission {
     return true;
   }
 
-  // The failure of the calls ahead, if this one has waited for them.
+  // Returns the error of the most recently finished call, if that call found no node able to serve
+  // it and the current call had to wait for a slot. Otherwise returns nothing.
   std::optional<std::string> outage() const {
     if (!has_waited_) return std::nullopt;
     const std::lock_guard lock(shared_.mutex);
@@ -507,14 +520,14 @@ class Cache {
     std::string port;
   };
 
-  // Each empty text is read from its environment variable, once.
+  // A string option that is left empty is read once from the environment variable shown beside it.
   struct Options {
     std::string urls{};         // KV_URLS, separated by commas or spaces; used if `nodes` is empty.
     std::string ca{};           // KV_CA; without it, https trusts the system's authorities.
     std::string cert{};         // KV_CERT, the file of a client certificate.
-    std::string key{};          // KV_KEY, the file of its key, unless `cert` holds that too.
+    std::string key{};          // KV_KEY, the private key's file, if the key is not in `cert`.
     std::string token{};        // KV_TOKEN
-    std::string token_file{};   // KV_TOKEN_FILE, which holds the token alone.
+    std::string token_file{};   // KV_TOKEN_FILE, a file that contains only the token.
     Duration patience{10'000};  // For how long a call is retried.
     Duration timeout{2'000};    // The server's deadline for one attempt.
   };
@@ -524,7 +537,7 @@ class Cache {
   struct Error : std::runtime_error {
     using std::runtime_error::runtime_error;
     unsigned status = 0;  // 0 if no node has answered.
-    std::string code;     // The server's, such as "no_leader", or empty.
+    std::string code;     // The server's error code, such as "no_leader", or empty.
     std::string detail;   // The server's explanation, or the network error.
     Applied applied = Applied::no;
   };
@@ -532,7 +545,7 @@ class Cache {
   struct Entry {
     std::string key;
     std::string value;
-    Index index = 0;  // Of the key's last change.
+    Index index = 0;  // The log index of the key's last change.
   };
 
   struct Operation {
@@ -542,7 +555,8 @@ class Cache {
     std::string value{};            // For put.
     long by = 1;                    // For incr.
     std::optional<Duration> ttl{};  // For put, incr and touch.
-    std::optional<Index> cas{};     // The index of the key's last change; 0 if it must be absent.
+    // If set, the key must have last changed at this log index. 0 requires that the key is absent.
+    std::optional<Index> cas{};
   };
 
   struct Result {
@@ -560,11 +574,12 @@ class Cache {
 
   struct Watch {
     std::string prefix{};
-    std::optional<Index> from{};  // By default, after all acknowledged writes.
+    // The log index to start at. By default, the watch starts after all acknowledged writes.
+    std::optional<Index> from{};
     bool keys_only = false;
-    std::function<bool()> stop{};  // Asked ten times a second; true ends the watch.
-    // How long a running watch retries during an outage. If this is absent, it retries for ever, or
-    // for Options::patience if that differs from its default.
+    std::function<bool()> stop{};  // Polled every 100 ms. Returning true ends the watch.
+    // How long an established watch retries during an outage. If unset, the watch retries forever,
+    // unless the caller has set a non-default Options::patience, which then applies.
     std::optional<Duration> patience{};
   };
 
@@ -576,18 +591,21 @@ class Cache {
     std::string body{};
     std::vector<std::pair<std::string, std::string>> headers{};
     std::optional<Duration> timeout{};  // In place of Options::timeout.
-    // Gets the body of a 200 in parts, and returns whether it wants more. If the connection breaks
-    // after that has begun, the call is not retried, and its Error has the status 200.
+    // If set, receives the body of a 200 response in chunks, and returns false to stop. If the
+    // connection breaks once streaming has begun, the call is not retried and throws an Error with
+    // status 200.
     std::function<bool(std::string_view)> receive{};
-    std::function<bool()> stop{};  // Asked ten times a second; true ends the call with an Error.
+    // Polled every 100 ms. If it returns true, the call throws an Error.
+    std::function<bool()> stop{};
   };
 
-  // Do not read, change or copy these while another thread is in a call.
-  std::vector<Node> nodes{};  // The first one is in use.
+  // Do not read, change or copy the fields below while another thread is calling this Cache.
+  std::vector<Node> nodes{};  // Requests are sent to the first node.
   Options options{};
   cache_detail::Shared shared_{};  // Internal. It is public so that Cache stays an aggregate.
 
-  // Checks the options and their files at once, which otherwise the first call does.
+  // Creates a client and validates its options and the files they specify. A client created without
+  // open() validates them on its first call.
   static Cache open(Options given) {
     Cache cache;
     cache.options = std::move(given);
@@ -602,10 +620,12 @@ class Cache {
     return std::move(response.body());
   }
 
-  // Returns the values in the order of the keys. Many or large ones take several requests.
+  // Returns the values in the same order as `keys`. Uses several requests if there are many keys or
+  // the values are large.
   std::vector<std::optional<std::string>> get_many(const std::vector<std::string>& keys) {
     constexpr std::size_t query_bytes_max = 7000;  // A proxy may limit the request line to 8 KiB.
-    constexpr std::size_t parameters_max = 127;    // The timeout is the 128th and last.
+    // The server accepts 128 query parameters, and the timeout takes one of them.
+    constexpr std::size_t parameters_max = 127;
     std::size_t keys_max = parameters_max;
     std::vector<std::optional<std::string>> values;
     while (values.size() < keys.size()) {
@@ -622,13 +642,14 @@ class Cache {
         keys_max = count / 2;
         continue;
       }
-      // The next values may be smaller.
+      // Ask for more keys next time, since their values may be smaller.
       keys_max = std::min(keys_max + 1 + keys_max / 4, parameters_max);
     }
     return values;
   }
 
-  // Returns the time that the key has left, or Duration::max() if it is permanent.
+  // Returns the key's remaining time to live, Duration::max() if it never expires, or nothing if it
+  // does not exist.
   std::optional<Duration> ttl(const std::string& key) {
     const Response response = send(Verb::get, key);
     if (response.result_int() == 404) return std::nullopt;
@@ -637,7 +658,7 @@ class Cache {
     return std::chrono::seconds(std::stoll(seconds));
   }
 
-  // The query has the request's parameters, such as "ttl=60".
+  // Stores `value` under `key`. `query` holds extra URL parameters, such as "ttl=60".
   void set(const std::string& key, const std::string& value, const std::string& query = "") {
     send(Verb::put, key, query, value);
   }
@@ -652,8 +673,8 @@ class Cache {
     return true;
   }
 
-  // Deletes all keys with the prefix, and returns their number. It uses batches, because the
-  // server's route for a prefix cannot be retried.
+  // Deletes all keys with the prefix and returns how many were deleted. It sends batch requests,
+  // because the server's delete-by-prefix request cannot be retried.
   std::size_t erase_prefix(const std::string& prefix) {
     if (prefix.empty()) throw std::invalid_argument("an empty prefix matches every key");
     std::size_t count = 0;
@@ -690,7 +711,8 @@ class Cache {
     return Entry{key, std::move(response.body()), index};
   }
 
-  // Writes only if the key last changed at `index`, where 0 means absent. Returns the new index.
+  // Writes the value only if the key was last changed at log index `index`. An `index` of 0
+  // requires that the key does not exist. Returns the log index of the write.
   std::optional<Index> cas(const std::string& key, const std::string& value, Index index,
                            const std::string& query = "") {
     const Response response =
@@ -699,10 +721,11 @@ class Cache {
     return index_of(succeeded(response, Verb::put));
   }
 
-  // Gives the key a new time to live, where 0 means for ever. Returns whether the key exists.
+  // Sets the key's TTL. A `ttl` of 0 means no expiry. Returns whether the key exists.
   bool touch(const std::string& key, Duration ttl) {
     const Response response = send(Verb::post, key, "op=touch&ttl=" + text_of(ttl));
-    // A 410 says that an earlier attempt was applied, and that only the value it read is gone.
+    // Treat 410 as success: an earlier attempt was applied. The server no longer has the value that
+    // the attempt read, but touch() does not need it.
     const unsigned status = response.result_int();
     if (status != 404 && status != 410) succeeded(response, Verb::post);
     return status != 404;
@@ -715,7 +738,9 @@ class Cache {
     return entries;
   }
 
-  // Lists a page at a time. Returns the first page's index, after which a watch misses no change.
+  // Calls `visit` for each key with the prefix, fetching one page at a time. Returns the log index
+  // of the first page. A watch that starts after that index misses no change made during the
+  // listing.
   Index for_each(const std::string& prefix, const std::function<void(const Entry&)>& visit,
                  const std::string& query = "") {
     const std::string all = "prefix=" + percent_encode(prefix) + "&" + query;
@@ -748,8 +773,9 @@ class Cache {
     return results;
   }
 
-  // Calls `handle` once for each change, in order, until it returns false. If its node fails, the
-  // watch resumes on another. After an "overflow" event, read the data again.
+  // Calls `handle` once for each change, in order, until `handle` returns false. If the connected
+  // node fails, the watch resumes on another node. An "overflow" event means that changes were
+  // lost, so the caller should reread the data.
   void watch(const Watch& what, const std::function<bool(const Event&)>& handle) {
     Watcher watcher{handle, what.from};
     Call call{Verb::get, "/v1/watch"};
@@ -786,11 +812,11 @@ class Cache {
     }
     std::optional<std::string> value;
     try {
-      value = get(key);  // The previous holder of the lock may have just set it.
+      value = get(key);  // The previous lock holder may have just stored the value.
       if (!value) {
         value = compute();
         const std::string condition = cache_detail::parameter_in(query, "cas") ? "" : "cas=0&";
-        // A value that another client has written meanwhile is newer than the computed one.
+        // If another client has set the key meanwhile, return that newer value instead.
         if (send(Verb::put, key, condition + query, *value).result_int() == 412) {
           value = get(key).value_or(*value);
         }
@@ -803,21 +829,23 @@ class Cache {
     return *value;
   }
 
-  // A request for one key. Returns a success, 404, 410 or 412.
+  // Sends a request for one key. Returns the response if its status is 2xx, 404, 410 or 412, and
+  // throws otherwise.
   Response send(Verb method, const std::string& key, const std::string& query = "",
                 const std::string& body = "") {
     return exchange(on_key(method, key, query, body), options.patience);
   }
 
-  // Returns a successful response, or throws. The server deduplicates only writes of a key and
-  // batches, so any other write is not retried after an attempt that may have been applied.
+  // Sends the call and returns a successful response, or throws. A write that may have been applied
+  // is retried only if it is a single-key write or a batch, because the server deduplicates only
+  // those.
   Response request(const Call& call) {
     Response response = exchange(call, options.patience);
     succeeded(response, call.method);
     return response;
   }
 
-  // Makes any bytes fit for a path or for a value in a query.
+  // Percent-encodes arbitrary bytes for use in a URL path or query value.
   static std::string percent_encode(const std::string& text) {
     const char* const digits = "0123456789ABCDEF";
     std::string encoded;
@@ -840,28 +868,29 @@ class Cache {
 
   struct Route {
     std::string url, host, port, path, token;
-    cache_detail::MakeConnection tls;  // Empty for http.
+    cache_detail::MakeConnection tls;  // Empty for plain HTTP.
   };
 
-  // How far an attempt has come.
+  // The progress of one attempt.
   enum class Stage { connecting, sent, streaming };
 
-  // What the retry rules need to know of a call.
+  // The properties of a call that determine its retries and timeouts.
   struct Kind {
     bool is_write = false;
-    bool is_keyed = false;              // It is a write with an Idempotency-Key.
-    std::optional<Duration> timeout{};  // The call's own.
-    std::optional<Duration> wait{};     // That of a long poll.
+    bool is_keyed = false;              // The request is a write with an Idempotency-Key.
+    std::optional<Duration> timeout{};  // Set if the call overrides Options::timeout.
+    std::optional<Duration> wait{};     // How long a long poll waits for a change.
     bool has_large_body = false;
   };
 
-  // The server's deadline for one attempt, and how long the node may be silent.
+  // The timeouts of one attempt. `timeout` is sent to the server. `connecting` and `answering`
+  // limit how long the client waits for the connection and for response data.
   struct Limits {
     bool is_short = false;
     Duration timeout{}, connecting{}, answering{};
   };
 
-  // The end of one attempt: a response for the caller, or else a failure.
+  // The result of one attempt: either a response for the caller or a failure.
   struct Outcome {
     std::optional<Response> response{};
     Error failure{""};
@@ -872,8 +901,9 @@ class Cache {
     bool is_untrusted = false;
   };
 
-  // Turns the lines of a watch into events. Only the last event of a log entry has an id, so the
-  // others wait for it: a resumed watch sends them again.
+  // Parses the lines of a watch response into events. It buffers the events of a log entry until
+  // the entry's last event arrives; only that event has an id. Without buffering, a watch
+  // interrupted in the middle of an entry would deliver some events twice after resuming.
   struct Watcher {
     const std::function<bool(const Event&)>& handle;
     std::optional<Index> next;
@@ -895,8 +925,8 @@ class Cache {
     void take_line(const Json& json) {
       const bool has_id = json.count("id") != 0;
       const Index index = number_in(json, has_id ? "id" : "index");
-      // Report lost events only once the new watch runs, so that a caller who then reads the data
-      // again misses no change.
+      // Report "overflow" only after the new watch has started. A caller that reacts by rereading
+      // the data then misses no change.
       if (std::exchange(has_lost_events, false)) waiting.push_back({"overflow", index, "", {}});
       if (const std::string type = text_in(json, "event"); type != "progress") {
         if (type == "overflow") waiting.clear();
@@ -904,7 +934,8 @@ class Cache {
             {type, index, text_in(json, "key"), cache_detail::bytes_in(json, "value")});
         if (!has_id) return;
       } else if (!waiting.empty() && waiting.back().index > index) {
-        return;  // The server may report its position between the events of an entry.
+        // Keep buffering: more events of the same log entry may follow this progress report.
+        return;
       }
       next = index + 1;
       is_handling = true;
@@ -937,7 +968,8 @@ class Cache {
     }
   }
 
-  // Takes the lock of `fill_once`, or else waits until that lock changes.
+  // Tries to acquire the key's lock for fill_once(). If another client holds it, waits up to 2 s
+  // for the lock to change, and returns nothing.
   std::optional<Entry> lock_or_wait(const std::string& key) {
     std::string lock = "fill/" + key;
     Response response;
@@ -945,7 +977,9 @@ class Cache {
       response = send(Verb::put, lock, "cas=0&ttl=30", "1");
     } catch (const Error& error) {
       if (error.status != 403) throw;
-      lock = key + ".fill-lock";  // A token for one prefix can take only a lock within it.
+      // The access token may be restricted to a key prefix, so retry with a lock name that starts
+      // with `key`.
+      lock = key + ".fill-lock";
       response = send(Verb::put, lock, "cas=0&ttl=30", "1");
     }
     if (response.result_int() != 412) {
@@ -955,28 +989,31 @@ class Cache {
     return std::nullopt;
   }
 
-  // Leaves the lock alone if it has expired and another client has taken it.
+  // Releases the lock, unless it has expired and another client has acquired it.
   void unlock(const Entry& lock) {
     try {
       Index index = lock.index;
       while (send(Verb::delete_, lock.key, "cas=" + std::to_string(index)).result_int() == 412) {
-        // Clients of earlier releases increment the lock while they wait for it.
+        // The lock key has changed, but this client may still hold the lock: clients of earlier
+        // releases increment the key while they wait. If the key's creation index is unchanged,
+        // this client is still the holder.
         const Response response = send(Verb::get, lock.key);
         if (response["X-KV-Create-Index"] != std::to_string(lock.index)) return;
         index = index_of(response);
       }
     } catch (const Error&) {
-      // The lock expires in any case.
+      // Ignore the error, because the lock expires anyway.
     }
   }
 
-  // Waits for admission, and returns a success, 404, 410 or 412.
+  // Waits for a free call slot, and sends the call with retries. Returns a response whose status is
+  // a success, 404, 410 or 412.
   Response exchange(const Call& call, Duration patience) {
     prepare();
     const Kind kind = kind_of(call);
-    patience = std::min(patience, Duration::max() / 2);  // Sums with it must not overflow.
-    // Streams and long polls bypass the limit on calls. They would hold their slots for long, and a
-    // stream's callback may make further calls.
+    patience = std::min(patience, Duration::max() / 2);  // Prevents overflow in later additions.
+    // Streams and long polls bypass the limit on concurrent calls. They would occupy a slot for a
+    // long time, and a stream's callback may make further calls.
     if (call.receive || kind.wait) return retry(call, kind, patience);
     const auto made = Clock::now();
     const auto unsent = [&](const std::string& why) {
@@ -986,7 +1023,8 @@ class Cache {
     };
     cache_detail::Admission admission(shared_);
     if (!admission.wait(call.stop)) throw unsent("the call was stopped");
-    // The wait for admission counts against the patience only if the calls ahead have failed.
+    // Time spent waiting for a free call slot is deducted from the retry time (`patience`) only if
+    // the earlier calls found no serving node.
     if (const auto outage = admission.outage()) {
       patience -= since(made);
       if (patience <= Duration(0)) throw unsent("earlier calls have failed: " + *outage);
@@ -994,7 +1032,8 @@ class Cache {
     return retry(call, kind, patience);
   }
 
-  // Tries the nodes in turn. The manual's retry rules describe this function and `limits_of`.
+  // Sends the call, and tries the next node after a retryable failure. This function and
+  // limits_of() implement the retry rules in the manual.
   Response retry(const Call& call, const Kind& kind, Duration patience) {
     const auto begun = Clock::now();
     const auto left = [&] { return patience + kind.wait.value_or(Duration(0)) - since(begun); };
@@ -1015,7 +1054,8 @@ class Cache {
         return std::move(*outcome.response);
       }
       const Error& failure = outcome.failure;
-      // The cluster has forgotten the name, but no earlier attempt can have been applied.
+      // The session has expired, and no earlier attempt can have been applied. So it is safe to
+      // retry under a new client name.
       if (failure.code == "session_expired" && applied == Applied::no && name.sequence > 1) {
         name.id.clear();
         idempotency_key = name.next_idempotency_key();
@@ -1025,7 +1065,8 @@ class Cache {
       const bool may_repeat = kind.is_keyed || applied == Applied::no;
       if (outcome.was_closed && may_repeat && std::exchange(may_reconnect, false)) continue;
       is_first = false;
-      // A server's answer explains more than a later network error.
+      // Report the latest failure, but do not replace a server's error response with a network
+      // error, which is less informative.
       if (reported.status == 0 || failure.status != 0) reported = failure;
       untrusted = outcome.is_untrusted ? untrusted + 1 : 0;
       const bool is_stopped = call.stop && call.stop();
@@ -1037,8 +1078,9 @@ class Cache {
           sleep(pause, call.stop)) {
         continue;
       }
-      // The next write takes a new client name if this write may still arrive, or if it was the
-      // name's first, so that the cluster may not know the name.
+      // Do not reuse the session (`name`) if this failed write may have been applied or may be
+      // applied later. Do not reuse it after a failed first write either, because the cluster may
+      // never have created the session.
       if (applied != Applied::no || name.sequence == 1) name = {};
       finish(std::move(link), std::move(name),
              is_outage ? std::optional(reported.detail) : std::nullopt);
@@ -1046,7 +1088,8 @@ class Cache {
     }
   }
 
-  // An attempt gets the short timeout only if `patience` leaves time for another attempt.
+  // Chooses the timeouts of one attempt. They are shortened for a quick failover only if `patience`
+  // leaves time for another attempt.
   Limits limits_of(const Kind& kind, Duration patience, Duration left) const {
     const Duration timeout = kind.timeout.value_or(options.timeout);
     const Duration margin = std::min(Duration(1000), std::max(timeout / 2, left));
@@ -1098,7 +1141,8 @@ class Cache {
   Response transfer(Link& link, const Route& route, const Call& call, const std::string& bytes,
                     const Limits& limits, Outcome& outcome) const {
     auto& connection = link.connection;
-    // A node closes a connection that has been idle for 75 s.
+    // Reuse a connection only if it has been idle for at most a minute, because the server closes
+    // idle connections after 75 s.
     outcome.is_reused = connection && link.url == route.url &&
                         Clock::now() - link.answered <= std::chrono::minutes(1) &&
                         !connection->socket.is_closed();
@@ -1120,7 +1164,7 @@ class Cache {
       if (std::exchange(outcome.stage, Stage::streaming) == Stage::sent) {
         outcome.streamed = Clock::now();
       }
-      // A quiet watch reports every 15 s.
+      // An idle watch gets a heartbeat every 15 s, so allow a longer silence than that.
       socket.silence = call.timeout.value_or(options.timeout) + std::chrono::seconds(18);
       return call.receive(std::exchange(partial.body(), {}));
     });
@@ -1150,7 +1194,7 @@ class Cache {
     return error.status == 0 || error.status == 500 || (error.status >= 502 && error.status <= 504);
   }
 
-  // Whether every node would refuse the request too, so that the client can keep its node.
+  // Whether every other node would refuse the request too, so that switching nodes is pointless.
   static bool is_refusal(const Error& error) {
     return error.status / 100 == 4 || error.code == "memory_full";
   }
@@ -1170,7 +1214,8 @@ class Cache {
 
   static std::string serialized(const Route& route, const Call& call,
                                 const std::string& idempotency_key, Duration timeout) {
-    // The routes that do not wait for the cluster refuse a timeout.
+    // Send a `timeout` parameter by default only to routes that wait for the cluster. Routes that
+    // never wait reject it.
     const bool waits = call.timeout || call.path == "/v1/batch" || call.path == "/v1/watch" ||
                        has_prefix(call.path, "/v1/kv");
     std::string query = call.query;
@@ -1188,17 +1233,18 @@ class Cache {
     return head.str() + call.body;
   }
 
-  // The first call also reads the environment and the token's file.
+  // Initializes the client before a call. The environment and the token file are read only the
+  // first time.
   void prepare() {
     const std::lock_guard lock(shared_.mutex);
     if (nodes.empty()) nodes = parse_urls(cache_detail::or_variable(options.urls, "KV_URLS"));
     if (!shared_.credentials) shared_.credentials = read_credentials(options);
-    // A forked process must share neither names nor connections with its parent, and has none of
-    // the parent's calls.
+    // After a fork, clear the inherited state. The child must not use the parent's sessions or
+    // connections, or count the parent's calls as in flight.
     if (std::exchange(shared_.owner, ::getpid()) != ::getpid()) shared_.clear();
   }
 
-  // Leaves a finished call's connection and name to later calls.
+  // Returns a finished call's connection and client name to their pools, for reuse.
   void finish(Link link, Name name, std::optional<std::string> outage) {
     if (link.connection) shared_.keep(shared_.idle_links, std::move(link));
     if (!name.id.empty()) shared_.keep(shared_.idle_names, std::move(name));
@@ -1211,7 +1257,7 @@ class Cache {
     return {nodes.front(), nodes.size()};
   }
 
-  // Moves to the next node, unless another thread has done so.
+  // Switches from `failed` to the next node, unless another thread has already switched.
   void leave(const Node& failed) {
     const std::lock_guard lock(shared_.mutex);
     if (nodes.front().host != failed.host || nodes.front().port != failed.port) return;
@@ -1308,7 +1354,8 @@ class Cache {
 
   static bool writes(Verb method) { return method != Verb::get && method != Verb::head; }
 
-  // A URL with a wrong path gets 404 too, which must not count as a miss or a successful write.
+  // Whether the response is a 404 for a missing key or resource. A wrong URL path also yields 404,
+  // but must not be mistaken for a cache miss or a successful write.
   static bool is_absent(const Call& call, const Response& response) {
     return response.result_int() == 404 && call.method != Verb::put &&
            response.body().find("no such route") == std::string::npos;
@@ -1325,7 +1372,7 @@ class Cache {
     try {
       problem = cache_detail::parse_json(response.body());
     } catch (const boost::property_tree::json_parser_error&) {
-      // A proxy or a health check answers in text.
+      // The body is not JSON. Proxies and health checks respond in plain text.
     }
     const std::string code = text_in(problem, "code");
     const std::string detail = cache_detail::bytes_in(problem, "detail")

@@ -7,7 +7,8 @@
 
 namespace kv {
 
-/// Adds its amount to `total` until it is destroyed. Not thread-safe; `total` must outlive it.
+/// A scoped increment: adds `amount` to the counter `total`, and subtracts it on destruction. Not
+/// thread-safe. `total` must outlive the Charge.
 class Charge {
  public:
   explicit Charge(std::atomic<std::uint64_t>& total, std::uint64_t amount = 0) : total_(total) {

@@ -22,14 +22,14 @@ using boost::system::error_code;
 constexpr std::size_t read_bytes = std::size_t{8} << 10;
 constexpr std::size_t tls_record_bytes = std::size_t{16} << 10;
 constexpr std::size_t bulk_read_bytes = std::size_t{64} << 10;
-// The limit on recorded arrival times. Further input takes the last recorded time, so that no
-// deadline is extended.
+// At most this many arrival times of input are recorded. Later input is treated as if it had
+// arrived at the last recorded time, which can only make a request's deadline earlier.
 constexpr std::size_t arrivals_max = 128;
 // The limit on unsent bytes in the kernel's send buffer (TCP_NOTSENT_LOWAT).
 constexpr int kernel_bytes_max = 128 << 10;
 
-// Whether the TLS handshake failed because the client sent plain text. OpenSSL recognises some of
-// that as HTTP, and reports the rest as a wrong version.
+// Whether the TLS handshake failed because the client sent plain text. Depending on the text,
+// OpenSSL reports either an HTTP request or a wrong version number.
 bool is_plain_text(const error_code& error) {
   const int reason = ERR_GET_REASON(static_cast<unsigned long>(error.value()));
   return error.category() == asio::error::get_ssl_category() &&
@@ -114,8 +114,8 @@ void ClientSocket::make_room(std::size_t bytes) {
 void ClientSocket::received(const error_code& error, std::size_t bytes) {
   input_error_ = error;
   held_ += bytes;
-  // If the read has filled a small buffer, read on at once, so that pipelined requests are not
-  // split into two batches.
+  // If the read filled a small buffer, enlarge the buffer and read again now. This keeps pipelined
+  // requests in one batch.
   if (!error && !tls_ && held_ == capacity_ && capacity_ < bulk_read_bytes && !are_uploads_many()) {
     make_room(bulk_read_bytes);
     const auto room = asio::buffer(in_.get() + held_, capacity_ - held_);
@@ -153,7 +153,8 @@ std::string& ClientSocket::output() {
   return out_;
 }
 
-// A write error can be ignored here: nothing was sent, and flush() will get the same error.
+// Tries to write a large body directly to the socket, and buffers the rest. An error from that
+// write is ignored, because nothing was sent and flush() will report the same error.
 void ClientSocket::append_body(std::string body, std::shared_ptr<const void> charge) {
   if (!tls_ && !is_sending_ && body.size() > small_bytes_max) {
     const std::array buffers{asio::buffer(std::as_const(out_)), asio::buffer(std::as_const(body))};
@@ -170,7 +171,8 @@ void ClientSocket::append_body(std::string body, std::shared_ptr<const void> cha
   } else {
     out_.append(body);
   }
-  // Count a large body as unsent right away, because the pipeline now stops counting it.
+  // Count a large body as unsent bytes now rather than in flush(), because the pipeline is about to
+  // stop counting it.
   if (is_large) unsent_.set(unsent());
   if (unsent() != 0) body_charge_ = std::move(charge);
 }
@@ -179,8 +181,9 @@ void ClientSocket::flush() {
   if (is_closed()) return;
   if (is_sending_ || out_.empty()) return unsent_.set(unsent());
   std::swap(sending_, out_);
-  // Try a direct write first, since the send buffer nearly always has room. TLS always writes
-  // asynchronously, because it cannot handle a partial write here.
+  // Try a non-blocking write first, since the kernel's send buffer nearly always has room. A TLS
+  // connection always writes asynchronously, because the TLS stream cannot handle a partial write
+  // here.
   while (!tls_ && sent_ < sending_.size()) {
     error_code error;
     const std::size_t bytes = socket_.write_some(asio::buffer(sending_) + sent_, error);

@@ -1,4 +1,4 @@
-// The bytes of one client connection: its socket, TLS, and the buffers in both directions.
+// The transport layer of one client connection: socket, TLS, and the receive and send buffers.
 #pragma once
 
 #include <boost/asio/ip/tcp.hpp>
@@ -42,12 +42,12 @@ class ClientSocket {
   /// Whether the client sent plain text instead of a TLS handshake. Replies are then unencrypted.
   bool lacks_tls() const { return lacks_tls_; }
 
-  /// What has arrived and is not consumed yet.
+  /// Returns the received bytes that have not been consumed yet.
   std::string_view input() const { return {in_.get() + taken_, held_ - taken_}; }
   void consume(std::size_t bytes) { taken_ += bytes; }
   /// Returns the arrival time of the last consumed byte. Call it right after consume().
   HttpShared::Clock::time_point received_at() const;
-  /// Drops the recorded arrival times. Call it when the buffered input completes no request.
+  /// Clears the recorded arrival times. Call it when more input is needed to complete a request.
   void forget_arrivals() { arrivals_.clear(); }
   /// Starts reading more input. With `is_body`, it uses a larger buffer.
   void receive(bool is_body);
@@ -62,16 +62,17 @@ class ClientSocket {
 
   /// Returns the buffer to append to. flush() sends it.
   std::string& output();
-  /// Like appending to output(), but avoids copying a large body if no other bytes are waiting.
-  /// Holds `charge` until everything is sent, or until the next call.
+  /// Appends `body` to the send buffer. A large body is not copied if no other bytes are waiting.
+  /// Keeps `charge` alive until all output is sent or append_body() is called again.
   void append_body(std::string body, std::shared_ptr<const void> charge);
   void flush();
   bool is_sending() const { return is_sending_; }
   std::size_t unsent() const { return out_.size() + sending_.size() - sent_; }
-  /// Returns when the last asynchronous write completed. A write is asynchronous if the send buffer
-  /// is full, and always with TLS.
+  /// Returns the time at which the last asynchronous write completed. Writes are asynchronous if
+  /// the kernel's send buffer is full or TLS is in use.
   HttpShared::Clock::time_point drained_at() const { return drained_at_; }
-  /// See Pace::is_slow().
+  /// Whether the client reads its replies below the minimum rate, measured over `periods` grace
+  /// periods.
   bool is_reader_slow(int periods);
 
   /// Closes the sending side. The socket can still receive.

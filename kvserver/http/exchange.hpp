@@ -1,4 +1,4 @@
-// A request on its way from the socket's thread to the service's, and its reply on the way back.
+// Carries a request from the socket's thread to the service's thread, and carries the reply back.
 #pragma once
 
 #include <cstdint>
@@ -14,15 +14,15 @@
 
 namespace kv {
 
-/// The HttpSession uses it until it submits the Run. From then on only the Pipeline uses it, until
-/// it delivers the reply.
+/// One request and its reply. The HttpSession has exclusive access until it submits the request to
+/// the Pipeline. The Pipeline then has exclusive access until it delivers the reply.
 struct Exchange {
   enum class Outcome : std::uint8_t {
     open,
     reply,
-    stream,          ///< The pipeline keeps the stream, and delivers its parts.
-    endless_stream,  ///< See BodyStream::is_endless().
-    abandoned,       ///< The client has left while it waited for a change, and gets no reply.
+    stream,          ///< A streamed reply. The pipeline owns the stream and delivers its parts.
+    endless_stream,  ///< A stream that the client ends by closing its sending side.
+    abandoned,       ///< The client disconnected while waiting for a change. No reply is sent.
   };
 
   Exchange(const ReadLimits& limits, HttpCounters& counters)
@@ -31,7 +31,8 @@ struct Exchange {
         pipelined(counters.requests_pipelined),
         reply_bytes(counters.reply_bytes_unsent) {}
 
-  /// Frees the request and takes it off the server's counters. Called once the reply is formatted.
+  /// Frees the request and subtracts it from the server's counters. Called after formatting the
+  /// reply.
   void release() {
     reader.next();
     body_bytes.set(0);
@@ -52,14 +53,14 @@ struct Exchange {
   std::optional<Problem> problem;
   bool is_head = false;
   bool is_http_1_0 = false;
-  bool is_write = false;     ///< See Pipelining::write. Set only for pipelined requests.
+  bool is_write = false;     ///< A pipelined write, which may overlap with earlier writes.
   bool keeps_alive = false;  ///< The pipeline may clear this to close the connection.
   Charge body_bytes;
   Charge pipelined;
 
   // Set by the pipeline.
   Outcome outcome = Outcome::open;
-  Response response;  ///< Its `stream` is null, because the pipeline keeps the stream.
+  Response response;  ///< `response.stream` is null, because the pipeline owns the stream.
   RaftFields position;
   Charge reply_bytes;
 };

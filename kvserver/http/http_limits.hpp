@@ -23,36 +23,36 @@ struct HttpLimits {
   /// Once all connections together have more unsent bytes than this, each client gets a lower limit
   /// on unsent bytes and less time to read them.
   std::size_t crowded_bytes = std::size_t{32} << 20;
-  /// The most requests in a run: a batch that arrives together on one connection. The value matches
-  /// the 64 requests that a libraft session may have in flight.
+  /// The maximum number of requests in a run (a batch of pipelined requests on one connection). It
+  /// matches the 64 requests that a libraft session may have in flight.
   std::size_t run_requests_max = 64;
-  /// A run ends with the request that takes it over this size.
+  /// No more requests are added to a run (a batch of pipelined requests) once it exceeds this size.
   std::size_t run_bytes_max = std::size_t{64} << 10;
-  /// The server-wide limit on pipelined requests, not counting the first of each run. Above it,
-  /// each run has only one request.
+  /// The server-wide limit on pipelined requests. The first request of each connection's batch does
+  /// not count. Above the limit, connections read one request at a time.
   std::size_t all_pipelined_max = 4096;
   std::size_t connections_max = 4096;
-  /// At the limit on connections, a new client replaces one that has been idle for at least this
-  /// long.
+  /// At the connection limit, a new connection replaces one that has been idle at least this long.
   raft::Duration rest_min = std::chrono::seconds(1);
-  /// This many connections are accepted beyond the limit, each for one health check (/livez,
-  /// /readyz). If it sends another request, or none in time, it is told that there are too many
-  /// connections. When all are in use, a new connection replaces the oldest.
+  /// How many spare connections are accepted beyond `connections_max`. Each may send one health
+  /// check (/livez, /readyz) within `spare_deadline`; otherwise it receives a "too many
+  /// connections" error. When all spares are in use, a new connection replaces the oldest spare.
   std::size_t spare_connections_max = 64;
   raft::Duration spare_deadline = std::chrono::seconds(1);
 
   /// The time allowed from the first to the last byte of a request's headers.
   raft::Duration head_deadline = std::chrono::seconds(10);
-  /// In each period of this length, a body or a reply must advance at the minimum rate. Bytes from
-  /// earlier periods do not count.
+  /// The periods over which the transfer rate of a request body (`body_grace`) and of a reply
+  /// (`write_grace`) is measured. Each period on its own must average `bytes_per_second_min` or
+  /// more.
   raft::Duration body_grace = std::chrono::seconds(5);
   raft::Duration write_grace = std::chrono::seconds(10);
-  /// A reply gets this many times `write_grace`, because the kernel shows a client's progress only
-  /// after it has read 150 kB or more. That does not apply while unsent replies exceed
-  /// `crowded_bytes`.
+  /// A client's read rate is measured over this many periods of `write_grace`, because the kernel
+  /// reports progress only in steps of 150 kB or more. While unsent replies exceed `crowded_bytes`,
+  /// the rate is measured over a single period.
   int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
-  /// Load balancers keep idle connections for a minute, and the server must keep them longer.
+  /// The idle timeout of a connection. It must exceed that of load balancers, usually one minute.
   raft::Duration idle = std::chrono::seconds(75);
   /// An idle stream sends a heartbeat at this interval.
   raft::Duration heartbeat = std::chrono::seconds(15);
@@ -67,9 +67,9 @@ inline bool is_crowded(const HttpLimits& limits, const HttpCounters& counters) {
   return counters.reply_bytes_unsent > limits.crowded_bytes;
 }
 
-/// Whether the server may keep reading a request of which `bytes` have arrived. Smaller bodies may
-/// exceed the server-wide limit by up to a quarter, so that large uploads do not block other
-/// writes.
+/// Whether the server may keep reading a request body of which `bytes` have arrived. To keep large
+/// uploads from blocking smaller writes, smaller bodies may exceed the server-wide limit on body
+/// bytes. The smaller the body, the larger the allowed excess, up to 25%.
 inline bool has_room_for_body(const HttpLimits& limits, const HttpCounters& counters,
                               std::size_t bytes) {
   if (bytes <= small_bytes_max) return true;
@@ -77,7 +77,8 @@ inline bool has_room_for_body(const HttpLimits& limits, const HttpCounters& coun
   return counters.body_bytes_inflight <= limit + limit / 4 * small_bytes_max / bytes;
 }
 
-/// Returns the present limit on one connection's unsent bytes. It is low while is_crowded() holds.
+/// Returns the current limit on one connection's unsent bytes. The limit is lower while the server
+/// holds too many unsent bytes in total.
 inline std::size_t unsent_bytes_max(const HttpLimits& limits, const HttpCounters& counters) {
   return is_crowded(limits, counters) ? small_bytes_max : limits.reply_bytes_max;
 }

@@ -1,4 +1,4 @@
-// What the connections of one thread have in common.
+// State shared by the connections of one I/O thread.
 #pragma once
 
 #include <boost/asio/any_io_executor.hpp>
@@ -20,7 +20,7 @@ namespace kv {
 /// Called on any thread.
 using HttpLog = std::function<void(raft::LogLevel, const std::string&)>;
 
-/// The same for all connections of a server, and never changed.
+/// Immutable settings shared by all connections of a server.
 struct HttpSetup {
   Responder& service;
   boost::asio::any_io_executor executor;  ///< The executor on which `service` runs.
@@ -29,20 +29,21 @@ struct HttpSetup {
   HttpLog log;
 };
 
-/// Belongs to the thread that serves the sockets, and outlives the last of them.
+/// State shared by the connections of one I/O thread. Only that thread uses it, and it outlives
+/// those connections.
 struct HttpShared {
   using Clock = std::chrono::steady_clock;
 
   std::shared_ptr<const HttpSetup> setup;
   std::shared_ptr<Mailbox> to_service;
-  /// Pipelines send through it, and only on the service's executor.
+  /// Carries the pipelines' tasks to the sockets' thread. Use it only on the service's executor.
   std::shared_ptr<Mailbox> from_service;
   HttpTls tls{};  ///< The TLS context for new connections.
   bool is_draining = false;
   Clock::time_point now = Clock::now();  ///< Updated once per sweep, to save clock reads.
   std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;
-  std::string spare_bytes{};  ///< Memory for the next reply.
+  std::string spare_bytes{};  ///< A buffer kept for reuse by the next reply.
 };
 
 }  // namespace kv

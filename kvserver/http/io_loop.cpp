@@ -54,7 +54,8 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
     spares_.push_back(sessions_.back());
   }
 
-  // One timer for all connections: setting one per request costs more than answering a read.
+  // Periodically checks the deadlines of all connections. They share one timer, because setting a
+  // timer for each request would cost more than serving a read.
   void sweep() {
     refresh_time();
     for (const auto& session : sessions_) session->check_deadline();
@@ -74,8 +75,8 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   }
 
  private:
-  // Closes this loop's longest idle connection to make room, unless it has been idle only for a
-  // moment.
+  // Closes the connection that has been idle longest, to make room for a new one. Returns false if
+  // no connection of this loop has been idle for at least `rest_min`.
   bool close_idle() {
     HttpSession* oldest = nullptr;
     auto since = shared_->now - shared_->setup->limits.rest_min;
@@ -107,7 +108,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   std::time_t second_ = 0;
   /// All sessions, including those being refused. Closed sessions stay until the next sweep.
   std::vector<std::shared_ptr<HttpSession>> sessions_;
-  /// The sessions beyond the limit on connections, oldest first.
+  /// The sessions that exceed the connection limit, oldest first.
   std::vector<std::shared_ptr<HttpSession>> spares_;
 };
 
@@ -137,7 +138,8 @@ IoLoop::~IoLoop() {
   if (thread_.joinable()) thread_.join();
 }
 
-// An Asio socket is bound to its executor, so only the descriptor is passed to the loop's thread.
+// Transfers `socket` to this loop's thread. Only the file descriptor is passed, because an Asio
+// socket cannot change its executor.
 void IoLoop::admit(asio::ip::tcp::socket socket) {
   boost::system::error_code error;
   const asio::ip::tcp protocol = socket.local_endpoint(error).protocol();

@@ -1,4 +1,4 @@
-// A share of the client connections, and the thread that serves their sockets.
+// An event loop and its thread, which serve a subset of the client connections.
 #pragma once
 
 #include <boost/asio/io_context.hpp>
@@ -13,8 +13,8 @@ namespace kv {
 /// All functions are called on the service's executor.
 class IoLoop {
  public:
-  /// `threads` is the server's number of I/O threads, each with its own loop. If it is 0, this is
-  /// the only loop, and it runs on the service's executor.
+  /// `threads` is the server's number of I/O threads, each of which runs one IoLoop. If `threads`
+  /// is 0, the server has a single IoLoop, which runs on the service's executor.
   IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads);
   /// Closes all connections and joins the thread. Their pipelines are closed in the next iteration
   /// of the service's event loop.
@@ -31,9 +31,9 @@ class IoLoop {
   class Connections;
 
   const std::shared_ptr<const HttpSetup> setup_;
-  std::unique_ptr<boost::asio::io_context> context_;  // Null without a thread.
+  std::unique_ptr<boost::asio::io_context> context_;  // Null if the loop has no thread of its own.
   std::shared_ptr<Mailbox> mailbox_;
-  // Only the tasks that are sent to the loop's thread use it.
+  // Accessed only by tasks that run on the loop's thread.
   std::shared_ptr<Connections> connections_;
   std::thread thread_;
 };

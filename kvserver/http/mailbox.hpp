@@ -10,14 +10,15 @@
 
 namespace kv {
 
-/// Used on the sender's executor only. Tasks run, and are destroyed, on the receiver's, in the
-/// order in which they were sent.
+/// Passes tasks from one executor to another. Call it only on the sender's executor. Tasks are run
+/// and destroyed on the receiver's executor, in the order in which they were sent.
 class Mailbox : public std::enable_shared_from_this<Mailbox> {
  public:
   Mailbox(boost::asio::any_io_executor sender, boost::asio::any_io_executor receiver)
       : is_local_(sender == receiver), sender_(std::move(sender)), receiver_(std::move(receiver)) {}
 
-  /// If sender and receiver are the same, the task runs within this call.
+  /// Runs `task` on the receiver's executor. If that is also the sender's executor, `task` runs
+  /// before send() returns.
   template <class Task>
   void send(Task task) {
     if (is_local_) return task();

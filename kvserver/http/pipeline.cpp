@@ -11,12 +11,13 @@ namespace {
 
 namespace asio = boost::asio;
 
-// A stream buffers one part of this size until its client has read it. Even 1,024 stalled watchers
-// then use only half of the limit on unread replies, so streams need not reserve memory.
+// A streamed reply buffers one chunk of this size until the client reads it. Streams need no memory
+// reservation: the chunks of 1,024 stalled watchers total only half of the memory limit for unread
+// replies.
 constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
-// Replies are delivered in groups of this many, so that the client reads while the next ones are
-// made.
+// The number of replies passed to the socket at a time. The client can then read one group while
+// the server produces the next.
 constexpr std::size_t replies_at_once = 24;
 
 // Suspends the coroutine, and stores the handler that resumes it in `sleeper`.
@@ -52,8 +53,8 @@ void Pipeline::submit() {
   wake();
 }
 
-// One coroutine serves all requests except overlapping writes, because a coroutine for each request
-// would cost more.
+// Serves the connection's requests in one long-lived coroutine, which is cheaper than one per
+// request. Only writes that run concurrently have their own coroutines.
 asio::awaitable<void> Pipeline::work() {
   while (!is_closed_) {
     if (!may_begin()) {
@@ -100,7 +101,8 @@ asio::awaitable<void> Pipeline::serve_overlapped(std::size_t place,
   self->answer(place, std::move(response));
 }
 
-// The wake-up is posted, so that the present write is proposed before the next one begins.
+// Allows the next pipelined write to start. wake() is posted rather than called, so that the
+// current write is proposed first.
 void Pipeline::let_next_write_begin() {
   lets_write_begin_ = true;
   if (sleeper_) asio::post(setup_->executor, [self = shared_from_this()] { self->wake(); });
@@ -137,7 +139,8 @@ void Pipeline::finish(std::size_t place, Response response, const Dialog::Receip
   if (is_closed_) return;
   Exchange& exchange = at(place);
   const bool is_newest = place + 1 == begun_;
-  // Every request that has begun gets its reply, so only the newest one can end the connection.
+  // Only the most recently started request may close the connection. If an earlier request closed
+  // it, the requests started after that one would get no reply.
   if (is_newest && (response.close || is_abandoned_ || setup_->service.draining() ||
                     (response.stream && exchange.is_http_1_0))) {
     exchange.keeps_alive = false;
@@ -228,7 +231,8 @@ void Pipeline::beat() {
   if (!part.empty()) deliver_part(std::move(part), BodyStream::More::later);
 }
 
-// Pauses until the client has room again, unless this is the last part of the run's last reply.
+// Passes a part of a streamed reply to the socket's thread. The pipeline then pauses until
+// resume(), unless the stream has ended and no request is waiting.
 void Pipeline::deliver_part(std::string part, BodyStream::More more) {
   is_paused_ = stream_ || begun_ < size_;
   mailbox_->send([receiver = receiver_, part = std::move(part), more] {

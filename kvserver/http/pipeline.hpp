@@ -15,22 +15,22 @@
 
 namespace kv {
 
-/// A request begins when all earlier ones are answered. Only a write may begin sooner, once the
-/// previous write has been proposed.
+/// Serves the requests of one connection in order. A request starts once all earlier ones are
+/// answered. Only a write may start sooner, once the previous write has been proposed.
 ///
 /// A Pipeline is constructed on the socket's thread. All its functions are called on the service's
 /// executor, and it is destroyed there, after close().
 class Pipeline final : public Client, public std::enable_shared_from_this<Pipeline> {
  public:
-  /// The half of the connection that owns the socket. Called on the socket's thread.
+  /// The part of a connection that owns the socket. Its methods run on the socket's thread.
   class Receiver {
    public:
     virtual ~Receiver() = default;
-    /// The first `count` requests of the run have replies. If `is_paused`, the pipeline waits for
-    /// resume().
+    /// Called when the replies to the first `count` requests of the current batch are ready. If
+    /// `is_paused`, the pipeline waits for resume().
     virtual void take_replies(std::size_t count, bool is_paused) = 0;
-    /// Takes the next part of a streamed reply, which may be empty. The pipeline then waits for
-    /// resume(), unless the run is finished.
+    /// Receives the next part of a streamed reply. `part` may be empty. The pipeline then waits for
+    /// resume(), unless all replies of the current batch are complete.
     virtual void take_part(const std::string& part, BodyStream::More more) = 0;
   };
 
@@ -38,7 +38,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
            std::weak_ptr<Receiver> receiver, std::string address);
 
   void start();
-  /// Starts serving the new requests in the run.
+  /// Starts serving the batch of requests in `run_`.
   void submit();
   /// Continues after a pause, once the client has read enough of its replies.
   void resume();
@@ -46,7 +46,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   void beat();
   /// Called when the client has stopped sending. Ends a request that is waiting for a change.
   void leave();
-  /// No further request begins, and nothing is delivered.
+  /// Stops the pipeline: it starts no more requests and delivers no more replies.
   void close();
 
   bool on_leaving(std::function<void()> leave) override;
@@ -78,20 +78,21 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   const std::weak_ptr<Receiver> receiver_;
   const std::string address_;
   std::unique_ptr<Dialog> dialog_;
-  // Resumes work(), which sleeps while no request may begin.
+  // The handler that resumes the work() coroutine, which is suspended while no request can start.
   boost::asio::any_completion_handler<void()> sleeper_;
   bool is_closed_ = false;
 
-  // Positions in the run: delivered_ <= begun_ <= size_.
+  // The number of requests in the current batch, and how many of them have been started and had
+  // their replies delivered. Invariant: delivered_ <= begun_ <= size_.
   std::size_t size_ = 0;
   std::size_t begun_ = 0;
   std::size_t delivered_ = 0;
   std::size_t unanswered_ = 0;     // How many of the begun requests have no answer yet.
-  bool lets_write_begin_ = false;  // The last begun request allows the next write to begin.
+  bool lets_write_begin_ = false;  // A write may start before the latest request ends.
   bool will_deliver_ = false;
 
-  // The reply bytes since the last submit() or resume(). Above a limit, the pipeline pauses until
-  // the client reads them.
+  // The size of the replies produced since the last submit() or resume(). If it exceeds
+  // unsent_bytes_max(), the pipeline pauses until the client reads the replies.
   std::size_t reply_bytes_ = 0;
   bool is_paused_ = false;
   Clock::time_point resumed_at_;
@@ -102,7 +103,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
 
   std::function<void()> leave_;  // Ends a request that waits for a change.
   bool has_left_ = false;
-  bool is_abandoned_ = false;  // The present request has been told that the client has left.
+  bool is_abandoned_ = false;  // The current request was notified of the client's disconnect.
 };
 
 }  // namespace kv

@@ -10,7 +10,8 @@
 
 namespace kv {
 
-/// The `code` of an error, which clients branch on. Each has one HTTP status, except too_large.
+/// The `code` field of an error response, which clients branch on. Each code maps to one HTTP
+/// status, except too_large, whose status varies.
 enum class ProblemCode : std::uint8_t {
   bad_request,
   unauthorized,
@@ -44,13 +45,14 @@ enum class ProblemCode : std::uint8_t {
   healing,
 };
 
-/// The name on the wire: "no_leader".
+/// Returns the error code as it appears in responses, for example "no_leader".
 std::string_view to_string(ProblemCode);
 
-/// Whether the request has taken effect, as far as this node knows. Every error says it.
+/// Whether the request took effect, as far as this node can determine. Every error response
+/// includes this value.
 enum class Effect : std::uint8_t { no, unknown, yes };
 
-/// Who leads, and where its HTTP interface is.
+/// The leader's id and HTTP address.
 struct LeaderHint {
   raft::NodeId id;
   std::string http;  ///< "host:port"; empty while unknown.

@@ -17,38 +17,39 @@
 
 namespace kv {
 
-/// Answers the requests of one connection. They come in runs: batches that have arrived completely
-/// before the first request is served. `place` is a request's position in its run, from 0. The
-/// Dialog holds the requests' state, so that a run of one request needs no allocation for it.
+/// Answers the requests of one connection. Requests are served in batches, called runs. A run is
+/// received in full before its first request is served. `place` is a request's zero-based position
+/// in its run. Per-request state is stored in the Dialog, which saves an allocation when a run has
+/// a single request.
 class Dialog {
  public:
   /// The data about a request that the connection needs in addition to the response.
   struct Receipt {
     RouteClass group = RouteClass::other;
-    Style style = Style::json;  ///< The format of an error response.
+    Style style = Style::json;  ///< The response's format if this request fails.
     RaftFields position{};
   };
 
   virtual ~Dialog() = default;
 
-  /// Called for each request in order, once all earlier ones are answered. A write may be served
-  /// sooner, after Client::let_next_write_begin(). `request` stays valid until the reply. Both the
-  /// call and the awaitable may throw.
+  /// Serves one request. Requests are served in order, each after all earlier ones are answered. As
+  /// an exception, Client::let_next_write_begin() lets the next write start early. `request` stays
+  /// valid until the reply. Both the call and the awaitable may throw.
   virtual boost::asio::awaitable<Response> serve(std::size_t place, Request& request) = 0;
   /// Converts an exception from serve() into a Problem. Returns nothing for an unexpected one.
   virtual std::optional<Problem> explain(const std::exception& error) const = 0;
   virtual Receipt receipt(std::size_t place) const = 0;
-  /// The request has got a reply with this status, whether or not its client is still there.
+  /// Reports the HTTP status of a request's reply. Called even if the client has disconnected.
   virtual void answered(std::size_t place, unsigned status) = 0;
-  /// All requests of the run are answered.
+  /// Called when all requests of the current batch have been answered.
   virtual void end_run() = 0;
 };
 
-/// How a request relates to the others of its connection.
+/// When a request may start, relative to the other requests on its connection.
 enum class Pipelining : std::uint8_t {
-  in_order,  ///< It begins when all earlier ones are answered.
-  write,     ///< It may begin while earlier writes are under way.
-  waits,     ///< It may wait for a change, so it ends its batch of pipelined requests.
+  in_order,  ///< The request starts once all earlier requests are answered.
+  write,     ///< The request may start while earlier writes are in flight.
+  waits,     ///< The request may wait for a change, so it is the last of its pipelined batch.
 };
 
 /// Used on the server's executor only, unless a function says otherwise.
@@ -58,15 +59,17 @@ class Responder {
 
   /// Creates the Dialog for a new connection. `client` outlives it.
   virtual std::unique_ptr<Dialog> connect(Client& client) = 0;
-  /// Whether a request is answered even when there are too many connections. Any thread.
+  /// Whether `target` is a health check, which is answered even when there are too many
+  /// connections. Any thread may call this.
   virtual bool is_health_check(std::string_view target) const = 0;
   /// Any thread may call this.
   virtual Pipelining pipelining_of(const Request& request) const = 0;
-  /// Runs a step of long work when that delays nothing urgent, and never within this call.
+  /// Queues one step of long-running work, to run when it will not delay urgent work. `step` never
+  /// runs within this call.
   virtual void schedule(std::function<void()> step) = 0;
   /// Returns the Raft headers for the response to a malformed request.
   virtual RaftFields position() const = 0;
-  /// Whether connections are to end with their present reply.
+  /// Whether the server is shutting down, so that each connection closes after its current reply.
   virtual bool draining() const = 0;
 };
 

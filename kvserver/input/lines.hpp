@@ -15,9 +15,9 @@ inline constexpr std::size_t file_bytes_max = std::size_t{1} << 20;
 /// Removes a leading UTF-8 byte order mark, if there is one.
 std::string_view without_bom(std::string_view text);
 
-/// Returns the lines of a file, which may end with LF, CR LF or CR. Fails with invalid_argument if
-/// the file is unreadable, too large or not UTF-8 text. The error quotes neither its name nor its
-/// content.
+/// Returns the lines of a file. Lines may end with LF, CR LF or CR. Fails with invalid_argument if
+/// the file is unreadable, too large or not UTF-8 text. The error message includes neither the
+/// file's name nor its content.
 raft::Result<std::vector<std::string>> read_lines(const std::string& file);
 
 }  // namespace kv::input

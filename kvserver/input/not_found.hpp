@@ -1,10 +1,10 @@
-// The `detail` texts by which a client tells the server's two kinds of 404 apart. Released clients
-// compare them too, so they must never change.
+// The `detail` strings that let a client distinguish the server's two kinds of 404. Released
+// clients depend on these exact strings, so they must never change.
 #pragma once
 
 namespace kv::input {
 
 inline constexpr const char* no_such_key = "no such key";
-inline constexpr const char* no_such_route = "no such route";  ///< Only the start of the text.
+inline constexpr const char* no_such_route = "no such route";  ///< A prefix of the `detail`.
 
 }  // namespace kv::input

@@ -70,7 +70,8 @@ std::uint64_t factor_of(std::string_view name, std::span<const Unit> units) {
   return 0;
 }
 
-// Computes in integers, since a double cannot represent 0.1 exactly.
+// Returns the number in `term` times `factor`, rounded up. Uses integer arithmetic, since a double
+// cannot represent 0.1 exactly.
 std::optional<std::uint64_t> value_of(const Term& term, std::uint64_t factor) {
   const bool is_fraction_alone = term.whole.empty() && !term.fraction.empty();
   const auto whole = raft::parse_number(is_fraction_alone ? "0" : term.whole);

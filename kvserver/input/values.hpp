@@ -12,15 +12,16 @@
 
 namespace kv::input {
 
-/// Seconds, as "60" or "0.5"; or numbers with descending units, as "500ms", "1h30m", "1.5 days".
-/// "1M" might mean a month and is refused. Rounds up to a nanosecond.
+/// Parses a duration: either seconds ("60", "0.5") or numbers with units from largest to smallest
+/// ("500ms", "1h30m", "1.5 days"). Rejects "1M", which might mean a month. Rounds up to a
+/// nanosecond.
 std::optional<raft::Duration> duration(std::string_view text);
 
-/// Bytes, as "100", "64MiB", "1.5 GB", "512Mi", "1g". kB, MB, GB and TB are powers of 1000; all
-/// other units are powers of 1024. Rounds up to a byte.
+/// Parses a byte count, such as "100", "64MiB", "1.5 GB", "512Mi" or "1g". kB, MB, GB and TB are
+/// powers of 1000; all other units are powers of 1024. Rounds up to a byte.
 std::optional<std::uint64_t> size(std::string_view text);
 
-/// true, yes, on or 1; false, no, off or 0.
+/// Parses "true", "yes", "on" or "1" as true, and "false", "no", "off" or "0" as false.
 std::optional<bool> boolean(std::string_view text);
 
 /// Returns the text trimmed and in lower case, for comparison with keywords.
@@ -31,7 +32,7 @@ std::string word(std::string_view text);
 std::vector<std::string_view> list(std::string_view text);
 
 std::string_view trim(std::string_view text);
-/// Trimmed, and without a pair of single or double quotes around it.
+/// Returns `text` without surrounding whitespace and without enclosing single or double quotes.
 std::string_view unquote(std::string_view text);
 
 }  // namespace kv::input

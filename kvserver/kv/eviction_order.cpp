@@ -25,28 +25,31 @@ constexpr BytesView queue_prefix = "q";
 constexpr BytesView ghost_prefix = "g";
 constexpr BytesView sweep_key = "h";
 constexpr std::size_t place_bytes = 9;
-// The cost that is assumed for a key which entered its queue in version 2. It is about the smallest
-// possible.
+// The size in bytes assumed for a key that was queued in cluster version 2, which did not store
+// sizes. It is close to the minimum size of a key.
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
 // For each log entry, the search for unqueued keys skips at most this many queued keys.
 constexpr std::size_t swept_max = 1024;
 
-// The number of ghosts (hashes of evicted keys) is limited to 30 % of the number of keys. Both
-// queues share the buckets, so that their ghosts last equally long.
+// Hashes of evicted keys, called ghosts, are stored in buckets. These constants limit the ghosts to
+// 30% of the number of keys. Both eviction queues use the same buckets, so that ghosts from either
+// queue are kept equally long.
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// `patience` is a fixed-point factor from 0.5 to 16, where 1 gives plain LRU. When an evicted key
-// is written again, it changes by a fraction of at most 64 / (number of keys).
+// `patience` is how many times longer a key may stay idle in the `proven` queue than in
+// `probation`. It is a fixed-point number from 0.5 to 16, where 1 gives plain LRU. Each time an
+// evicted key is written again, `patience` changes by a fraction of at most 64 / (number of keys).
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
 
-// A scan is detected when a burst of new keys amounts to 1/8 of all keys, and less than 1/8 of them
-// are reused. `proven` is then protected while `probation` holds over 1/10 of all keys. These
-// shares are measured by weight_of().
+// Thresholds for detecting a scan, which is a burst of new keys that are rarely reused. The burst
+// must reach 1/8 of all keys, and fewer than 1/8 of the new keys may be reused. During a scan, keys
+// are evicted from `probation` rather than `proven`, as long as `probation` holds over 1/10 of all
+// keys. All three fractions weight each key by weight_of().
 constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
@@ -61,19 +64,22 @@ Bytes queue_key(BytesView place, BytesView key) {
   return Bytes(queue_prefix).append(place).append(key);
 }
 
-// The key of the bucket that holds a key's ghost, and the hash that is stored there.
+// Identifies an evicted key. `record` is the map key of its hash bucket, and `fingerprint` is the
+// hash stored in that bucket.
 struct Ghost {
   Bytes record;
-  std::uint32_t fingerprint;  // Its lowest bit is 0.
+  std::uint32_t fingerprint;  // Bit 0 is left clear for the id of the eviction queue.
 };
 
 Ghost ghost_of(BytesView key, std::uint64_t keys) {
-  // FNV-1a, and one round of mixing, since its upper bits hardly depend on the last bytes.
+  // Hash with FNV-1a, then mix the result. Without the mixing, the key's last bytes would barely
+  // affect the upper bits.
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char byte : key) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
   hash = (hash ^ (hash >> 32)) * 0x9e3779b97f4a7c15;
   hash ^= hash >> 32;
-  // Linear hashing: when the number of keys changes, only a few ghosts map to another bucket.
+  // Choose the bucket by linear hashing, so that few hashes map to a different bucket when the
+  // number of keys changes.
   const std::uint64_t buckets = std::max<std::uint64_t>(keys / keys_per_bucket, 1);
   const std::uint64_t half = std::bit_floor(buckets);
   std::uint64_t bucket = hash % (2 * half);
@@ -136,8 +142,10 @@ Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
     order.unused_run = std::min(order.unused_run + weight_of(cost), run_max);
     return enter(key, cost, probation);
   }
-  // The fewer keys were evicted from a queue, the more each returning key counts. So `patience`
-  // settles where the evicted keys of both queues are equally likely to return.
+  // This key was evicted recently and is being written again. Adjust `patience` so that the queue
+  // that evicted the key keeps its keys longer. The smaller that queue's share of recent evictions,
+  // the larger the step. `patience` thus converges to the value at which keys evicted from either
+  // queue are equally likely to be written again.
   const std::uint64_t step = order.patience * (ghost->of_other_queue + 1) / (ghost->all + 1) /
                              std::max<std::uint64_t>(state_.expiring / patience_step, 4);
   if (ghost->lost_by == proven) {
@@ -201,7 +209,8 @@ void EvictionOrder::note_evicted(const Candidate& victim) {
   map_.put(encode_ghosts(ghosts));
 }
 
-// Removes the key's ghost. Returns nothing if the key has not been evicted recently.
+// Removes the key's ghost (the hash recorded when it was evicted). Returns nothing if the key has
+// not been evicted recently.
 std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
   if (state_.order.ghost_records == 0) return std::nullopt;
   const Ghost ghost = ghost_of(key, state_.expiring);
@@ -246,7 +255,8 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   }
   Queue queue = fresh != nullptr ? probation : proven;
   if (fresh != nullptr && used != nullptr && !order_.is_scanning()) {
-    // In units of 1/256 entry, so that the products fit 64 bits.
+    // Compare the idle times of the two queue heads, measured in log entries. `patience` is reduced
+    // to 8 fractional bits, so that the product fits in 64 bits.
     const std::uint64_t idle = (state.applied.value - used->used.value) << 8;
     const std::uint64_t allowed =
         (state.applied.value - fresh->used.value) * (state.order.patience >> 24);
@@ -258,8 +268,8 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   return std::move(head.candidate);
 }
 
-// Returns the next evictable key that is in no queue. No such key is added while is_kept() holds,
-// so one pass finds them all.
+// Returns the next evictable key that is in neither eviction queue. One pass over the keys finds
+// them all, because newly written evictable keys are always queued while is_kept() is true.
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   Bytes after = deadline_key(earliest_, {});
   if (order_.state_.order.sweep == OrderState::under_way) {
@@ -285,7 +295,7 @@ const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::head_of(Queue 
   std::deque<Head>& heads = heads_[queue];
   const State& state = order_.state_;
   if (heads.empty() && state.order.queued[queue] != 0) {
-    // Start at the last known head, since the deleted records before it would slow the search down.
+    // Seek to the queue's last known head, to avoid scanning the tombstones that precede it.
     const Bytes from = queue_key(place_of(queue, state.order.heads[queue]), {});
     const BytesView prefix = BytesView(from).substr(0, queue_prefix.size() + 1);
     order_.map_.walk({prefix, from}, [&](BytesView record, BytesView value) {

@@ -29,26 +29,29 @@ class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };
 
-  /// The next key to evict. It is spared if it expires within a minute.
+  /// The next key to evict. The caller does not evict a key that expires within a minute.
   struct Candidate {
     Bytes key;
     LogTime expires;
     std::optional<Queue> queue;  ///< Absent if the key is in no queue.
   };
 
-  /// Yields the keys to evict while one log entry is applied, except those that this entry has
-  /// used. The caller must remove each candidate from the order, or mark it as used, before it
-  /// calls next().
+  /// Yields the keys to evict while one log entry is being applied. Keys used by that log entry are
+  /// skipped. Before calling next() again, the caller must remove the previous candidate from the
+  /// eviction order or mark it as used.
   class Candidates {
    public:
-    /// Keys in no queue count only if they expire at `earliest` or later.
+    /// A key that is in neither queue is a candidate only if it expires at `earliest` or later.
     Candidates(EvictionOrder& order, LogTime earliest) : order_(order), earliest_(earliest) {}
 
-    /// Returns nothing if no candidate is left, or this entry has examined its maximum of records.
+    /// Returns the next key to evict. Returns nothing if there is none, or if the limit on records
+    /// examined per log entry has been reached.
     std::optional<Candidate> next();
-    /// After next() has returned nothing: whether a later log entry may still find a candidate.
+    /// Whether eviction may find more candidates when a later log entry is applied. Call this only
+    /// after next() has returned nothing.
     bool are_left() const { return are_left_; }
-    /// Makes next() take keys from the queues even if unqueued keys remain.
+    /// Makes next() return keys from the eviction queues, even if keys that are in neither queue
+    /// remain. Those keys are normally evicted first.
     void skip_sweep() { skips_sweep_ = true; }
 
    private:
@@ -72,33 +75,38 @@ class EvictionOrder {
   /// `map` and `state` must outlive this object.
   EvictionOrder(raft::OrderedMap& map, State& state) : map_(map), state_(state) {}
 
-  /// Whether keys that are used enter the queues.
+  /// Whether the eviction queues are maintained, so that a key is queued when it is used.
   bool is_kept() const {
     return has(state_.version, Feature::eviction_order) &&
            (queued() != 0 || state_.is_near_limit());
   }
 
-  /// Removes a key from its queue and returns that queue, if any. `record` is the map key of its
-  /// deadline record, which the caller must then erase or rewrite.
+  /// Removes a key from its eviction queue. Returns that queue, or nothing if the key was not
+  /// queued. `record` identifies the key's deadline record in the map. The caller must erase or
+  /// rewrite that record afterwards.
   std::optional<Queue> leave(BytesView record);
-  /// These append an unqueued key to a queue, and return the value to store in its deadline record.
-  /// `from` is the queue that the key has just left.
+  /// Both functions append an unqueued key to an eviction queue, and return the value to store in
+  /// the key's deadline record. `from` is the queue that the key was just removed from, if any.
   Bytes enter_new(const Deadline& key, std::uint64_t cost);
   Bytes enter_used(const Deadline& key, std::uint64_t cost, std::optional<Queue> from);
-  /// Returns the cost stored in a deadline record, or 0 if the key is in no queue or was queued in
-  /// version 2.
+  /// Returns the key's size (State::cost_of()) as stored in its deadline record `value`. Returns 0
+  /// if the key is in no queue or was queued in cluster version 2.
   static std::uint64_t cost_in(BytesView value);
-  /// Like cost_in(), but returns a small default if no cost is stored. Used from version 3 on.
+  /// Like cost_in(), but returns a small default size instead of 0 if `value` stores no size. Used
+  /// since cluster version 3.
   static std::uint64_t weight_in(BytesView value);
-  /// Converts the counters from keys to bytes. Called when the cluster version is raised to 3.
+  /// Initializes the byte totals of the eviction queues from their key counts, and converts
+  /// `unused_run` from keys to bytes. Called on the upgrade to cluster version 3.
   void begin_to_weigh();
-  /// Records that an evictable key was written without being queued, because is_kept() was false.
+  /// Records that an evictable key was written while the eviction queues were not maintained (see
+  /// is_kept()). Such a key is in neither queue.
   void note_unqueued();
   void note_evicted(const Candidate& victim);
 
  private:
-  /// Describes an evicted key that is written again: the queue from which it was evicted, and how
-  /// many ghosts its bucket holds, from the other queue and in total.
+  /// Describes an evicted key that is written again. `lost_by` is the queue from which it was
+  /// evicted. `all` is the number of evicted keys recorded in the same hash bucket, and
+  /// `of_other_queue` is how many of those came from the other queue.
   struct Return {
     Queue lost_by;
     std::uint64_t of_other_queue;
@@ -108,8 +116,9 @@ class EvictionOrder {
   std::uint64_t queued() const {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
-  /// The weights that detect a scan: of one key, of `probation`, and of all evictable keys. They
-  /// count bytes from version 3 on, and keys before.
+  /// weight_of() and the next two functions return the weight of one key, of the `probation` queue,
+  /// and of all evictable keys. A weight is a byte count from cluster version 3 on, and a key count
+  /// before. Weights are used to detect a scan (a burst of new keys that are rarely reused).
   std::uint64_t weight_of(std::uint64_t cost) const {
     return has(state_.version, Feature::weighed_eviction) ? cost : 1;
   }

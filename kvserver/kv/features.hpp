@@ -1,23 +1,26 @@
-// What each version of the cache's state machine has added.
+// The features that each cluster version adds to the cache's state machine.
 #pragma once
 
 #include <cstdint>
 
 namespace kv {
 
-/// The value of each is the first version that has it.
+/// Each enumerator's value is the first cluster version that has the feature.
 enum class Feature : std::uint8_t {
-  eviction_order = 2,    ///< Keys are evicted by their use, and not by their deadlines.
+  eviction_order = 2,    ///< Keys are evicted by usage instead of by expiry time.
   present_limit = 2,     ///< The default data limit is lower than in version 1.
   fingerprints = 2,      ///< A command may begin with the fingerprint of its request.
-  short_replies = 2,     ///< Sessions remember replies without their values.
-  founding_index = 2,    ///< The state records the index at which its cluster was founded.
+  short_replies = 2,     ///< A session's cached get and touch replies omit the value.
+  founding_index = 2,    ///< The store records the log index at which the cluster was founded.
   weighed_eviction = 3,  ///< The eviction order counts bytes instead of keys.
-  certain_room = 3,      ///< A write evicts worse candidates if the bounded search finds too few.
-  renamed_sessions = 3,  ///< An opaque Idempotency-Key may map to another session name than before.
-  ordered_writes = 3,    ///< The writes of one connection keep their order without waiting.
-  refused_growth = 4,    ///< The state machine refuses a command whose data does not fit.
-  new_attempts = 4,      ///< A retry of a command that was refused for lack of room is executed.
+  certain_room = 3,      ///< To free enough space, a write may bypass the eviction order.
+  /// Some opaque Idempotency-Keys map to a different session name than in earlier versions.
+  renamed_sessions = 3,
+  ordered_writes = 3,  ///< Pipelined writes are applied in the order of their proposal.
+  refused_growth = 4,  ///< The state machine refuses a command whose data does not fit.
+  /// The cluster executes the retry of a command that it refused for lack of space, instead of
+  /// repeating the refusal.
+  new_attempts = 4,
 };
 
 constexpr bool has(std::uint64_t version, Feature feature) {

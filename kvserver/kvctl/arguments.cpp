@@ -10,16 +10,17 @@
 namespace kvctl {
 namespace {
 
-// "-", "-5", and the hyphens that begin YAML or PEM are values. "-x" and "---x" count as mistyped
-// options.
+// Distinguishes options from values that start with a hyphen. "-", "-5", and YAML or PEM text are
+// values. "-x" and "---x" are treated as mistyped options.
 bool looks_like_option(const std::string& word) {
   const std::size_t hyphens = std::min(word.find_first_not_of('-'), word.size());
   const bool has_letter = std::isalpha(word[hyphens], std::locale::classic());
   return hyphens == 2 || ((hyphens == 1 || hyphens == 3) && has_letter);
 }
 
-// The word may be a secret that was meant as a value, so the message gives only its position. An
-// option's name is shown where the command takes no value.
+// Builds the error for an unknown option. For `put`, the message gives only the argument's
+// position, because the argument may be a secret value. For other commands, it quotes the option's
+// name if the name begins with "--".
 Failure unknown_option(const std::vector<std::string>& line, std::size_t at) {
   const std::string name = line[at].substr(0, line[at].find('='));
   const std::string position = "argument " + std::to_string(at + 1);

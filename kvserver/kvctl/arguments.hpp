@@ -1,5 +1,5 @@
-// The words and options of a command line. All functions throw a Failure for an invalid one.
-// Its message never quotes a word that may be a value or a token.
+// Parses the positional arguments and options of a command line. All functions throw a Failure for
+// invalid input. Error messages never quote an argument that may be a key's value or a token.
 #pragma once
 
 #include <chrono>
@@ -14,7 +14,7 @@ namespace kvctl {
 
 struct Option {
   std::string name;
-  std::string value;  // What the help shows for its value. Empty if it takes none.
+  std::string value;  // The value's placeholder in the help text. Empty if there is no value.
   std::string help;
 };
 
@@ -28,11 +28,11 @@ struct Arguments {
   std::optional<std::uint64_t> number(const std::string& option) const;
 };
 
-// Options other than -h begin with two hyphens. "-", "-5", "---" and all that follows "--" are
-// words.
+// Splits the command line into options and positional arguments. Options other than -h begin with
+// two hyphens. "-", "-5", "---" and everything after "--" are positional.
 Arguments parse_arguments(const std::vector<std::string>& line, std::span<const Option> known);
 
-// `what` names the text in the message.
+// `what` is the name of the argument, for the error message.
 std::uint64_t to_number(const std::string& text, const std::string& what);
 std::chrono::milliseconds to_duration(const std::string& text, const std::string& what);
 

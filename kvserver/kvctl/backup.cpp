@@ -1,4 +1,5 @@
-// `kvctl backup`: downloads a snapshot, and gives it its name only once it is verified and synced.
+// `kvctl backup`: downloads a snapshot. The file receives its final name only after it has been
+// verified and synced.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -46,7 +47,8 @@ void remove_and_end(int number) {
   end_by_signal(number);
 }
 
-// A private file beside the target. It is removed unless `commit` has made it the target.
+// A private temporary file in the target's directory. commit() turns it into the target file;
+// otherwise it is deleted.
 class UnfinishedFile {
  public:
   explicit UnfinishedFile(std::string target) : target_(std::move(target)) {
@@ -92,7 +94,8 @@ class UnfinishedFile {
   int descriptor_ = -1;
 };
 
-// Counts the bytes, and shows them on a terminal in a line that it erases at the end.
+// Counts the downloaded bytes. On a terminal it shows the count in a progress line, which the
+// destructor erases.
 class Progress {
  public:
   ~Progress() {

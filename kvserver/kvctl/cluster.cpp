@@ -9,7 +9,8 @@ namespace {
 
 namespace json = boost::json;
 
-// Waits for a serving node, since the request is not retried once it may have been applied.
+// Sends an administrative request. It first finds a node that is ready to serve, because a request
+// that may have been applied is not retried.
 Cache::Response administer(Cache& cache, const Arguments& arguments, Cache::Call call) {
   if (!call.timeout) call.timeout = std::chrono::seconds(30);
   if (const auto timeout = arguments.duration("timeout")) call.timeout = timeout;
@@ -28,8 +29,9 @@ Exit report(const Arguments& arguments, const std::string& sentence, const json:
   return Exit::success;
 }
 
-// Also prints how to retire the node. Only its data directory records the removal, so a node that
-// restarts without it would join again.
+// Reports the removal and prints the commands that retire the node. The service must be disabled
+// first: only the node's data directory records the removal, so a node restarted without that
+// directory would rejoin.
 Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::string& sentence,
                     const json::object& object) {
   report(arguments, sentence, object);
@@ -49,7 +51,8 @@ Exit report_comparison(Cache& cache, const Arguments& arguments, Cache::Call cal
     if (ids != "[]" && ids != "-") sentence.append("; ").append(name).append(": ").append(ids);
   }
   report(arguments, sentence, result.as_object());
-  // After `trust`, the members that differ are healing, which is what was asked for.
+  // If the user specified a trusted member, `call.body` is not empty. Unequal stores are then not a
+  // failure, because the members that differ from the trusted member are replacing their stores.
   const bool is_well = field(result, "verdict") == "equal" || !call.body.empty();
   return is_well ? Exit::success : Exit::unhealthy;
 }

@@ -1,4 +1,5 @@
-// The commands of kvctl. Each gets the words after its name, and throws if it fails.
+// The commands of kvctl. Each receives the arguments that follow the command name, and throws on
+// failure.
 #pragma once
 
 #include <boost/json/object.hpp>
@@ -10,7 +11,7 @@
 
 namespace kvctl {
 
-// connection.cpp: the client for the nodes that the options and the variables name.
+// Creates the client from the command-line options and environment variables (connection.cpp).
 Cache open_cache(const Arguments& arguments);
 
 // keys.cpp
@@ -33,9 +34,10 @@ Exit trust_replica(Cache& cache, const Arguments& arguments);
 
 // Sends a request and parses its answer.
 boost::json::object document(Cache& cache, const Cache::Call& call);
-// A member of a document as text, or "-" if it is empty or the node does not send it.
+// Returns the JSON field `name` of `object` as text, or "-" if the field is empty or missing.
 std::string field(const boost::json::value& object, std::string_view name);
-// Moves the client to a node that answers and knows a leader, for a request that cannot be retried.
+// Switches the client to a node that responds and has a leader. Call this before a request that
+// cannot be retried.
 void find_serving_node(Cache& cache);
 
 // status.cpp, backup.cpp

@@ -1,4 +1,4 @@
-// Makes the client from the options and the variables.
+// Creates the client from the command-line options and environment variables.
 #include <filesystem>
 #include <sstream>
 
@@ -18,9 +18,9 @@ std::string setting(const Arguments& arguments, const std::string& option, const
   return arguments.has(option) ? arguments.text(option) : variable(name);
 }
 
-// Returns the last `admin` token of a server's token file, since a node's host has no other token
-// file. Returns "" for any other file. A pipe is left to the client, since it can be read only
-// once.
+// Returns the last `admin` token in `file` if that is a server's token file, and "" otherwise. This
+// lets kvctl on a node's host reuse the server's file. Pipes are skipped, because reading one here
+// would leave nothing for the client to read.
 std::string admin_token_in(const std::string& file) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(file, ignored)) return {};
@@ -38,8 +38,9 @@ std::string admin_token_in(const std::string& file) {
   return last;
 }
 
-// The client's errors quote the setting. But a token or a private key that was given in place of
-// its file, or within a URL, must not be printed.
+// Throws a redacted error if the client's error `message` may expose a secret. The message can
+// quote a file name or URL, and the user may have passed a token or private key in that option by
+// mistake.
 void reject_without_quoting(const Arguments& arguments, const std::string& message) {
   for (const auto& [option, name] : {std::pair{"token-file", "KV_TOKEN_FILE"},
                                      std::pair{"key", "KV_KEY"}, std::pair{"cert", "KV_CERT"}}) {

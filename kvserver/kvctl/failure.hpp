@@ -1,4 +1,4 @@
-// How kvctl ends. docs/server/kvctl.md lists the codes, and scripts rely on them.
+// kvctl's failures and exit codes. Scripts rely on the codes, which docs/server/kvctl.md lists.
 #pragma once
 
 #include <cstdint>

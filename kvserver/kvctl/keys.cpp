@@ -68,7 +68,8 @@ std::string read_file(const std::string& name) {
   return read_input(file.get());
 }
 
-// An empty input usually comes from a command that has failed, so --from refuses it.
+// Returns the value from the arguments, from stdin or from --from. With --from, empty input is
+// rejected, because it usually means that the command producing it failed.
 std::string value_in(const Arguments& arguments) {
   const bool has_value = arguments.words.size() > 1;
   if (!arguments.has("from")) return has_value ? arguments.words[1] : read_input(stdin);
@@ -82,7 +83,8 @@ std::string value_in(const Arguments& arguments) {
   return value;
 }
 
-// A list of keys alone has neither values nor indexes.
+// Converts an entry to JSON. `has_value` is false for a keys-only listing, which has no values or
+// indexes.
 boost::json::object entry_object(const Cache::Entry& entry, bool has_value) {
   boost::json::object object;
   add_bytes(object, "key", entry.key);
@@ -93,7 +95,7 @@ boost::json::object entry_object(const Cache::Entry& entry, bool has_value) {
   return object;
 }
 
-// The value, its index and its time to live come from one response.
+// Reads a key's value, log index and TTL with a single request, so that they are consistent.
 boost::json::object read_with_ttl(Cache& cache, const Arguments& arguments) {
   const std::string& key = key_in(arguments);
   const Cache::Response response = cache.send(Cache::Verb::get, key, query_of(arguments));

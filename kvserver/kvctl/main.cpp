@@ -9,7 +9,7 @@ namespace {
 
 struct Command {
   std::string name;
-  std::string words;  // The names of its arguments. Those in brackets are optional.
+  std::string words;  // The names of the command's arguments. Optional ones are in brackets.
   std::string help;
   Exit (*run)(Cache&, const Arguments&);
   std::vector<Option> options{};
@@ -107,7 +107,8 @@ const Command* take_command(const std::vector<Command>& commands, std::vector<st
     words.erase(words.begin(), words.begin() + length);
     return &*found;
   }
-  // Print only the first word: a command line that was quoted as a whole may hold a secret value.
+  // Print only the text before the first space. If the user quoted the whole command line,
+  // `words[0]` may contain a secret value.
   const std::size_t blank = words[0].find(' ');
   const std::string shown = words[0].substr(0, blank) + (blank == std::string::npos ? "" : " ...");
   throw Failure(Exit::usage, "there is no command \"" + shown + "\"; see kvctl --help");

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <boost/beast/core/detail/base64.hpp>
-#include <boost/json/src.hpp>  // Compiles Boost.JSON, which is used without its library.
+#include <boost/json/src.hpp>  // Compiles Boost.JSON here, so its library need not be linked.
 #include <boost/locale/utf.hpp>
 #include <cstdio>
 #include <cstring>
@@ -19,7 +19,7 @@ namespace {
 
 struct Character {
   std::string_view bytes;
-  std::optional<std::uint32_t> code;  // Absent for one byte that is not UTF-8.
+  std::optional<std::uint32_t> code;  // Absent if the byte is not valid UTF-8.
 };
 
 Character take_character(std::string_view& text) {
@@ -33,7 +33,8 @@ Character take_character(std::string_view& text) {
   return character;
 }
 
-// The last two ranges reverse the direction of the text that follows them.
+// Whether `code` is a Unicode control character. This includes U+202A-202E and U+2066-2069, which
+// change the direction of the text.
 bool is_control(std::uint32_t code) {
   return code < 0x20 || (code >= 0x7f && code < 0xa0) || (code >= 0x202a && code <= 0x202e) ||
          (code >= 0x2066 && code <= 0x2069);
@@ -105,7 +106,8 @@ void print_value(const std::string& bytes) {
   print(escaped(bytes, true) + (bytes.ends_with('\n') ? "" : "\n"));
 }
 
-// Boost.JSON escapes only the control characters below the space.
+// Prints `value` as JSON with all control characters escaped. Boost.JSON itself escapes only those
+// below U+0020.
 void print_json(const boost::json::value& value) {
   const std::string json = boost::json::serialize(value);
   std::string text;
@@ -121,7 +123,7 @@ void print_json(const boost::json::value& value) {
 }
 
 void print_table(std::vector<Row> rows) {
-  constexpr std::size_t width_max = 60;  // A longer cell shifts only its own row.
+  constexpr std::size_t width_max = 60;  // A longer cell does not widen its column.
   std::vector<std::size_t> widths;
   for (Row& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));

@@ -11,22 +11,23 @@ namespace kvctl {
 
 using Row = std::vector<std::string>;
 
-// Replaces control characters, and bytes that are not UTF-8, by escapes such as \x1b. Only
-// `keeps_lines` leaves line feeds, tabs and backslashes as they are.
+// Replaces control characters, and bytes that are not UTF-8, by escapes such as \x1b. Line feeds,
+// tabs and backslashes are escaped too, unless `keeps_lines` is set.
 std::string escaped(std::string_view bytes, bool keeps_lines = false);
 
-// Such as "1.5 MiB".
+// Formats a byte count, for example as "1.5 MiB".
 std::string size_text(std::uint64_t bytes);
 
-// Adds the member NAME, or NAME_base64 if the bytes are not UTF-8, as the server does.
+// Adds `bytes` to `object` as the field `name`. If `bytes` is not UTF-8, adds it in base64 as the
+// field `name` + "_base64" instead, as the server does.
 void add_bytes(boost::json::object& object, const std::string& name, const std::string& bytes);
 
 void print(std::string_view text);
-void print_value(const std::string& bytes);  // Unchanged, except on a terminal.
+void print_value(const std::string& bytes);  // Escapes the bytes only if stdout is a terminal.
 void print_json(const boost::json::value& value);
 void print_table(std::vector<Row> rows);
 
-// Writes a line to the standard error, where it does not disturb a script that reads the output.
+// Writes a line to stderr, so that it does not affect scripts that parse stdout.
 void print_note(std::string_view line);
 
 }  // namespace kvctl

@@ -8,15 +8,16 @@
 
 namespace kvctl {
 
-// Linux does not apply a signal's default action to process 1. So that process exits by itself,
-// with the code that a shell reports for the signal.
+// Terminates the process with signal `number`. Linux does not apply default signal actions to PID
+// 1, so PID 1 exits with the conventional code, 128 + `number`, instead.
 inline void end_by_signal(int number) {
   if (::getpid() == 1) ::_exit(128 + number);
   std::signal(number, SIG_DFL);
   std::raise(number);
 }
 
-// A signal that kvctl was started to ignore, for example by nohup, stays ignored.
+// Installs `handler` for the termination signals. A signal that is already ignored, for example
+// under nohup, stays ignored.
 inline void handle_termination(void (*handler)(int)) {
   for (const int number : {SIGINT, SIGTERM, SIGHUP}) {
     if (std::signal(number, handler) == SIG_IGN) std::signal(number, SIG_IGN);

@@ -1,4 +1,5 @@
-// `kvctl status`: asks every URL, and judges the other members by what those nodes know of them.
+// `kvctl status`: queries the node at each given URL. For members without a URL, it shows the
+// health that the queried nodes report.
 #include <boost/algorithm/string/join.hpp>
 #include <ctime>
 #include <future>
@@ -11,7 +12,7 @@ namespace {
 
 namespace json = boost::json;
 
-// What one URL has said. Both documents are null if it has not answered.
+// The result of querying one URL. Both JSON documents are null if the node did not respond.
 // NOLINTNEXTLINE(bugprone-exception-escape): the assignment of JSON is not noexcept.
 struct Probe {
   std::string address;
@@ -24,12 +25,12 @@ struct Probe {
 struct Health {
   std::vector<std::string> problems;
   std::vector<std::string> warnings;  // Conditions that will stop a node later.
-  std::string summary;                // For a cluster without problems.
+  std::string summary;                // Shown if the cluster has no problems.
   json::array nodes;
 };
 
-// Collects the reasons from the lines "[-]name reason" of /readyz. A node without a leader always
-// reports that it lags too, so that reason is then left out.
+// Collects the failure reasons from a /readyz response, whose lines have the form "[-]name reason".
+// A node without a leader always fails the lag check too, so that redundant reason is omitted.
 std::string failed_checks(const std::string& page) {
   const bool lacks_leader = page.starts_with("[-]leader ");
   std::vector<std::string> reasons;
@@ -43,7 +44,8 @@ std::string failed_checks(const std::string& page) {
 
 Probe probe(const Cache::Node& node, const Cache& all) {
   Cache cache{{node}, all.options};
-  cache.shared_.credentials = all.shared_.credentials;  // A pipe cannot be read again.
+  // Reuse the loaded credentials, since they may come from a pipe, which can be read only once.
+  cache.shared_.credentials = all.shared_.credentials;
   cache.options.patience = {};
   Probe found{node.host + ":" + node.port};
   try {
@@ -69,7 +71,8 @@ std::vector<Probe> probe_all(const Cache& cache) {
   return probes;
 }
 
-// Ranks the answers: the leader knows most, and a follower more than a node without a leader.
+// Ranks a node's status by how reliable its view of the cluster is. A healthy leader ranks highest,
+// and a follower ranks above a node that has no leader.
 int knowledge_of(const Probe& each) {
   if (each.status.is_null()) return 0;
   if (field(each.status, "role") == "leader") return each.problem.empty() ? 4 : 2;
@@ -82,7 +85,8 @@ bool is_probe_of(const Probe& each, const json::value& member) {
   return each.address == http || each.address.ends_with("//" + http);
 }
 
-// Empty while the node's first certificate to expire has more than 30 days left.
+// Returns a warning about the node's earliest-expiring certificate, or "" if that certificate is
+// valid for more than 30 days.
 std::string expiry_warning(const json::value& certificate) {
   constexpr std::int64_t day = std::int64_t{24} * 60 * 60;
   const auto left = certificate.at("expires_at").to_number<std::int64_t>() - std::time(nullptr);
@@ -122,8 +126,8 @@ void add_warnings(const json::value& status, Health& health) {
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
-// Returns the members whose snapshot has failed. Only a leader knows them, so its answer counts
-// even if it is not ready, for example for lack of disk space.
+// Returns the ids of the members whose snapshot has failed. Only the leader reports these failures,
+// so its status is used even if the leader is not ready, for example because its disk is full.
 std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
   std::set<std::string> ids;
   for (const Probe& each : probes) {
@@ -135,7 +139,8 @@ std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
   return ids;
 }
 
-// Adds a member's row and problem, and takes the probes of that member out of `probes`.
+// Adds the member's table row and any problem to `health`, and removes the member's probes from
+// `probes`.
 void judge_member(const json::value& member, bool lacks_snapshot, std::vector<Probe>& probes,
                   Health& health) {
   const auto is_its = [&](const Probe& each) { return is_probe_of(each, member); };
@@ -157,7 +162,8 @@ void judge_member(const json::value& member, bool lacks_snapshot, std::vector<Pr
   json::object node = member.as_object();
   node["status"] = own.status;
   add_warnings(own.status, health);
-  // A node that has just created a cluster with others announces its HTTP address a moment later.
+  // Just after a bootstrap, a member may not have announced its HTTP address yet. Show the address
+  // at which it answered.
   if (field(member, "http") == "-" && !own.address.empty()) {
     const std::size_t scheme = own.address.find("://");
     node["http"] = own.address.substr(scheme == std::string::npos ? 0 : scheme + 3);

@@ -71,7 +71,7 @@ class Records {
     ++keys_;
     bytes_ += key.size() + value.size();
     Bytes item(indexes);
-    Writer(item).u64(0);  // It never expires.
+    Writer(item).u64(0);  // An expiry time of 0: the key never expires.
     item.append(value);
     return item;
   }
@@ -101,7 +101,7 @@ class Pieces {
  public:
   explicit Pieces(raft::SnapshotReader& source) : source_(source) {}
 
-  /// Valid until the next call.
+  /// Returns the next `size` bytes. The view is valid until the next call.
   BytesView take(std::size_t size) {
     while (status_ && buffer_.size() - taken_ < size) {
       buffer_.erase(0, std::exchange(taken_, 0));
@@ -151,7 +151,8 @@ class Converter final : public raft::legacy::Converter {
     return is_there(folder / "ACTIVE") && !has_tables(folder);
   }
 
-  // Put and delete kept their numbers, and so did the conditions.
+  // Converts a command. The numeric codes for put, delete and the conditions are the same in both
+  // formats.
   Result<Bytes> command(BytesView old) const override {
     Reader in(old);
     const auto format = in.u8();
@@ -219,7 +220,8 @@ class Converter final : public raft::legacy::Converter {
   Result<Index> store(const std::string& old_folder, const std::string& new_folder) const override {
     const Result<fs::path> database = active_database(old_folder);
     if (!database) return database.error();
-    // Release aa8bf2e writes ACTIVE before it creates its first database, so that may be missing.
+    // Release aa8bf2e writes ACTIVE before it creates its first database, so the database may not
+    // exist.
     const bool is_unused = database->filename() == "db-000001" && !has_tables(*database);
     if (is_unused && !is_there(*database / "CURRENT")) return Index{};
     const auto map = raft::open_disk_map(new_folder);
@@ -240,7 +242,7 @@ class Converter final : public raft::legacy::Converter {
       }
       Reader in(value);
       const bool is_known = in.u8() == 1;
-      // Both an item and the state record continue with three 64-bit numbers.
+      // In both item records and the state record, the next fields are three 64-bit numbers.
       const BytesView numbers = in.take(indexes_bytes);
       const bool is_item = key.starts_with('d');
       if (!is_known || !in.ok() || (!is_item && key != "s")) return undecodable(folder);

@@ -5,7 +5,7 @@
 
 namespace kv::legacy {
 
-/// For Node::open() and raft::legacy::convert(). It has no state.
+/// Returns the stateless converter to pass to Node::open() and raft::legacy::convert().
 const raft::legacy::Converter& converter();
 
 }  // namespace kv::legacy

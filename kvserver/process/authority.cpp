@@ -38,7 +38,7 @@ std::shared_ptr<BIO> bio_of(const std::string& text) {
   return owned(::BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), ::BIO_free);
 }
 
-// Without this OpenSSL asks for a password on the terminal.
+// A password callback that always fails. Otherwise OpenSSL would prompt on the terminal.
 int refuse_password(char*, int, int, void*) { return -1; }
 
 template <class Write>
@@ -90,7 +90,7 @@ bool is_ip_address(const std::string& host) {
          ::inet_pton(AF_INET6, host.c_str(), &bytes) == 1;
 }
 
-// Makes a key and its certificate. Without an issuer the certificate signs itself.
+// Generates a private key and its certificate. If `issuer` is null, the certificate is self-signed.
 KeyPair certify(const std::string& name, int days, const Extensions& extensions, X509* issuer,
                 EVP_PKEY* issuer_key) {
   const auto key = owned(::EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), ::EVP_PKEY_free);
@@ -105,7 +105,7 @@ KeyPair certify(const std::string& name, int days, const Extensions& extensions,
   require_openssl(::X509_set_version(made, X509_VERSION_3) == 1 &&
                   ::BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                   ::BN_to_ASN1_INTEGER(serial.get(), ::X509_get_serialNumber(made)) != nullptr &&
-                  // Backdate it by a day, for hosts whose clocks are behind.
+                  // Backdate the certificate by a day, for hosts whose clocks are behind.
                   ::X509_time_adj_ex(::X509_getm_notBefore(made), -1, 0, nullptr) != nullptr &&
                   ::X509_time_adj_ex(::X509_getm_notAfter(made), days, 0, nullptr) != nullptr &&
                   ::X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_ASC,
@@ -121,7 +121,7 @@ KeyPair certify(const std::string& name, int days, const Extensions& extensions,
         owned(::X509V3_EXT_conf_nid(nullptr, &signing, id, value.c_str()), ::X509_EXTENSION_free);
     require_openssl(::X509_add_ext(made, extension.get(), -1) == 1);
   }
-  // Without a digest OpenSSL takes the usual one for the type of the key.
+  // With a null digest, OpenSSL uses the default digest for the key type.
   require_openssl(::X509_sign(made, issuer_key, nullptr) > 0);
   return {pem_text([&](BIO* to) { return ::PEM_write_bio_X509(to, made); }), pem_text([&](BIO* to) {
             return ::PEM_write_bio_PrivateKey(to, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
@@ -136,7 +136,7 @@ bool is_certifiable(const std::string& host) {
   const auto is_legal = [](unsigned char c) {
     return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
   };
-  // A name that ends in a number is a mistyped address.
+  // Reject a name whose last label is numeric, because it is a mistyped IP address.
   const bool ends_in_word =
       name.find_first_not_of("0123456789.", name.rfind('.')) != std::string::npos;
   return name.size() <= 254 && std::ranges::all_of(name, is_legal) && ends_in_word &&
@@ -162,7 +162,8 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate) {
   for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
     terms.names.push_back(text_of_name(sk_GENERAL_NAME_value(names.get(), at)));
   }
-  // Some clients take the common name of a certificate that has no other names.
+  // If a certificate has no subject alternative names, some clients use its common name as the host
+  // name.
   const std::string common = common_name_of(own);
   if (terms.names.empty() && is_certifiable(common)) terms.names.push_back(common);
   int days = 0;
@@ -174,7 +175,8 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate) {
 }
 
 KeyPair Authority::create() {
-  // Each authority has its own name, so that a file can hold the old one beside the new one.
+  // Give each CA a unique name, so that one file can hold both the old and the new CA during a
+  // rotation.
   return certify("kvserver CA " + random_hex(4), authority_days,
                  {{NID_basic_constraints, "critical,CA:TRUE"},
                   {NID_key_usage, "critical,keyCertSign,cRLSign"},

@@ -16,8 +16,8 @@ struct KeyPair {
   std::string key;
 };
 
-/// Whether a certificate can name `host`. It must be the IP address of a single host, or a DNS name
-/// with an optional "*." in front.
+/// Whether a certificate can be issued for `host`. `host` must be the IP address of a single host,
+/// or a DNS name with an optional "*." prefix.
 bool is_certifiable(const std::string& host);
 
 /// Whether the first certificate in a PEM text is valid for this address or name.
@@ -25,7 +25,7 @@ bool is_certified(const std::string& certificate, const std::string& host);
 
 /// The properties of a certificate that a renewal preserves.
 struct CertificateTerms {
-  /// May include names that are not hosts, which is_certifiable() rejects.
+  /// The names in the certificate. They are not validated; check them with is_certifiable().
   std::vector<std::string> names;
   int days = 0;  ///< The lifetime, as the `days` argument of Authority::issue().
 };
@@ -36,10 +36,10 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate);
 /// All functions throw std::runtime_error if OpenSSL fails.
 class Authority {
  public:
-  /// The files of a new authority, which is valid for ten years.
+  /// Generates the certificate and private key of a new CA, valid for ten years.
   static KeyPair create();
 
-  /// Also throws if `own` does not hold a certificate and its matching key.
+  /// Throws if `own` does not hold a certificate and its matching key, or if OpenSSL fails.
   explicit Authority(const KeyPair& own);
 
   /// Issues a node's certificate for both server and client use. All `hosts` must pass

@@ -1,4 +1,4 @@
-// `kvserver certificates`: the files that a cluster needs for TLS and tokens.
+// `kvserver certificates`: creates and renews a cluster's TLS files, and creates its token file.
 #include "kvserver/process/commands.hpp"
 
 #include <fcntl.h>
@@ -78,8 +78,8 @@ std::string load_text(const fs::path& file) {
   return text;
 }
 
-// Throws if renewing `file` would destroy a symbolic link or an `other_label` block. A renewal
-// writes plain files that hold only the certificate or only the key.
+// Throws if `file` is a symbolic link or contains a PEM block labelled `other_label`. A renewal
+// would destroy either, because it writes a regular file with only the certificate or only the key.
 void refuse_to_destroy(const fs::path& file, const std::string& other_label) {
   if (fs::is_symlink(file)) {
     throw po::error(file.string() + " is a symbolic link; give --dir the directory of the files");
@@ -90,7 +90,8 @@ void refuse_to_destroy(const fs::path& file, const std::string& other_label) {
   }
 }
 
-// `keeps_names`: the node also gets the names of its present certificate.
+// Adds node `id` to `order`. If `keeps_names` is set, the new certificate also covers the names in
+// the node's current certificate.
 void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool keeps_names,
                 Order& order) {
   if (order.nodes.contains(id)) throw po::error("node " + std::to_string(id) + " is listed twice");
@@ -102,7 +103,8 @@ void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool ke
   }
   refuse_to_destroy(file, "PRIVATE KEY");
   refuse_to_destroy(order.file(id, ".key").lexically_normal(), "CERTIFICATE");
-  // With ID=HOSTS, a renewal also replaces a file that is not even text.
+  // Load the node's current certificate. If the operator specified ID=HOSTS (`keeps_names` is
+  // false), the certificate is optional, so an unreadable or binary file is skipped.
   const bool is_read = is_present && (keeps_names || input::read_lines(file));
   const std::string present = is_read ? load_text(file) : "";
   const auto terms = terms_of(present);
@@ -110,7 +112,9 @@ void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool ke
     throw po::error(file.string() + " is missing or no certificate; name the node's hosts with " +
                     std::to_string(id) + "=HOSTS");
   }
-  // Ids count from 1, so `--renew 10.0.0.2` would give node 1 the certificate of node 2.
+  // Guard against renewing the wrong node. Hosts given without an id are numbered from 1, so
+  // `--renew 10.0.0.2` selects node 1 even if that address belongs to node 2. Without an id, the
+  // selected node's current certificate must therefore cover the first host.
   if (keeps_names && is_present && !hosts.empty() && !is_certified(present, hosts.front())) {
     throw po::error(file.string() + " is not for " + hosts.front() +
                     "; say which node is meant with ID=HOSTS, or renew all without arguments");
@@ -162,7 +166,8 @@ void add_present_nodes(Order& order) {
   if (order.nodes.empty()) throw po::error("there is no node-ID.pem to renew in " + order.folder);
 }
 
-// A file that is written under another name, so that a node never reads half of it.
+// Writes a file under a temporary name until it is published, so that a node never reads a partly
+// written file.
 class Draft {
  public:
   Draft(const fs::path& file, const std::string& text)
@@ -197,15 +202,16 @@ class Draft {
   }
 
  private:
-  // The node's user must be able to read the new file as it read the old one, also when root
-  // renews it. So the draft gets the old file's owner, group, mode and access control list.
+  // Copies the old file's owner, group, mode and access control list to `draft`. This keeps the
+  // file readable by the node's user even if root runs the renewal.
   bool give_access(int draft) const {
     struct stat old {};
     if (::stat(file_.c_str(), &old) != 0) {
       return file_.extension() != ".pem" || ::fchmod(draft, 0644) == 0;
     }
-    // After `chown -R USER`, the owner may not belong to the file's group, and then cannot set it.
-    // That is acceptable if the group has the same permissions as everyone else.
+    // Copy the old file's owner and group. Setting the group fails if this user is not in that
+    // group, which can happen after `chown -R USER`. Ignore that failure if the group's permissions
+    // equal those of other users.
     const bool group_matters = (old.st_mode & S_IRWXG) >> 3 != (old.st_mode & S_IRWXO);
     if (::fchown(draft, old.st_uid, old.st_gid) != 0 &&
         (group_matters || ::fchown(draft, old.st_uid, static_cast<gid_t>(-1)) != 0)) {
@@ -213,7 +219,7 @@ class Draft {
     }
     if (::fchmod(draft, old.st_mode & 0777) != 0) return false;
     constexpr const char* acl = "system.posix_acl_access";
-    std::string list(std::size_t{64} << 10, '\0');  // No extended attribute is larger.
+    std::string list(std::size_t{64} << 10, '\0');  // The maximum size of an extended attribute.
     const ssize_t bytes = ::getxattr(file_.c_str(), acl, list.data(), list.size());
     return bytes <= 0 ||
            ::fsetxattr(draft, acl, list.data(), static_cast<std::size_t>(bytes), 0) == 0;
@@ -234,7 +240,7 @@ std::string purpose_of(const NodeOrder& node, const std::string& certificate) {
   return dropped.empty() ? purpose : purpose + "; no longer for" + dropped;
 }
 
-// A certificate is of no use once a CA of its chain has expired.
+// Warns if a CA in the chain expires before the certificate, which is unusable from then on.
 void warn_of_earlier_end(const raft::TlsFiles& files) {
   const auto tls = read_server_tls(files.certificate, files.key, files.authority);
   const CertificateExpiry first = first_expiry(tls ? *tls : nullptr);

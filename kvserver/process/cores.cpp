@@ -11,8 +11,8 @@
 namespace kv {
 namespace {
 
-// A third to a half of each request's work runs on the node's single strand, so more I/O threads
-// would only wait for it.
+// More I/O threads than this would not help: a third to a half of each request's work runs on the
+// node's single strand, which becomes the bottleneck.
 constexpr std::size_t default_io_threads_max = 4;
 
 // Returns the CPU quota of a cgroup (v1 or v2) in whole cores. Returns `fallback` if there is no
@@ -40,7 +40,7 @@ std::size_t affinity_cores() {
 std::size_t usable_cores(const std::string& root) {
   std::size_t cores = affinity_cores();
   std::ifstream groups(root + "/proc/self/cgroup");
-  // "0::/path" is version 2, "4:cpu,cpuacct:/path" version 1.
+  // A line has the form "0::/path" for cgroup v2, or "4:cpu,cpuacct:/path" for cgroup v1.
   for (std::string line; std::getline(groups, line);) {
     const bool is_unified = line.starts_with("0::");
     const auto names = [&line](const char* text) { return line.find(text) != std::string::npos; };

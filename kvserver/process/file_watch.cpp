@@ -8,7 +8,8 @@
 namespace kv {
 namespace {
 
-// The inode's change time covers contents, mode and owner, and no program can set it back.
+// Returns a string that changes whenever one of the files changes. It uses the inode's ctime, which
+// reflects changes to content, mode and owner, and which programs cannot reset.
 std::string state_of_files(const std::vector<std::string>& files) {
   std::string state;
   for (const std::string& file : files) {

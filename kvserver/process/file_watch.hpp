@@ -1,4 +1,4 @@
-// Notices that files have changed, also where a symbolic link in their path was switched.
+// Detects changes to files, including a change of a symbolic link in a file's path.
 #pragma once
 
 #include <atomic>
@@ -11,11 +11,12 @@
 
 namespace kv {
 
-/// Looks at the files every second, on a thread of its own: their file system may stall.
+/// Polls files for changes every second. It uses a dedicated thread, because file system calls may
+/// block.
 class FileWatch {
  public:
-  /// Calls `on_change` on the watcher's thread when the files have changed since construction or
-  /// the last call. It waits until two polls agree, so that no file is half written.
+  /// Calls `on_change` on the watcher's thread whenever the files change. The call is delayed until
+  /// two consecutive polls see no difference, so that a file is unlikely to be half-written.
   FileWatch(std::vector<std::string> files, std::function<void()> on_change);
   ~FileWatch();
   FileWatch(const FileWatch&) = delete;

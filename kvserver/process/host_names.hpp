@@ -8,8 +8,8 @@
 
 namespace kv {
 
-/// A warning for --raft and for --http if its name leads to a loopback address, as a host's own
-/// name does in Debian's /etc/hosts. Blocks while it resolves the names.
+/// Returns a warning for each of --raft and --http whose host name resolves to a loopback address.
+/// Debian's /etc/hosts maps the machine's own name that way. Blocks while resolving the names.
 std::vector<std::string> loopback_warnings(const Options& options);
 
 }  // namespace kv

@@ -76,12 +76,12 @@ bool can_heal(const std::string& data) {
 
 asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const raft::NodeIdentity identity = node_.identity();
-  // A join that was interrupted may have come to nothing, so the node asks the addresses again.
+  // An interrupted join may not have added this node, so contact the --join addresses again.
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
   if (!options_.restore.empty()) {
-    // A restore takes its first log index from the wall clock, rounded up. Wait until the clock has
-    // passed the value that an earlier restore may have used.
+    // A cluster restored from a backup derives its first log index from the wall clock, rounded up.
+    // Wait for one rounding interval, so that the index differs from that of any earlier restore.
     asio::steady_timer pause(node_.executor(),
                              std::chrono::microseconds(raft::skipped_indexes_min));
     co_await pause.async_wait(asio::as_tuple(asio::deferred));
@@ -100,15 +100,16 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   founding.bootstrap = options_.bootstrap;
   founding.backup = options_.restore;
   founding.wait_to_be_added = options_.join_wait;
-  // A node that was waiting to be added keeps waiting after a restart, even without the flag.
+  // A node that was waiting to be added keeps waiting after a restart, even without --join=wait.
   if (options_.bootstrap || options_.join_wait || identity.joining) co_return founding;
   shutdown_.fail(exit_code::usage,
                  data_ + " belongs to no cluster yet. " + ways_to_begin(options_));
   co_return std::nullopt;
 }
 
-// A node in --members joins if --join reaches a cluster now. Otherwise it starts a bootstrap. That
-// needs the consent of all listed nodes, which a member of an existing cluster never gives.
+// Decides how a node listed in --members starts. If a --join address leads to a cluster, the node
+// joins that cluster. Otherwise it begins a bootstrap. A bootstrap requires all listed nodes to
+// agree, so it cannot succeed if any of them is already in a cluster.
 asio::awaitable<std::optional<raft::Founding>> Joining::found_or_join() {
   const auto target = co_await ask_for_cluster(contacts_);
   if (shutdown_.has_begun()) co_return std::nullopt;
@@ -141,7 +142,8 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// Both an existing cluster and differing member lists give `conflict`; only the text tells which.
+// A bootstrap fails with `conflict` if a peer already belongs to a cluster, but also if the nodes'
+// member lists differ. Only the error text distinguishes the two cases.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
   const bool is_met =
@@ -151,13 +153,13 @@ bool Joining::joins_after(const raft::Error& error) {
   return is_met;
 }
 
-// The directory belongs to a cluster or is joining one, so the node continues with that, whatever
-// the flags say. Only an interrupted bootstrap still follows --bootstrap, and libraft detects that
-// case.
+// Returns the startup settings for a data directory that already belongs to a cluster or is joining
+// one. The node stays with that cluster regardless of the flags. --bootstrap is passed on, but
+// libraft uses it only to finish an interrupted bootstrap.
 raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   raft::Founding founding;
   founding.bootstrap = options_.bootstrap;
-  founding.initial_members = options_.members;  // Where to look for members that have moved.
+  founding.initial_members = options_.members;  // Supplies the members' new addresses, if any.
   founding.join_timeout = options_.join_timeout;
   if (options_.join_wait) log_.info(ignored("--join", identity));
   if (!options_.restore.empty()) log_.warning(ignored("--restore", identity));
@@ -167,9 +169,10 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   return founding;
 }
 
-// Detects nodes of --members that were each first started alone, and so are separate clusters.
-// Being the only member does not prove that, since a larger cluster may have shrunk. The check runs
-// only at startup, so the node that starts later exits, and a serving node never does.
+// Stores `group`, and detects a misconfiguration in which the nodes in --members each bootstrapped
+// a separate single-node cluster. A cluster can also shrink to one node legitimately, so a sole
+// member compares its cluster id with those of the other listed nodes. On a mismatch this node
+// exits. The check runs only at startup, so nodes that are already serving keep running.
 void Joining::attach(const raft::Group& group) {
   group_ = &group;
   if (is_founding_ || options_.members.empty()) return;
@@ -203,9 +206,9 @@ std::string Joining::leads_to(const std::string& flag, raft::ClusterId other) co
          ", but " + flag + " leads to cluster " + raft::to_string(other) + "; ";
 }
 
-// Checks that --join leads to this node's own cluster, and contacts the members found there, which
-// is the only way to find them if all addresses have changed. It runs in the background, because
-// nodes that start together would otherwise wait for each other.
+// Checks that the --join addresses belong to this node's own cluster, and contacts the members that
+// they report. If all Raft addresses have changed, this is the only way to find the members. Runs
+// in the background, because nodes that start together would otherwise wait for each other.
 asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
   constexpr auto patience = std::chrono::seconds(5);
   auto until = std::chrono::steady_clock::now() + patience;
@@ -217,8 +220,11 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      // Do not exit at once: a member that lost its disk may have bootstrapped the other cluster by
-      // mistake. That cluster stops when this node connects to it, and ours then gets a leader.
+      // The node at the --join address belongs to a different cluster. That may be temporary: a
+      // member that lost its disk may have bootstrapped a new cluster by mistake. The new cluster
+      // stops when this node connects to it, and the original cluster can then elect a leader. So
+      // exit only if this node is the sole member of its cluster, or still has no leader at
+      // `until`.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
         co_return refuse_other_cluster("--join", target->cluster);
       }
@@ -238,8 +244,8 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
   }
 }
 
-// libraft makes a voter of every node that asks to join. So a learner asks a member over HTTP to
-// add it instead.
+// Asks a member over HTTP to add this node as a learner. libraft's own join request cannot be used,
+// because it always promotes the joining node to voter.
 asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
   boost::json::object member;
   member["id"] = options_.node.value;
@@ -255,7 +261,8 @@ asio::awaitable<void> Joining::ask_to_be_added(std::string http_address) {
                  "no member adds this node as a learner: " + why.detail + advice(why));
 }
 
-// The node learns that it was accepted from the membership entry, perhaps after a large snapshot.
+// Waits until this node receives a membership that includes it. This can be slow, because a large
+// snapshot may have to arrive first.
 asio::awaitable<void> Joining::wait_until_accepted() const {
   // Do not wait during a bootstrap: the other nodes might be started only after this one is ready.
   if (is_founding_) co_return;
@@ -308,7 +315,8 @@ std::string Joining::advice(const raft::Error& failure) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
-    // Once the member is removed, only --join keeps this node from founding a second cluster.
+    // If this node is configured to bootstrap, also advise --join. Otherwise the node could create
+    // a second cluster after the old member is removed.
     const bool lacks_join = is_founding_ || options_.bootstrap;
     const std::string where =
         lacks_join || options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
@@ -332,8 +340,8 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // Suggest --advertise-raft only if the address may be at fault. A leader that cannot connect to a
-  // joining node quotes that address in its error.
+  // Suggest --advertise-raft only if this node's Raft address may be wrong. A leader that cannot
+  // connect to a joining node includes that node's address in the error.
   const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
   if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

@@ -14,15 +14,16 @@
 
 namespace kv {
 
-/// Refuses a start that has no data and no flag that says how to begin, before it writes anything.
+/// Fails if the data directory holds no data and no flag specifies whether to bootstrap or join.
+/// Called before the node writes any files.
 Failure refuse_to_guess(const Options& options);
-/// Checks the file of --restore, if it is going to be used.
+/// Verifies the backup file specified by --restore, if this start will restore it.
 Failure verify_restore(const Options& options);
 /// Whether the stopped node in directory `data` has an intact log, and peers from which it can
 /// fetch a new copy of its store.
 bool can_heal(const std::string& data);
 
-/// Used on the node's executor only.
+/// Must be used only on the node's executor.
 class Joining {
  public:
   /// All arguments must outlive this object. `data` is the data directory.
@@ -38,8 +39,9 @@ class Joining {
   /// Decides how to start the group. Returns nothing if the node is shutting down, in which case
   /// the reason has been logged.
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
-  /// Called once the group has started; `group` must outlive this. If this node is the only member
-  /// and a node of --members belongs to another cluster, it begins the shutdown.
+  /// Call this once the group has started; `group` must outlive this object. Shuts this node down
+  /// if it is the only member of its cluster and a node listed in --members belongs to a different
+  /// cluster.
   void attach(const raft::Group& group);
   /// Asks a member to add this node as a learner, and begins the shutdown if that fails. Call it
   /// after the group has started.
@@ -49,14 +51,14 @@ class Joining {
   /// Polls the --join addresses during a bootstrap with --members. If a cluster already exists,
   /// stops the group and returns the settings for joining it. Otherwise returns nothing.
   boost::asio::awaitable<std::optional<raft::Founding>> reconsider();
-  /// Whether `error`, which stopped the group, shows an existing cluster that reconsider() will
-  /// join.
+  /// Returns true if `error` stopped the bootstrap because a peer already belongs to a cluster, and
+  /// --join is set. reconsider() then joins that cluster.
   bool joins_after(const raft::Error& error);
 
   /// The exit code for an error that has ended the group.
   int exit_code_for(raft::Errc error) const;
-  /// What the operator can do about an error that has ended the group, as a clause to append. Empty
-  /// if the error is not about membership.
+  /// Returns advice for the operator, to append to the message of an error that stopped the group.
+  /// Returns "" if the error is not about membership.
   std::string advice(const raft::Error& failure) const;
 
  private:
@@ -76,8 +78,8 @@ class Joining {
   Shutdown& shutdown_;
   const raft::LogWriter& log_;
   const raft::Group* group_ = nullptr;
-  bool is_founding_ = false;      // It is bootstrapping with the other nodes of --members.
-  bool has_met_cluster_ = false;  // It has met an existing cluster during that bootstrap.
+  bool is_founding_ = false;      // This node is bootstrapping with the nodes in --members.
+  bool has_met_cluster_ = false;  // This node found an existing cluster while bootstrapping.
 };
 
 }  // namespace kv

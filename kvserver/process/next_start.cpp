@@ -12,7 +12,7 @@
 namespace kv {
 namespace {
 
-// A node has these files from its first start on.
+// Returns the files that must exist once a node has been started.
 std::vector<std::string> vital_files(const Options& options) {
   return {options.data + "/identity", options.data + "/log/CURRENT"};
 }
@@ -46,11 +46,12 @@ NextStart::NextStart(Configuration running, std::vector<std::string> arguments,
       pipes_(pipes_of(running_)),
       watch_({}, [this, report = std::move(report)] {
         std::string error = check();
-        // The error may pass by itself, as when a certificate is not valid yet.
+        // Check again even if no file changes: the error may be temporary, as when a certificate is
+        // not valid yet.
         if (!error.empty()) watch_.repeat();
         report(std::move(error));
       }) {
-  watch_.repeat();  // The first check tells which files to watch.
+  watch_.repeat();  // Force a first check, which finds the files to watch.
 }
 
 std::string NextStart::check() {
@@ -59,7 +60,8 @@ std::string NextStart::check() {
     return early->text.substr(0, early->text.find('\n'));
   }
   Options next = std::get<Configuration>(parsed).options;
-  // Do not watch the TLS and token files that are in use, since their reload reports any errors.
+  // Skip the TLS and token files if the running node uses the same ones. The node already reloads
+  // them when they change, and reports any errors.
   std::vector<std::string> files = secret_files(next);
   if (files == secret_files(running_.options)) files.clear();
   files.insert(files.end(), {running_.file, next.join_token_file, next.join_authority});
@@ -68,7 +70,7 @@ std::string NextStart::check() {
   watch_.set_files(std::move(files));
   if (std::string error = next.dev ? "" : check_data(next); !error.empty()) return error;
 
-  // A second read of a pipe would block, so the check leaves out the settings that need one.
+  // Skip the settings whose files are pipes, because reading a pipe a second time would block.
   const auto pipe = [this](const std::string& file) { return is_pipe(file); };
   if (pipe(next.token_file)) next.token_file.clear();
   if (pipe(next.join_token_file)) next.join_token_file.clear();

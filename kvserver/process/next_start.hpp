@@ -1,4 +1,4 @@
-// Whether a node could start with its settings and files as they are now.
+// Checks whether a node could restart with its current settings and files.
 #pragma once
 
 #include <functional>
@@ -13,19 +13,20 @@
 
 namespace kv {
 
-/// Reads the files that the options name, as a start does. It needs no data directory. The warnings
-/// about those files are stored in `warnings`.
+/// Checks the files specified in `options` by reading them as startup would. Needs no data
+/// directory. Stores any warnings in `warnings`.
 Failure check_files(const Options& options, std::vector<std::string>& warnings);
 
-/// Repeats check_files() for a running node whenever a file changes, and also checks its data
-/// directory. Such a change has no effect until the next start, which may be months away.
+/// Checks whether a running node could restart. Whenever a watched file changes, it runs
+/// check_files() and checks the data directory. Otherwise a bad change would go unnoticed until the
+/// next start, which may be months away.
 class NextStart {
  public:
   /// Called on another thread after each check, with the reason why the next start would fail. The
   /// text is empty if it would succeed.
   using Report = std::function<void(std::string)>;
 
-  /// `running` was parsed from `arguments`. The node outlives this.
+  /// `running` is the result of parsing `arguments`. `node` must outlive this object.
   NextStart(Configuration running, std::vector<std::string> arguments, const raft::Node& node,
             Report report);
 
@@ -37,7 +38,7 @@ class NextStart {
   const Configuration running_;
   const std::vector<std::string> arguments_;
   const raft::Node& node_;
-  const std::set<std::string> pipes_;  // The files that were not regular files at the start.
+  const std::set<std::string> pipes_;  // Paths that were not regular files at startup.
   FileWatch watch_;                    // Declared last, because its thread uses all other fields.
 };
 

@@ -30,8 +30,9 @@ namespace {
 /// Asks one node of a cluster to remove a member.
 class Removal {
  public:
-  /// `own`: the cluster that the member's files name, if they still do. `role` is set to the
-  /// member's role if the cluster still has the member; it outlives this.
+  /// `own` is the cluster id stored in the member's data directory, if any. `role` is an output: it
+  /// is set to the member's role if the cluster still lists the member. `role` must outlive this
+  /// object.
   Removal(const Contacts& contacts, raft::Address asked, raft::NodeId member, raft::ClusterId own,
           std::optional<raft::Role>& role)
       : client_(context_.get_executor(), asked, contacts.tls, contacts.token, times_),
@@ -40,7 +41,8 @@ class Removal {
         own_(own),
         role_(role) {}
 
-  /// After exit_code::unreachable, a later attempt or another node may succeed.
+  /// Attempts the removal for at most `limit`. If it fails with exit_code::unreachable, a retry on
+  /// the same or another node may succeed.
   Failure run(raft::Duration limit) {
     const auto converse = [this]() -> boost::asio::awaitable<void> { result_ = co_await remove(); };
     boost::asio::co_spawn(context_, converse, boost::asio::detached);
@@ -59,7 +61,7 @@ class Removal {
     if (Failure failure = note_role(cluster->body)) co_return failure;
     const std::string target = "/v1/cluster/members/" + raft::to_string(member_);
     const auto removed = co_await client_.ask("DELETE", target);
-    // 404: an earlier attempt or the operator has removed it.
+    // 404 means that an earlier attempt or the operator has already removed the member.
     if (removed && (removed->status == 204 || removed->status == 404)) co_return Failure();
     co_return failure_of(removed);
   }
@@ -72,7 +74,8 @@ class Removal {
     return {exit_code::unreachable, "it answers with status " + std::to_string(answer->status)};
   }
 
-  // A wrong --join or --node must not remove a member that is sound.
+  // Checks whether the member may be removed, given the contacted node's status response `body`.
+  // This keeps a wrong --join or --node from removing a healthy member.
   Failure judge(const std::string& body) const {
     try {
       const boost::json::value status = boost::json::parse(body);
@@ -130,7 +133,8 @@ class Removal {
   Failure result_{exit_code::unreachable, "no answer in time"};
 };
 
-// Asks the contacts in turn, and keeps only the one that has removed the member.
+// Asks each address in `contacts` in turn to remove this node from the cluster. On success,
+// `contacts` keeps only the address that performed the removal.
 Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::ClusterId own,
                             std::optional<raft::Role>& role) {
   constexpr auto attempt_time = std::chrono::seconds(5);
@@ -148,7 +152,8 @@ Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::Cl
   }
 }
 
-// Adds the other members' HTTP addresses, as far as the log can still be read.
+// Appends the other members' HTTP addresses to `addresses`, using the last membership that can be
+// read from the log.
 void add_members(const raft::Inspection& found, raft::NodeId self,
                  std::vector<raft::Address>& addresses) {
   for (const auto& [id, group] : found.groups) {
@@ -161,8 +166,8 @@ void add_members(const raft::Inspection& found, raft::NodeId self,
   }
 }
 
-// The role that the log last gave to the node. A learner that awaits its promotion counts as a
-// voter.
+// Returns the node's role in the latest logged membership that includes the node. A learner
+// awaiting promotion counts as a voter.
 std::optional<raft::Role> role_in(const raft::Inspection& found, raft::NodeId self) {
   std::optional<raft::Role> role;
   for (const auto& [id, group] : found.groups) {
@@ -229,7 +234,8 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     add_members(*found, options.node, contacts.addresses);
     logged_role = role_in(*found, options.node);
   }
-  // An interrupted attempt may have moved the files that name the cluster, the role and the store.
+  // An interrupted replacement may have moved the node's files to a subfolder. Look there too for
+  // the cluster id, the node's role and the kind of store.
   std::vector<std::string> folders{options.data};
   const bool is_joining = found && found->identity && found->identity->joining;
   for (const std::string& kept : replaced_folders(options.data)) {
@@ -253,7 +259,8 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     refusal.text = node + " is not replaced, and its files stay in place: " + refusal.text;
     return refusal;
   }
-  // The cluster also shows a voter as a learner until it has caught up.
+  // Rejoin as a learner only if the node was meant to stay one. The cluster also lists a joining
+  // voter as a learner until it has caught up, so check the role in this node's own log too.
   options.joins_as_learner = role == raft::Role::learner && logged_role != raft::Role::voter;
   log.warning("replacing " + node +
               ": the cluster has removed the former member; it returns as a " +

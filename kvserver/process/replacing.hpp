@@ -1,5 +1,5 @@
-// `kvserver replace`: a node whose files are damaged or lost comes back under its id as a new
-// member.
+// `kvserver replace`: makes a node whose files are damaged or lost rejoin the cluster as a new
+// member with the same node id.
 #pragma once
 
 #include <string>
@@ -12,13 +12,13 @@
 
 namespace kv {
 
-/// Removes the member with this node's id from its cluster, moves the node's files into a new
-/// subfolder of its data directory, and changes `options` and `contacts` so that a start joins that
-/// cluster in the same role. The files stay in place unless the member is removed, and the call may
-/// be repeated after any failure. Blocks for up to --join-timeout.
+/// Prepares this node to rejoin its cluster as a new member with the same id and role. It removes
+/// the old member from the cluster, moves the node's files into a new subfolder of the data
+/// directory, and sets up `options` and `contacts` for the join. The files are moved only after the
+/// removal succeeds. The call may be retried after any failure. Blocks for up to --join-timeout.
 Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log);
 
-/// The subfolders in which replacements have kept a node's files, the newest first.
+/// Returns the subfolders of `data` into which `kvserver replace` moved old files, newest first.
 std::vector<std::string> replaced_folders(const std::string& data);
 
 /// Returns text that suggests the `kvserver replace` command, for the exit message of a node whose

@@ -15,7 +15,7 @@ namespace kv {
 
 struct Secrets {
   HttpTls tls;                           ///< For the HTTP port.
-  CertificateExpiry expiry;              ///< The earliest expiry, over the HTTP and Raft ports.
+  CertificateExpiry expiry;              ///< The earliest HTTP or Raft certificate expiry.
   std::shared_ptr<const Tokens> tokens;  ///< Null if clients need no token.
   std::vector<std::string> warnings;
 };
@@ -26,9 +26,10 @@ std::vector<std::string> secret_files(const Options& options);
 /// Errors: invalid_argument, naming the first file that cannot be used.
 raft::Result<Secrets> read_secrets(const Options& options);
 
-/// Loads the TLS settings and the token for calling the --join addresses. Their certificates must
-/// come from the cluster's CA. With --http-cert or --join-ca, they must instead match the host name
-/// and come from --join-ca or a system CA. Fails like read_secrets().
+/// Loads the TLS settings and the token for calling the --join addresses. By default, the servers
+/// at those addresses must have certificates from the cluster's CA. With --http-cert or --join-ca,
+/// a certificate must instead match the host name and be issued by --join-ca or a system CA.
+/// Returns invalid_argument if a file cannot be used.
 raft::Result<Contacts> read_contacts(const Options& options);
 
 }  // namespace kv

@@ -20,15 +20,18 @@ constexpr const char* command_line = "command line";
 constexpr const char* environment_origin = "environment";
 constexpr std::size_t shown_bytes_max = 256;
 
-// If an earlier release has created the data directory with quotes or a comment in its name, that
-// directory stays in use.
+// Returns `value` without its quotes. For the `data` setting, returns the raw text `literal`
+// instead if that path exists. An earlier release may have created the data directory with the
+// quotes or a trailing comment in its name.
 std::string clean_value(const std::string& name, std::string_view value, std::string_view literal) {
   std::error_code ignored;
   const bool is_in_use = name == "data" && std::filesystem::exists(literal, ignored);
   return std::string(is_in_use ? literal : input::unquote(value));
 }
 
-// A comment begins with "#", or with ";" after a blank, outside of quotes.
+// Returns `value` without its trailing comment. A "#" starts a comment at any position. A ";"
+// starts one only at the start of `value` or after a space or tab. If `value` begins with a quoted
+// string, both characters are literal inside those quotes.
 std::string_view before_comment(std::string_view value) {
   const bool is_quoted = value.starts_with('"') || value.starts_with('\'');
   const std::size_t closed = is_quoted ? value.find(value.front(), 1) : 0;
@@ -164,8 +167,8 @@ std::string Settings::print() const {
   return lines;
 }
 
-// Program_options takes neither "--bootstrap true" nor "--data=": they become "--bootstrap=true"
-// and "--data" with an empty word after it.
+// Rewrites two forms that Boost.Program_options rejects. "--bootstrap true" becomes
+// "--bootstrap=true", and "--data=" becomes "--data" followed by an empty argument.
 std::vector<std::string> Settings::normalize(std::vector<std::string> words) const {
   for (std::size_t at = 0; at < words.size(); ++at) {
     std::string& word = words[at];
@@ -201,7 +204,8 @@ void Settings::add(const po::parsed_options& parsed, const std::string& origin) 
   po::store(parsed, values_);
 }
 
-// A systemd unit or a container image may override a setting in the operator's own file.
+// Warns that `value` is ignored in favour of another source. The operator may not know that a
+// systemd unit or a container image overrides the configuration file.
 void Settings::warn_if_overridden(const std::string& name, const std::string& value,
                                   const std::string& origin) {
   const bool is_switch = flags_.find(name, false).semantic()->min_tokens() == 0;

@@ -1,4 +1,5 @@
-// The text of each setting, from the command line, the environment and the configuration file.
+// Collects the unparsed value of each setting from the command line, the environment and the
+// configuration file.
 #pragma once
 
 #include <boost/program_options/options_description.hpp>
@@ -10,18 +11,20 @@
 
 namespace kv {
 
-/// Wrong usage. parse_options() catches it, as it does the errors of Program_options.
+/// An exception for invalid options. parse_options() catches it, along with the exceptions of
+/// Boost.Program_options.
 struct Usage {
   std::string text;
 };
 
-/// Each setting has the value of the first source that names it. All functions may throw Usage or
-/// an error of Program_options.
+/// Merges settings from several sources. If more than one source specifies a setting, the source
+/// added first takes precedence. All functions may throw Usage or a Boost.Program_options
+/// exception.
 class Settings {
  public:
   /// Each flag in `described` must be a string with a default. A flag is a list if its value name
-  /// ends with ",...". `warnings` must outlive this, and gets a line for each ignored piece of
-  /// input.
+  /// ends with ",...". A line is appended to `warnings` for each ignored input, so `warnings` must
+  /// outlive this object.
   Settings(const boost::program_options::options_description& described,
            std::vector<std::string>& warnings)
       : flags_(described), warnings_(warnings) {}
@@ -37,7 +40,7 @@ class Settings {
   bool is_typed(const std::string& name) const;
 
   [[noreturn]] void reject(const std::string& name, const std::string& expected) const;
-  /// All settings with their sources, as a configuration file.
+  /// Returns all settings and their sources, formatted as a configuration file.
   std::string print() const;
 
  private:

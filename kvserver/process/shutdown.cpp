@@ -29,8 +29,9 @@ constexpr auto stop_grace = std::chrono::seconds(10);
 constexpr auto last_replies_grace = std::chrono::seconds(1);
 constexpr unsigned last_steps_seconds = 5;
 
-// The handler raises the signal again with its default action. Process 1 of a container ignores
-// that, so the handler then exits with the code that shells report for the signal.
+// Makes `signal` terminate the process immediately. The handler re-raises the signal with its
+// default action. That has no effect on PID 1 in a container, so the handler then exits with the
+// conventional code, 128 + the signal number.
 void end_at_once_on(int signal) {
   struct sigaction action {};
   action.sa_flags = static_cast<int>(SA_RESETHAND | SA_NODEFER);
@@ -107,10 +108,12 @@ asio::awaitable<void> Shutdown::stop_in_order() {
   co_await parts.node.async_stop(grace, asio::as_tuple(asio::deferred));
   co_await wait_until(is_empty, last_replies_grace);
   parts.server.close();
-  co_await asio::post(parts.node.executor(), asio::deferred);  // See HttpServer::close().
+  // Yield once, so that the executor frees the state of the closed HTTP connections.
+  co_await asio::post(parts.node.executor(), asio::deferred);
   log_.info("stopped");
   context_.stop();
-  // Set an alarm, since a snapshot restore could delay the exit. The next start repeats it.
+  // Set an alarm that ends the process, in case a running snapshot restore delays the exit.
+  // Interrupting the restore is safe, because the next start repeats it.
   if (exit_code_ != exit_code::success) co_return;
   static_cast<void>(std::signal(SIGALRM, [](int) { std::_Exit(exit_code::success); }));
   ::alarm(last_steps_seconds);

@@ -1,4 +1,4 @@
-// Ends a serving node in order, on a signal or a failure.
+// Shuts a running node down gracefully after a signal or a failure.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
@@ -19,10 +19,10 @@ class Housekeeper;
 class HttpServer;
 struct HttpCounters;
 
-/// Used on the thread that runs the context.
+/// Must be used only on the thread that runs the io_context.
 class Shutdown {
  public:
-  /// What has to be stopped. All of it outlives the context's run.
+  /// The components to stop. They must stay alive until the io_context has stopped running.
   struct Parts {
     raft::Node& node;
     Cache& cache;
@@ -32,19 +32,22 @@ class Shutdown {
     Housekeeper& housekeeper;
   };
 
-  /// Makes SIGINT and SIGTERM end the process at once, since the startup before watch() may take
-  /// long and is safe to repeat. Both arguments must outlive this object.
+  /// Makes SIGINT and SIGTERM terminate the process immediately during startup, which may be slow
+  /// and is safe to repeat. watch() later enables graceful shutdown. Both arguments must outlive
+  /// this object.
   Shutdown(boost::asio::io_context& context, const raft::LogWriter& log);
 
   /// From now on, SIGINT and SIGTERM are queued until watch() is called.
   void defer_signals();
-  /// Called once, before the context runs. The shutdown ends by stopping the context.
+  /// Makes SIGINT and SIGTERM start a graceful shutdown of `parts`. Call it once, before running
+  /// the io_context. The shutdown finishes by stopping the io_context.
   void watch(const Parts& parts);
   /// Begins the shutdown, as SIGTERM does.
   void begin();
-  /// Logs the reason and begins the shutdown. The first exit code counts.
+  /// Logs the reason and begins the shutdown. If called again, the first exit code is kept.
   void fail(int code, const std::string& reason);
-  /// A recovery cannot be interrupted: a shutdown during one ends the process at once.
+  /// While this flag is set, a shutdown exits the process immediately, because recovery cannot be
+  /// stopped gracefully.
   void set_recovering(bool is_recovering) { is_recovering_ = is_recovering; }
 
   bool has_begun() const { return has_begun_; }

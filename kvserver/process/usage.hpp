@@ -1,4 +1,4 @@
-// The pages of --help.
+// The text that --help prints.
 #pragma once
 
 #include <string>
@@ -9,10 +9,10 @@ class options_description;
 
 namespace kv {
 
-/// What the program is, how a node is started, and which other commands there are.
+/// Returns the help text that describes the program, how to start a node, and the other commands.
 std::string overview();
 
-/// The page of `kvserver replace`.
+/// Returns the help text of `kvserver replace`.
 std::string replace_usage();
 
 /// A paragraph for each flag: `--name=VALUE`, its meaning and its default.

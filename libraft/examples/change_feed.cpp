@@ -14,13 +14,13 @@ struct Tickets final : raft::MemoryMachine {
   long drawn = 0;
 };
 
-/// The log has no replies, so the feed applies each command to a machine of its own.
+/// A change feed. The log stores no replies, so the feed recomputes them on its own machine.
 class Feed {
  public:
   Feed(raft::Server& server, const Tickets& replicated)
       : server_(server), replicated_(replicated) {}
 
-  /// To follow the log for ever, drop `last` and call read_log() again after `timed_out`.
+  /// Reports the commands up to `last`. An endless feed would instead retry on `timed_out`.
   void report_up_to(raft::Index last) {
     while (next_ <= last) {
       try {
@@ -63,7 +63,7 @@ int main(int argc, char** argv) try {
   raft::ServerOptions options{.id = 1, .data_dir = argc > 1 ? argv[1] : "feed-data"};
   options.node.listen = "127.0.0.1:0";
   options.group.founding = raft::bootstrap_alone();
-  // Keep the log short, so that after a long input line the feed finds its entries compacted.
+  // Compact the log early, so that a line of many words makes the feed fall behind and recover.
   options.group.retention = {.snapshot_log_entries = 50, .trailing_entries = 10};
   Tickets tickets;
   raft::Server server(options, tickets);

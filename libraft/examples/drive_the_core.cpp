@@ -61,7 +61,7 @@ struct Disk {
 
 struct Node {
   raft::InstanceId instance;  // A real driver draws it at random for each new disk.
-  std::uint64_t boots = 0;    // A real driver keeps it on the disk.
+  std::uint64_t boots = 0;    // Counts the node's starts. A real driver persists this.
   Disk disk;
   std::optional<raft::core::Core> core;  // Absent while the node is down.
   std::string state;                     // The state machine appends each command.
@@ -74,7 +74,7 @@ struct Packet {
 
 class Cluster {
  public:
-  // A group begins with the same committed entry on all disks, which names the members.
+  // Bootstraps the group: each disk starts with the same committed membership entry.
   Cluster() {
     auto members = std::make_shared<raft::Membership>();
     for (std::uint64_t id = 1; id <= 3; ++id) {
@@ -97,7 +97,7 @@ class Cluster {
     options.instance = node.instance;
     options.boot = raft::BootNumber{++node.boots};
     options.seed = id.value;
-    // The state is empty, so the core hands out all committed entries again.
+    // The state machine starts empty, so the core delivers all committed entries again.
     node.core.emplace(options, raft::core::Recovered{node.disk.recover(), Index{}}, now_);
     for (auto& [other, peer] : nodes_) {
       if (other == id || !peer.core) continue;
@@ -114,7 +114,7 @@ class Cluster {
     }
   }
 
-  // Each turn gives the cores their inputs, and then carries out what they ask for.
+  // On each tick, delivers the queued messages, ticks each core and processes its Ready output.
   void run(raft::Duration duration) {
     for (const raft::Instant end = now_ + duration; now_ < end; now_ += raft::Timing{}.tick) {
       for (; !network_.empty(); network_.pop_front()) deliver(network_.front());
@@ -126,7 +126,7 @@ class Cluster {
     }
   }
 
-  // Returns the leader's id. The command is committed once its term and index appear in `apply`.
+  // Proposes a command and returns the leader's id. Once committed, it appears in Ready::apply.
   NodeId propose(const std::string& bytes) {
     const raft::Command command{.client = {}, .sequence = 0, .bytes = bytes};
     for (auto& [id, node] : nodes_) {
@@ -156,7 +156,7 @@ class Cluster {
   void carry_out(Node& node, const raft::core::Ready& ready) {
     raft::core::Core& core = *node.core;
     if (!ready.accusations.empty()) throw std::runtime_error("a peer contradicts this node");
-    // Sending before the write is safe: the core holds back messages that depend on the write.
+    // It is safe to send before persisting: the core holds back messages that need the disk write.
     for (const raft::Message& message : ready.send) {
       network_.push_back({.sender = node.instance, .bytes = {}});
       raft::encode(message, network_.back().bytes, version);

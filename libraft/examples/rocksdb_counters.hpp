@@ -24,11 +24,11 @@ class Counters final : public raft::DurableStateMachine {
     std::filesystem::remove_all(scratch_);
     std::filesystem::create_directories(scratch_);
     db_ = open(live_);
-    // RocksDB syncs what it recovers, so all that it has found is durable.
+    // RocksDB syncs the data that it recovers on opening, so the stored applied index is durable.
     durable_ = number(applied_key);
   }
 
-  /// "add NAME AMOUNT" replies with the new value, and "del NAME" with the last one.
+  /// "add NAME AMOUNT" replies with the new value; "del NAME" replies with the deleted value.
   std::string apply(const raft::AppliedEntry& entry) override {
     std::istringstream words{std::string(entry.command)};
     std::string verb;
@@ -42,7 +42,7 @@ class Counters final : public raft::DurableStateMachine {
     return value;
   }
 
-  /// One batch holds the counters, the records and the index, so a crash keeps all or none.
+  /// Writes the counters, `meta` and `applied` in one batch, so a crash keeps all or none.
   raft::Result<void> commit(raft::Index applied, std::span<const raft::MetaRecord> meta) override {
     stage(staged_, applied, meta);
     check(db_->Write({}, staged_.GetWriteBatch()));
@@ -69,7 +69,7 @@ class Counters final : public raft::DurableStateMachine {
     });
   }
 
-  /// A checkpoint consists of hard links, so it copies next to nothing.
+  /// Captures a RocksDB checkpoint, which is cheap because it consists mostly of hard links.
   std::unique_ptr<raft::SnapshotReader> capture() override {
     const std::string path = scratch_ + "/checkpoint-" + std::to_string(++checkpoints_);
     rocksdb::Checkpoint* made = nullptr;
@@ -80,7 +80,7 @@ class Counters final : public raft::DurableStateMachine {
     return raft::snapshot_of_folder(path, raft::AfterReading::remove);
   }
 
-  /// Checkpoints of equal states differ, so replicas are compared by their counters.
+  /// Replicas are compared by their counters, since checkpoints of equal data can differ in bytes.
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
     return raft::snapshot_of(list());
   }
@@ -113,7 +113,7 @@ class Counters final : public raft::DurableStateMachine {
     return has_foreign_keys;
   }
 
-  /// The value of a key, with the changes that are staged; 0 if it has none.
+  /// Returns the value of `key`, including staged changes, or 0 if the key does not exist.
   std::uint64_t number(const std::string& key) {
     std::string value = "0";
     const rocksdb::Status status = staged_.GetFromBatchAndDB(db_.get(), {}, key, &value);
@@ -156,7 +156,7 @@ class Counters final : public raft::DurableStateMachine {
   static inline const std::string meta_prefix = "\x02";
   static inline const std::string first_name = "\x03";
 
-  /// An exception stops this replica, and the others go on.
+  /// Throws on a RocksDB error. That stops this replica only; the others keep running.
   static void check(const rocksdb::Status& status) {
     if (!status.ok()) throw std::runtime_error(status.ToString());
   }
@@ -169,9 +169,9 @@ class Counters final : public raft::DurableStateMachine {
     check(batch.Put(applied_key, std::to_string(applied.value)));
   }
 
-  /// Visits the keys from `first` up to `end`, until `visit` returns false; an empty `end` means
-  /// all. Before RocksDB 8.6.3, an iterator that applies range tombstones may end early with a good
-  /// status if it cannot read a table. So this one ignores them, and Get() confirms each key.
+  /// Visits the keys from `first` up to `end` (no limit if empty) until `visit` returns false.
+  /// Before RocksDB 8.6.3, an iterator that applies range tombstones may end early with an OK
+  /// status if a table is unreadable. The scan thus ignores them, and confirms each key with Get().
   template <class Visit>
   void scan(const std::string& first, const std::string& end, Visit visit) const {
     rocksdb::ManagedSnapshot moment(db_.get());

@@ -55,7 +55,7 @@ struct Store {
     if (!node.group(id)) node.start_group({.group = id, .founding = how}, shards[id]).value();
   }
 
-  // Takes one step towards the placement in group 0. After a crash, the next call continues.
+  // Moves each shard one step towards its placement in group 0. Safe to repeat after a crash.
   void follow_places() {
     std::map<raft::GroupId, std::set<raft::NodeId>> wanted;
     for (const auto& [name, text] : server.read([&] { return places.items; })) {
@@ -70,7 +70,7 @@ struct Store {
         node.async_stop_group(id, 1s, use_future).get();
         node.erase_group(id).value();
         shards.erase(id);
-      } else if (status.role == raft::RoleNow::leader) {  // Old members go once the new ones vote.
+      } else if (status.role == raft::RoleNow::leader) {  // Remove old voters after adding the new.
         raft::MembershipChange change;
         std::set<raft::NodeId> missing = wanted[id];
         for (const raft::NodeId voter : status.membership.membership->voters()) {

@@ -24,7 +24,7 @@ class Meter final : public raft::MemoryMachine {
  public:
   std::string apply(const raft::AppliedEntry& entry) override {
     if (entry.command.starts_with("tick")) {
-      // Version 2 changes this command. Other replicas applied older entries by the old rule.
+      // Version 2 adds 10 per tick. Older entries must still add 1, as on the other replicas.
       total_ += entry.version.machine >= 2 ? 10 : 1;
     } else if (entry.command.starts_with("reset")) {  // Version 2 adds this command.
       total_ = 0;

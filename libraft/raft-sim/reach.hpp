@@ -1,4 +1,4 @@
-// Coverage: the situations that a campaign of many seeds must reach, or else they are untested.
+// Coverage check: the situations that must occur at least once in a campaign of many seeds.
 #pragma once
 
 #include <iosfwd>
@@ -9,7 +9,7 @@
 
 namespace raft_sim {
 
-/// Each situation with the number of runs that have reached it.
+/// Prints each coverage situation and the number of runs that reached it.
 void print_reached(std::ostream& out, const raft::sim::Summary& summary);
 
 /// Returns the required situations that no run has reached. Empty unless the campaign has all

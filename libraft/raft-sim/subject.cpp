@@ -5,8 +5,8 @@
 
 namespace {
 
-/// Allocations of at least this size fail. It is global because `operator new` takes no context;
-/// the program has only one thread.
+/// Returns the size at and above which the throwing `operator new` fails. The limit is global
+/// because `operator new` takes no context. The program has only one thread.
 std::size_t& failing_from() {
   static std::size_t bytes = ~std::size_t{0};
   return bytes;
@@ -14,7 +14,8 @@ std::size_t& failing_from() {
 
 }  // namespace
 
-// The other forms of both operators call these.
+// Replaces the global allocation functions. The throwing `operator new` fails for sizes of at least
+// failing_from(). The nothrow form ignores that limit.
 [[gnu::noinline]] void* operator new(std::size_t bytes) {
   void* const memory = bytes < failing_from() ? std::malloc(bytes + (bytes == 0 ? 1 : 0)) : nullptr;
   if (memory == nullptr) throw std::bad_alloc();

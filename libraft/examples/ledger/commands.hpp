@@ -1,4 +1,4 @@
-// The ledger's commands, its reply and its books.
+// The ledger's command, reply and state types.
 #pragma once
 
 #include <cstdint>
@@ -68,7 +68,7 @@ struct Reply {
 };
 BOOST_DESCRIBE_STRUCT(Reply, (), (outcome, receipt))
 
-/// The limit keeps all sums and products far from an overflow.
+/// The limit on the sum of all balances. It keeps the ledger's arithmetic from overflowing.
 inline constexpr Cents total_max = 1'000'000'000'000'000;
 
 /// The whole state of version 1. The map is ordered, so equal books give equal JSON.

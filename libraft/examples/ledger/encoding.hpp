@@ -1,5 +1,5 @@
-// Turns every struct that Boost.Describe knows into JSON and back. Nothing here is specific to the
-// ledger, and libraft itself sees only bytes.
+// JSON encoding and decoding for any struct annotated with Boost.Describe. Nothing here is specific
+// to the ledger, and libraft itself sees only bytes.
 #pragma once
 
 #include <boost/describe.hpp>

@@ -27,7 +27,7 @@ struct Flags {
   raft::Duration interest_every{0};
 };
 
-/// Throws std::invalid_argument.
+/// Parses one command-line flag into `flags`. Throws std::invalid_argument on a bad flag.
 inline void take_flag(const std::string& name, const std::string& value, Flags& flags) {
   const auto number = [&] {
     const std::uint64_t parsed = raft::parse_number(value).value_or(UINT64_MAX);
@@ -65,7 +65,7 @@ inline void take_flag(const std::string& name, const std::string& value, Flags& 
   }
 }
 
-/// Throws std::invalid_argument.
+/// Parses the command-line arguments. Throws std::invalid_argument if they are invalid.
 inline Flags parse_flags(const std::vector<std::string>& words) {
   Flags flags;
   for (const std::string& word : words) {

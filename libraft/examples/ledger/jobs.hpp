@@ -14,7 +14,7 @@
 
 inline constexpr raft::Duration short_deadline = std::chrono::milliseconds(500);
 
-/// Returns false as soon as a stop is requested.
+/// Sleeps for `duration`. Wakes early and returns false if a stop is requested.
 inline bool wait_for(raft::Duration duration, const std::stop_token& stop) {
   std::mutex mutex;
   std::unique_lock lock(mutex);
@@ -22,8 +22,8 @@ inline bool wait_for(raft::Duration duration, const std::stop_token& stop) {
   return !stop.stop_requested();
 }
 
-/// Writes each command with its reply. The log has no replies, so the feed applies the commands to
-/// a ledger of its own.
+/// A change feed that prints each command with its reply. The log stores no replies, so the feed
+/// recomputes them on a private Ledger.
 class Feed {
  public:
   Feed(raft::Server& server, const Ledger& replicated, std::ostream& out)
@@ -71,8 +71,8 @@ class Feed {
   raft::Index next_{1};
 };
 
-/// Runs on every node, but only the leader pays. A new leader waits for a whole period first.
-/// `sleep` returns false when the job is to stop.
+/// Pays interest once per `period`. Runs on every node, but only the leader pays, starting one
+/// period after it becomes leader. `sleep` returns false to stop the job.
 inline void pay_interest(raft::Server& server, raft::Duration period,
                          const std::function<bool(raft::Duration)>& sleep) {
   do {

@@ -1,5 +1,5 @@
-// One node of a replicated ledger. It answers the lines of its input until that ends, or until it
-// gets SIGTERM or SIGINT.
+// One node of a replicated ledger. Executes one request per line of standard input, until end of
+// file, SIGTERM or SIGINT.
 #include <poll.h>
 #include <sys/signalfd.h>
 #include <unistd.h>

@@ -20,7 +20,7 @@ inline std::string submit(raft::Server& server, const std::string& text, raft::S
   return raft::to_string(applied.id.index) + ' ' + applied.reply;
 }
 
-/// If `after` gives the index of the client's last command, this reads without asking the leader.
+/// Reads a balance. If `after` (the client's last write) is set, waits for it and reads locally.
 inline std::optional<Cents> query_balance(raft::Server& server, const Ledger& ledger,
                                           const std::string& account, raft::Index after) {
   const auto query = [&] { return ledger.balance_of(account); };
@@ -45,7 +45,7 @@ inline std::string metrics_of(const raft::Status& status) {
   return text.str();
 }
 
-/// Throws for a wrong request, and raft::Failure if the cluster does not carry it out.
+/// Executes one request line. Throws if it is malformed, or raft::Failure if the cluster fails it.
 inline std::string answer(raft::Server& server, const Ledger& ledger, const std::string& line) {
   std::istringstream words(line);
   std::string verb;

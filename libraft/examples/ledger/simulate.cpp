@@ -7,8 +7,8 @@
 
 namespace {
 
-/// Few accounts and small amounts, so that commands often meet the results of earlier ones. Eve is
-/// never paid, so that her account can be closed often.
+/// Uses few accounts and small amounts, so that commands often depend on earlier ones. Eve never
+/// receives money, so her account stays empty and can be closed often.
 Command some_command(const raft::sim::Draw& draw) {
   const std::array<std::string, 3> accounts{"ann", "bob", "eve"};
   const std::string& account = accounts.at(draw(0, accounts.size()));

@@ -12,7 +12,7 @@
 #ifdef _GLIBCXX_DEBUG
 #define LIBRAFT_STD_ABI [[gnu::abi_tag("glibcxx_debug")]]
 #define LIBRAFT_ABI_DEBUG "_glibcxx_debug"
-#elif defined(BOOST_ASIO_ENABLE_BUFFER_DEBUGGING)  // Asio derives it from _GLIBCXX_DEBUG.
+#elif defined(BOOST_ASIO_ENABLE_BUFFER_DEBUGGING)  // _GLIBCXX_DEBUG also enables this macro.
 #define LIBRAFT_STD_ABI
 #define LIBRAFT_ABI_DEBUG "_buffer_debugging"
 #else

@@ -23,9 +23,9 @@ class Converter {
 
   virtual ~Converter() = default;
 
-  /// Returns whether the directory has the old formats. libraft calls this only if the log has no
-  /// entry from which it can tell. If there is a snapshot file, `snapshot` holds the first 16 bytes
-  /// that the state machine wrote to it.
+  /// Returns whether the directory uses the old formats. libraft calls this only if no log entry
+  /// reveals the format. If there is a snapshot file, `snapshot` holds the first 16 bytes that the
+  /// state machine wrote to that file.
   virtual bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const = 0;
 
   virtual Result<Bytes> command(BytesView old) const = 0;
@@ -54,8 +54,8 @@ Result<void> convert(const std::string& directory, const Converter* converter,
 /// Converts the cached replies in a session record that a durable state machine stores for libraft.
 Result<void> convert(MetaRecord& record, const Converter& converter);
 
-/// Visits the keys of a RocksDB database that are below "\xff", ascending, until `visit` fails.
-/// Changes nothing on disk.
+/// Calls `visit` in ascending order for each key below "\xff" in the RocksDB database in `folder`.
+/// Stops if `visit` fails. Changes nothing on disk.
 Result<void> read_database(
     const std::string& folder,
     const std::function<Result<void>(BytesView key, BytesView value)>& visit);

@@ -1,5 +1,5 @@
-// A simulated cluster that a test drives: it cuts links, kills nodes, makes calls, runs the
-// application's own code, and says what it expects. The same seed gives the same run.
+// A simulated cluster for tests. A test can cut links, kill nodes, make calls, run the
+// application's own code and assert on the results. The same seed gives the same run.
 #pragma once
 
 #include <chrono>
@@ -19,26 +19,27 @@
 
 namespace raft::sim {
 
-/// Reports a violated invariant, an exception that has escaped from a task, a wait that has timed
-/// out, or an impossible request. what() names the seed. After one of the first two, the cluster
-/// stops running, and each further action or wait throws the same report.
+/// Reports a violated invariant, an exception that escaped from a task, a wait that timed out, or
+/// an impossible request. what() includes the seed. After a violated invariant or an escaped
+/// exception, the cluster stops, and each further action or wait throws the same report.
 class TestFailure : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
 };
 
-/// A wait that did not end in time. A test that expects one catches this class, so that it does not
-/// take a violation for the timeout.
+/// Thrown when a wait times out. A test that expects a timeout should catch this class rather than
+/// TestFailure, which would also catch invariant violations.
 class WaitTimeout : public TestFailure {
  public:
   using TestFailure::TestFailure;
 };
 
 struct LIBRAFT_STD_ABI TestOptions {
-  std::uint64_t nodes = 3;  ///< Their ids begin with 1.
-  /// The options of every node. The cluster sets `group` and `founding` itself. By default, a node
-  /// keeps no log entries that its snapshot covers. A test that lowers a snapshot limit in
-  /// `retention` must set `trailing_entries = 0` too, or no snapshot is transferred.
+  std::uint64_t nodes = 3;  ///< The number of initial nodes. Node ids start at 1.
+  /// The options of every node. TestCluster overwrites the fields `group` and `founding`. If
+  /// `retention` has its default value, TestCluster also sets `trailing_entries` to 0, so that a
+  /// snapshot compacts the log. A test that lowers a snapshot limit should set `trailing_entries`
+  /// to 0 itself, or a lagging node may catch up from the log instead of from a snapshot.
   GroupOptions group{};
   /// The timeout of calls that set no deadline, as in ServerOptions.
   Duration patience = ServerOptions{}.patience;
@@ -52,55 +53,57 @@ struct LIBRAFT_STD_ABI TestOptions {
   bool starts_earlier = false;
 };
 
-/// The kinds of faults that TestCluster::start_faults() draws.
+/// Selects the kinds of random faults that TestCluster::start_faults() injects.
 struct RandomFaults {
   bool network = true;  ///< Partitions, one-way cuts, broken connections, late packets.
   bool crashes = true;  ///< Kills and power cuts, each with a restart.
   bool pauses = true;
   bool slow_disks = true;
-  /// Nodes take snapshots and compact their logs. If any other kind is on, only half of the seeds
-  /// do this. Turn it off in a test that reads the whole log.
+  /// Makes nodes take snapshots and compact their logs. If any other fault above is enabled, this
+  /// applies to only half of the seeds. Disable it in a test that reads the whole log.
   bool snapshots = true;
 };
 
 class Task;
 
-/// Nodes with the subject's machine and libraft's production code, on a simulated network, disk and
-/// clock. Time passes only while the test waits: in a call of a Server, in run_for() or in one of
-/// the await functions. libraft's safety invariants and Subject::check are checked at every step.
+/// A cluster that runs the subject's state machine and libraft's production code on a simulated
+/// network, disk and clock. Time passes only while the test waits: in a Server call, in run_for()
+/// or in an await function. libraft's safety invariants and Subject::check are checked at every
+/// step.
 ///
-/// Only the thread that has made the cluster, and its tasks, may use it and its servers. A read's
-/// function, a wait's condition and the machine may look at it, but must not act or wait.
+/// The cluster and its servers may be used only by the thread that created the cluster, and by the
+/// cluster's tasks. Read functions, wait conditions and the state machine may inspect the cluster,
+/// but must not act on it or wait.
 ///
 /// Errors are thrown as TestFailure. The servers throw Failure, as real ones do.
 class TestCluster {
  public:
   using Function = std::function<void(Task&)>;
-  /// How much simulated time a wait takes at most, unless the test gives a limit.
+  /// The default timeout of a wait, in simulated time.
   static constexpr Duration default_wait = std::chrono::minutes(1);
 
-  /// Founds the cluster, and returns once all nodes agree. The subject needs only `machine` or
-  /// `durable_machine`.
+  /// Bootstraps the cluster, and returns once all nodes have applied the leader's whole log.
+  /// `subject` needs only `machine` or `durable_machine` to be set.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Throws nothing after finish(). Otherwise it ends the tasks, and compares the machines. It
-  /// throws a violation unless a function of TestCluster has thrown it already: if only a Server's
-  /// call has, the test may have caught it as an ordinary error. It also throws if the test has
-  /// spawned a task, and has not waited since.
+  /// Unless finish() was called, runs the final checks: ends the tasks and compares the machines.
+  /// Then throws any violation that no TestCluster function has thrown yet. A violation thrown by a
+  /// Server call is thrown again, because the test may have caught it as an ordinary error. Also
+  /// throws if the test has not waited since it last spawned a task. Never throws after finish().
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
 
-  /// The last call of a test. Ends the tasks, compares the machines, and loads the state of a
-  /// running node into a fresh machine, which must then have the same digest. Throws any violation,
-  /// also one that the test has caught before. Afterwards the test may only look at the cluster.
+  /// Call this last in a test. Ends the tasks and compares the machines. Then loads a running
+  /// node's state into a fresh machine, which must have the same digest. Throws any violation, even
+  /// one that the test has already caught. Afterwards the test may only inspect the cluster.
   void finish();
 
   // --- looking ---
 
-  /// The node's server, which stays valid across restarts. Callers reach it even during a
+  /// Returns the node's Server, which stays valid across restarts. Callers reach it even during a
   /// partition. While the node is down, calls fail with `stopped`. A write that is under way when
   /// the node dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
-  /// group(), node() and backup() throw.
+  /// Server::group(), Server::node() and Server::backup() are not simulated, and throw.
   Server& node(NodeId id);
   /// The machine of a node that is up. It is destroyed when the node goes down.
   template <class Machine>
@@ -108,14 +111,14 @@ class TestCluster {
     if (auto* const found = dynamic_cast<Machine*>(&machine_of(id))) return *found;
     throw TestFailure("the machine of node " + to_string(id) + " is of another class");
   }
-  /// Whether the node has a process, which may be paused.
+  /// Whether the node's process is alive. A paused node counts as up.
   bool is_up(NodeId id) const;
   std::vector<NodeId> nodes() const;
-  /// All nodes but this one.
+  /// Returns all nodes except `id`.
   std::vector<NodeId> others(NodeId id) const;
   /// The simulated time since the cluster was made.
   Duration elapsed() const;
-  /// A number in [low, high) that the seed decides.
+  /// Returns a pseudo-random number in [low, high), determined by the seed.
   std::uint64_t draw(std::uint64_t low, std::uint64_t high);
   /// Describes the seed, the nodes, and the last faults, failed calls and applied commands. Reports
   /// end with this text, and a test may add it to the message of its own assertion.
@@ -123,34 +126,35 @@ class TestCluster {
 
   // --- the network; its faults add up until heal() ---
 
-  /// No packet passes between this node and the others.
+  /// Blocks all packets between this node and the others.
   void isolate(NodeId id);
-  /// No packet passes between `side` and `other_side`, which by default is all other nodes.
+  /// Blocks all packets between `side` and `other_side`, which defaults to all other nodes.
   void partition(const std::vector<NodeId>& side, const std::vector<NodeId>& other_side = {});
-  /// No packet passes in this direction. As with TCP, the connection ends after five seconds.
+  /// Blocks packets from `from` to `to`. As with TCP, the connection times out after five seconds.
   void cut_link(NodeId from, NodeId to);
   /// Adds `delay` to each packet in this direction.
   void delay_link(NodeId from, NodeId to, Duration delay);
-  /// Ends the test's partitions, cuts and delays, also for the packets under way.
+  /// Ends the partitions, link cuts and delays that the test has set. This also applies to packets
+  /// already in flight.
   void heal();
-  /// The same between these two nodes only, in both directions.
+  /// Like heal(), but only between these two nodes, in both directions.
   void heal_link(NodeId one, NodeId other);
 
   // --- processes ---
 
-  /// As kill -9: the node is down, and its disk keeps all that was written.
+  /// Kills the node's process, like kill -9. The disk keeps all written data, even if unsynced.
   void kill(NodeId id);
-  /// The node is down, and its disk may lose what was not synced. Its peers hear nothing.
+  /// Cuts the node's power. Its disk may lose unsynced data, and its peers see no connection reset.
   void cut_power(NodeId id);
-  /// The same for all nodes at one instant.
+  /// Cuts the power of all nodes at the same instant.
   void cut_power();
-  /// As SIGSTOP: the node and its tasks stand still, while its clock goes on.
+  /// Like SIGSTOP: suspends the node and its tasks. The node's clock keeps running.
   void pause(NodeId id);
   void resume(NodeId id);
-  /// Starts a node that is down. A running node first shuts down in order, which takes time.
+  /// Starts the node. If it is running, first shuts it down gracefully, which takes simulated time.
   void restart(NodeId id);
-  /// Starts a new node, which joins the cluster and votes once it has caught up. With
-  /// wait_to_be_added(), it waits for Server::add_member() instead.
+  /// Starts a new node, which joins the cluster and becomes a voter once it has caught up. If
+  /// `founding` is wait_to_be_added(), the node instead waits for a Server::add_member() call.
   NodeId add_node(Founding founding = {});
   /// Restarts an initial node with the new release. Needs TestOptions::starts_earlier.
   void upgrade(NodeId id);
@@ -164,15 +168,15 @@ class TestCluster {
 
   // --- random faults ---
 
-  /// A fault begins within 64 ms, and then about once a second. Each lasts between 10 ms and 10 s.
-  /// These faults undo none of the test's own.
+  /// Starts random faults: the first within 64 ms, and then about one a second. Each lasts between
+  /// 10 ms and 10 s. They never undo a fault that the test has injected itself.
   void start_faults(const RandomFaults& kinds = {});
-  /// Ends all random faults, and starts the nodes that they have crashed.
+  /// Ends all random faults, and restarts the nodes that those faults crashed.
   void stop_faults();
 
   // --- tasks ---
 
-  /// Runs a function as a client on no node. Tasks run while the test waits.
+  /// Runs a function as a client task that is not tied to any node. Tasks run while the test waits.
   void spawn(Function function);
   /// Runs a function on a node, until it returns or the node goes down.
   void spawn(NodeId id, Function function);
@@ -184,13 +188,13 @@ class TestCluster {
   void run_for(Duration duration);
   /// Checks the condition after every event, so the test continues as soon as it holds.
   void await(const std::function<bool()>& condition, Duration at_most = default_wait);
-  /// Waits for a leader that has committed an entry of its term, and that a majority follows over
-  /// links that work.
+  /// Waits until a leader has committed an entry in its own term, and a majority of nodes recognise
+  /// that leader and have working links to it.
   NodeId await_leader(Duration at_most = default_wait);
-  /// Waits for such a leader, and until the other members and the joining nodes have applied its
-  /// whole log. Leaves out the nodes that the test has paused or brought down.
+  /// Waits as await_leader() does, and then until the other members and the joining nodes have
+  /// applied the leader's whole log. Ignores nodes that the test has paused or brought down.
   void await_agreement(Duration at_most = default_wait);
-  /// Waits until the other tasks of spawn() have ended.
+  /// Waits until all tasks started by spawn() have ended, except the calling task.
   void await_tasks(Duration at_most = 10 * default_wait);
 
  private:
@@ -206,18 +210,20 @@ class TestCluster {
 /// must not wait for anything real, such as a mutex that another task holds, and must use no real
 /// clock or randomness.
 ///
-/// A task whose node goes down unwinds by an exception that is no std::exception, as all tasks do
-/// at the end of the cluster. Calls from its destructors then change nothing, and commands get an
-/// empty reply. If the task was waiting within a destructor, its remaining destructors never run.
-/// Assertions such as Catch2's CHECK catch that exception, so a task makes a call first, and
-/// asserts on its result afterwards. Any other exception that leaves a task fails the test.
+/// When a task's node goes down or the cluster ends, the task is unwound by a special exception
+/// that does not derive from std::exception. Calls from the task's destructors then change nothing,
+/// and commands get an empty reply. If the task was waiting within a destructor, its remaining
+/// destructors never run. Any other exception that escapes from a task fails the test.
+///
+/// Assertions such as Catch2's CHECK would catch the special exception. So a task should make each
+/// call outside the assertion, and then assert on the result.
 class Task {
  public:
   virtual ~Task() = default;
 
   /// The task's node; 0 for a client.
   virtual NodeId node() const = 0;
-  /// The server of that node.
+  /// The server of the node on which the task runs.
   virtual Server& server() = 0;
   /// Reads the monotonic clock that sleep() uses too. Each node's clock has its own origin and
   /// rate, so do not compare times from different nodes. All clients share one clock.

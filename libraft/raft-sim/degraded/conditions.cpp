@@ -8,7 +8,7 @@ namespace {
 
 using Kind = Slowness::Kind;
 
-/// The limits and times are the default ones, and the features are drawn as for any run.
+/// Returns a profile with the default limits and timeouts, and randomly chosen features.
 Profile draw_plain_profile(std::uint64_t seed, core::Random& random) {
   Options options;
   options.nodes = random.between(0, 3) == 0 ? 5 : 3;
@@ -66,9 +66,12 @@ Conditions draw_conditions(std::uint64_t seed) {
   constexpr std::array places = {Where::nowhere, Where::follower,   Where::leader,
                                  Where::leader,  Where::everywhere, Where::everywhere};
   drawn.where = places.at(random.between(0, places.size()));
-  // A durable machine is captured only for a peer, and may copy its whole database then.
+  // Make a durable state machine's snapshot captures slower, since they may copy the whole
+  // database. Such a machine captures a snapshot only when a peer needs one.
   if (kind == Kind::captures && profile.is_durable) drawn.slowness.each *= 4;
-  // A volatile machine is captured for a peer if much log follows its snapshot, here 1 KiB.
+  // Make snapshot captures likely. A volatile state machine captures a new snapshot for a peer only
+  // if the log has grown enough since the last snapshot. The growth required is at least
+  // `snapshot_log_bytes` / 64, which is 1 KiB here.
   if (kind == Kind::captures && !profile.is_durable) {
     profile.group.retention.snapshot_log_bytes = std::size_t{64} << 10;
   }

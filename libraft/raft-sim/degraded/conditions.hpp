@@ -1,4 +1,4 @@
-// What a seed draws for a degraded run.
+// The randomly chosen slowness, load and incidents of a run of a degraded cluster.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +13,9 @@ namespace raft::sim::degraded {
 enum class Where : std::uint8_t { nowhere, leader, follower, everywhere };
 
 enum class Demand : std::uint8_t {
-  rare,    ///< One write in some seconds, so that a group may sleep in between.
+  rare,    ///< Writes are seconds apart, so that a group may sleep in between.
   steady,  ///< Two callers on each node.
-  flood,   ///< More than the machines can apply.
+  flood,   ///< More commands than the state machines can apply.
 };
 
 enum class Incident : std::uint8_t {
@@ -24,11 +24,11 @@ enum class Incident : std::uint8_t {
   burst,
   raise_priority,  ///< A follower gets a higher priority.
   drain,           ///< The leader gets priority 0.
-  // A run has at most one of the following.
+  // A run has at most one of the four incidents below.
   stop,     ///< A follower or the leader shuts down during a long read.
   crash,    ///< The leader crashes.
   failure,  ///< The leader's replica fails, and its node keeps answering.
-  restart,  ///< The same, and the group is started again at once.
+  restart,  ///< Like `failure`, but the group is restarted at once.
   count_    ///< Not an incident.
 };
 
@@ -38,8 +38,8 @@ struct Conditions {
   Where where = Where::nowhere;
   Demand demand = Demand::steady;
   std::vector<Incident> incidents;
-  bool has_slow_followers = false;  ///< Their disks are slow too, but steadily.
-  bool has_outcast = false;         ///< One follower can reach only the first leader.
+  bool has_slow_followers = false;  ///< The followers' disks are also slow, at a steady rate.
+  bool has_outcast = false;         ///< One follower can reach only the run's initial leader.
   bool is_far = false;              ///< Packets take up to 70 ms.
 
   bool has(Incident incident) const;

@@ -77,9 +77,9 @@ class Run {
   const std::vector<NodeId> founders_ = world_.ids();
   const NodeId first_leader_ = world_.leader();
   NodeId outcast_;
-  std::set<NodeId> impaired_;  ///< Nodes whose callers need not be served.
+  std::set<NodeId> impaired_;  ///< Nodes on which client requests are allowed to fail.
   Load load_;
-  Load bulk_;  ///< The load of another group, on slow links.
+  Load bulk_;  ///< Large writes to the last group, sent when the links are slow.
 };
 
 Yield Run::play() {
@@ -169,7 +169,7 @@ void Run::start_load() {
     propose_large_commands();
   }
   if (!drawn_.is_slow(Kind::links)) return;
-  // The load is either a few long frames or a steady queue of short ones.
+  // Load the slow links with either 2 concurrent large writes or 20 smaller ones.
   const std::size_t pieces = random_.between(0, 2) == 0 ? 1 : 10;
   const NodeId sender = world_.leader(world_.groups().back());
   for (std::size_t at = 0; at < 2 * pieces; ++at) {
@@ -183,8 +183,8 @@ void Run::read_on_leader() {
   world_.later(2 * drawn_.slowness.each, [this] { read_on_leader(); });
 }
 
-/// Fills a follower's buffer for forwarded commands with commands that have no session. A further
-/// command needs that buffer after the handover.
+/// Fills a follower's buffer for forwarded commands with large commands that have no session. Later
+/// proposes one more, to test that the buffer has room again after a leadership transfer.
 void Run::propose_large_commands() {
   constexpr std::size_t large_bytes = 4'000'000;
   std::vector<NodeId> nodes = followers();
@@ -268,15 +268,16 @@ void Run::require(bool is_so, const char* invariant, const std::string& what) {
                   what + " (" + drawn_.describe() + (hands_over() ? ")" : "; no handovers)"));
 }
 
-/// Checks V32, unless a replica was lost or a snapshot was sent: both lose replies.
+/// V32: no command ends with unknown_outcome too early. Skipped if a replica stopped or a snapshot
+/// was sent, since replies can be lost in both cases.
 void Run::check_answers(std::size_t offered_before) {
   if (drawn_.loses_replica() || snapshots_offered() != offered_before) return;
   require(load_.lost_answer().empty(), "V32",
           "an outcome is unknown too early on " + load_.lost_answer());
 }
 
-/// Checks V33: callers on healthy nodes wait at most for an election, plus the work that any leader
-/// would have to do.
+/// Checks V33: a caller on a healthy node waits no longer than an election, plus the time of the
+/// slow operations that no leader could avoid.
 void Run::check_service() {
   if (drawn_.demand == Demand::flood || is_stuck()) return;
   Duration::rep pieces = drawn_.where == Where::nowhere ? 0 : 4;
@@ -290,7 +291,9 @@ void Run::check_service() {
   }
 }
 
-/// Checks V34 over the last `time`. `before` has the counts from the start of that period.
+/// Checks V34: commands are refused as busy only under overload, and throughput under overload
+/// stays near capacity. `before` holds the counts at the start of the measurement, and `time` is
+/// the time elapsed since then.
 void Run::check_overload(const Load::Counts& before, Duration time) {
   const Load::Counts& now = load_.counts();
   if (drawn_.demand != Demand::flood) {
@@ -307,12 +310,13 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
               std::to_string(done) + " succeed, and " + std::to_string(unknown) + " are unknown");
 }
 
-/// V35: leadership moves when it helps, and only then.
+/// V35: checks that a slow leader is replaced if that helps, and that no needless election occurs.
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
-  // With a high latency, callers write half as often. Short pauses then fill less than half of the
-  // leader's time, and a leader that is quick most of the time may stay.
+  // With high network latency, callers write half as often, so the state machine pauses less often.
+  // Short pauses then stall the leader for less than half of the time, which does not require a
+  // leadership transfer.
   const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
       drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);
@@ -335,7 +339,9 @@ void Run::check_leadership(std::uint64_t terms) {
       (moves > 0 && (!is_even || drawn_.has_slow_followers || drawn_.is_slow(Kind::links)));
   if (drawn_.loses_replica() || is_uncertain) return;
   if (!is_even && drawn_.where != Where::follower && hands_over()) ++moves;
-  // In a flood, a machine that is a little quicker keeps up where the leader's falls behind.
+  // Under overload, leadership may move to a node whose state machine is only slightly faster.
+  // Allow one extra transfer per node that is faster than the first leader but no faster than the
+  // current leader.
   if (is_even && drawn_.demand == Demand::flood && hands_over() && world_.leader()) {
     const auto cost_on = [&](NodeId id) { return world_.node(id).machine_faults.costs.command; };
     for (const NodeId id : founders_) {

@@ -8,12 +8,13 @@
 
 namespace raft::sim::degraded {
 
-/// Runs the seed twice: with and without hand_over_when_slow. `options` may trace the first run.
-/// Summary::reached counts the commands that each run has completed.
+/// Runs the seed with hand_over_when_slow and, if that passes, again without it. Both runs use
+/// `options`. Summary::reached holds the number of commands that each run completed.
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject);
 
-/// Prints the completed commands for each kind of slowness. Returns false if the runs with
-/// handovers completed too few, provided that there are enough seeds to tell.
+/// Prints how many commands completed under each kind of slowness, with and without
+/// hand_over_when_slow. Returns false if the option lowers any count by more than 5%, provided that
+/// at least 200 seeds ran.
 bool compare_yields(const Summary& summary, std::ostream& out);
 
 }  // namespace raft::sim::degraded

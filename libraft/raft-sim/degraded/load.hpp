@@ -40,8 +40,8 @@ class Load {
  private:
   struct Service {
     Caller caller;
-    Duration asked{0};  ///< When the present command was proposed,
-    Term asked_in{};    ///< and the node's term at that time.
+    Duration asked{0};  ///< When the current command was proposed.
+    Term asked_in{};    ///< The node's term when the current command was proposed.
     std::optional<Duration> awaited_since{};
     Duration outage{0};
   };

@@ -1,5 +1,5 @@
-// An operator who asks for any change of members beside faults that last, and leaves it to the
-// leader to refuse.
+// A simulated operator that requests random membership changes during long-lasting faults. It
+// relies on the leader to refuse the harmful ones.
 #include <algorithm>
 #include <chrono>
 #include <optional>
@@ -14,7 +14,7 @@
 namespace raft::sim::maintenance {
 namespace {
 
-/// The writes that a group takes.
+/// Which kinds of write a group accepts.
 enum class Writes : std::uint8_t { none, that_free_space, all };
 
 class MemberChanger {
@@ -43,7 +43,8 @@ class MemberChanger {
 
   // --- faults ---
 
-  /// Mostly leaves a majority of the voters well, since a group that takes no writes shows nothing.
+  /// Injects a random fault. Usually leaves a majority of the voters healthy, since the checks need
+  /// a group that still accepts writes.
   void strike() {
     if (chance(random_, 12)) return faults_.make_all_disks_short();
     const NodeId victim = one_of(random_, stage_.members().members).id;
@@ -62,7 +63,7 @@ class MemberChanger {
   void recover() {
     note(world_, {}, "the faults end");
     faults_.end_stalls();
-    // Stops the nodes that never became members, so that the operator restarts them to join.
+    // Stop the nodes that never became members. The operator then restarts them as joining nodes.
     for (const NodeId id : world_.up()) {
       if (!world_.checkers().was_member(id, world_.node(id).instance)) world_.stop(id);
     }
@@ -81,7 +82,7 @@ class MemberChanger {
     return true;
   }
 
-  /// Whether three writes in a row succeed within the time.
+  /// Whether three consecutive client writes of this kind succeed before the timeout `within`.
   bool takes(Writes kind, Duration within) {
     const Duration end = world_.now() + within;
     int in_a_row = 0;
@@ -94,9 +95,9 @@ class MemberChanger {
 
   Writes writes_taken() {
     if (!takes(Writes::that_free_space, 2 * stage_.patience())) return Writes::none;
-    // A leader assumes that a silent voter has space, and so accepts writes that use up the margin
-    // of a short disk. These writes do not count here, since removing the silent voter may rightly
-    // end them.
+    // Return Writes::all only if a quorum both responds and has free space. A successful write does
+    // not prove this, because the leader assumes that an unresponsive voter has space. Once that
+    // voter is removed, the leader may correctly refuse writes that add data.
     const auto offers_room = [&](NodeId id) {
       return faults_.has_room(id) && !faults_.is_silent(id);
     };
@@ -113,7 +114,8 @@ class MemberChanger {
 
   // --- changes ---
 
-  /// V37. Returns whether the group still takes the writes that it took before the change.
+  /// Makes a random membership change. `before` is the kinds of write that the group accepted
+  /// before the change. Returns whether the group still accepts them (V37).
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());
@@ -133,7 +135,7 @@ class MemberChanger {
     return goes_on;
   }
 
-  /// The newest membership on any disk, which may never be committed.
+  /// Describes the newest membership stored on any node. That membership may be uncommitted.
   std::string newest_members() const {
     LoggedMembership newest = world_.checkers().membership();
     for (const NodeId id : world_.ids()) {
@@ -167,8 +169,9 @@ class MemberChanger {
     return change;
   }
 
-  /// Starts a node with an empty directory, under a new id or that of a removed node. Its address
-  /// may be new, and its disk short of space. Returns its id, or 0 if there are enough nodes.
+  /// Starts a node with an empty data directory, using a new id or the id of a removed node. The
+  /// node may have a new address, and may be low on disk space. Returns its id, or 0 if there are
+  /// already enough nodes.
   NodeId newcomer(const Founding& founding) {
     std::vector<NodeId> removed = world_.ids();
     std::erase_if(removed, [&](NodeId id) {
@@ -187,12 +190,12 @@ class MemberChanger {
     }
     world_.start(id, founding);
     if (chance(random_, 30)) faults_.strike(id, Kind::short_of_space);
-    world_.run_for(2 * stage_.timing.tick);  // It looks at its disk with its first tick.
+    world_.run_for(2 * stage_.timing.tick);  // The node checks its free space on its first tick.
     return id;
   }
 
-  /// Whether members that are well and up to date make a majority after the change. They need room
-  /// too, unless a majority lacks that already.
+  /// Whether healthy, up-to-date members would form a quorum after the change. If a quorum has free
+  /// disk space before the change, only members with free space count towards the new quorum.
   bool is_harmless(const MembershipChange& change) const {
     const Membership& present = stage_.members();
     const Result<Membership> next = core::enter(present, change);
@@ -206,10 +209,12 @@ class MemberChanger {
            });
   }
 
-  /// V38: the leader accepts a harmless change, also while writes are under way.
+  /// Requests a membership change. The leader must accept a harmless change even while client
+  /// writes are in flight (V38).
   void asks_for(MembershipChange change, bool is_excused) {
     const Duration end = world_.now() + limit();
-    // Keeps a delayed request from taking effect after a later change, under other faults.
+    // Tie the change to the current membership. Otherwise a delayed request could take effect after
+    // a later change, when different faults may be active.
     change.expected_index = world_.checkers().membership().index;
     while (stage_.leader() && !stage_.has_failed()) {
       const bool must_succeed = !is_excused && is_harmless(change);
@@ -239,7 +244,8 @@ class MemberChanger {
     }
     const NodeId id = founding.join.empty() ? NodeId{} : newcomer(founding);
     if (!id) return;
-    // The only voter takes writes even while it is cut off.
+    // Require the join to succeed only if the leader is reachable. Successful writes do not prove
+    // reachability, because a sole voter commits writes even while it is cut off.
     const bool must_succeed = !is_excused && faults_.is_well(id) &&
                               !faults_.has(Kind::undialable) && !faults_.is_silent(stage_.leader());
     const auto is_member = [&] { return stage_.members().find(id) != nullptr; };

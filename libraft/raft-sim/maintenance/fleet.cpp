@@ -27,7 +27,8 @@ void Directory::violated(GroupId group, const char* invariant, const std::string
                          "group " + to_string(group) + ": " + node_name(node.id) + " " + what);
 }
 
-/// E2: a vote reaches one directory, and only one that has asked for it.
+/// Checks E2 for each granted vote. If several instances (data directories) share the candidate's
+/// node id, only one may receive the vote, and it must be an instance that requested the vote.
 void Directory::receives(GroupId group, const Message& message) {
   const std::optional<InstanceId> sender = node.host().directory_of(message.from);
   fleet_.world_.trace().event(
@@ -47,10 +48,10 @@ void Directory::receives(GroupId group, const Message& message) {
   }
 }
 
-/// Checks that all replicas apply the same commands (C5). No log grows long enough for a snapshot,
-/// so each process applies all commands.
+/// Checks that all replicas apply the same sequence of commands (C5). Logs here stay too short for
+/// snapshots, so every process applies that sequence from the start.
 void Directory::applies(GroupId group, BytesView command) {
-  if (!replicas.contains(group)) return;  // It is the last job of a group that has stopped.
+  if (!replicas.contains(group)) return;  // A stopped group may still be applying commands.
   Replica& own = replicas.at(group);
   std::vector<Bytes>& commands = own.lineage->commands;
   if (own.applied == commands.size()) commands.emplace_back(command);
@@ -60,7 +61,8 @@ void Directory::applies(GroupId group, BytesView command) {
   }
 }
 
-/// O5: only a member whose removal was asked for may fail.
+/// Checks O5: a member's replica must not fail unless the operator has requested its removal or
+/// replaced its data directory.
 void Directory::turn_ended() {
   for (auto& [group, own] : replicas) {
     const replica::HostedGroup* const hosted = node.hosted(group);
@@ -100,7 +102,7 @@ void Directory::follow(Replica& own, const core::Core& core) {
 // --- hosts ---
 
 Fleet::Fleet(World& world, core::Random& random) : world_(world), random_(random) {
-  // Elections are more frequent without pre-votes and check-quorum, and must be as safe.
+  // Often turn off pre-vote and check-quorum, to test safety under more frequent elections.
   options_.pre_vote = options_.check_quorum = chance(random_, 40);
   options_.thrifty = chance(random_, 50);
   for (std::uint64_t count = random_.between(4, 6); count > 0; --count) {
@@ -186,7 +188,7 @@ void Fleet::replace_disk(NodeId id, bool moves) {
   for (auto& [group, own] : old.replicas) own.is_dismissed = true;
   const std::string address = moves ? old.node.address + "0" : old.node.address;
   host.directories.push_back(std::make_unique<Directory>(*this, id, address));
-  // The host may be a new one, which no partition separates from the others.
+  // End the network partitions that affect this node, since it may now run on a new host.
   for (const NodeId other : ids()) {
     if (other != id) world_.network().heal(id, other);
   }
@@ -224,7 +226,7 @@ Duration Fleet::draw_length() {
   return draw_between(random_, timeout, 5 * timeout);
 }
 
-/// Isolates the leader before the other nodes hear of its last step.
+/// May isolate the leader before the other nodes learn of its membership change.
 void Fleet::members_changed(const Lineage& lineage) {
   const Directory* const leading = leader(lineage);
   if (leading == nullptr || !strikes(lineage)) return;
@@ -238,7 +240,8 @@ void Fleet::members_changed(const Lineage& lineage) {
   isolated_until_ = world_.now() + draw_length();
 }
 
-/// Cuts the winner's power before its first append arrives. The host may start from an old disk.
+/// May crash the new leader before its first append reaches a peer. Its host may then restart from
+/// an old data directory.
 void Fleet::elected(const Lineage& lineage, Directory& winner) {
   if (!strikes(lineage)) return;
   world_.later({}, [this, &winner] {
@@ -258,8 +261,9 @@ bool Fleet::is_calm() const {
   });
 }
 
-/// Without pre-votes, even a hopeless campaign restarts the timers of the other voters. So a stale
-/// log on the eager host can prevent elections, until the operator gives it the common timeout.
+/// Without pre-vote, even a candidate that cannot win resets the other voters' timers. So the node
+/// with the short election timeout can block elections if its log is stale. If it does, this
+/// restarts it with the normal timeout, as an operator would.
 void Fleet::end_disruption() {
   if (options_.pre_vote || eager_timeout_ == options_.timing.election_timeout) return;
   Directory& own = directory(eager_);

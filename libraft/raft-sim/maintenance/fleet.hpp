@@ -1,4 +1,5 @@
-// Hosts that have had several data directories, with checks that tell those directories apart.
+// Simulated hosts that keep their old data directories after a disk replacement. The safety checks
+// treat each directory as a separate member.
 #pragma once
 
 #include <deque>
@@ -15,10 +16,10 @@
 
 namespace raft::sim::maintenance {
 
-/// One group from its bootstrap on. A group id that is used again has another lineage.
+/// The history of one group since its bootstrap. Reusing a group id starts a new Lineage.
 struct Lineage {
   GroupId group;
-  /// False once the group is deleted, and for one that is bootstrapped by mistake.
+  /// False if the group has been deleted, or was bootstrapped by mistake.
   bool is_rightful = true;
   std::map<Term, InstanceId> leaders{};
   std::vector<Bytes> commands{};  ///< In the order in which they are applied.
@@ -26,15 +27,17 @@ struct Lineage {
 
 class Fleet;
 
-/// One data directory, and the program that runs its groups.
+/// One data directory, and the simulated process that runs the replicas stored in it.
 class Directory final : private Outsider::Watch {
  public:
-  /// What the program and the checks know of one group.
+  /// Bookkeeping for this directory's replica of one group.
   struct Replica {
     Lineage* lineage;
     Founding founding;
-    bool is_dismissed = false;  ///< The operator has asked for its removal, so it may fail.
-    std::size_t applied = 0;    ///< How many commands this process has applied.
+    /// Set when the operator requests this replica's removal or replaces its data directory. The
+    /// replica may then fail without violating O5.
+    bool is_dismissed = false;
+    std::size_t applied = 0;  ///< How many commands this process has applied.
     Term led{};
     Index membership_committed{};
     bool is_named = false;
@@ -61,11 +64,12 @@ class Directory final : private Outsider::Watch {
 
 class Fleet {
  public:
-  /// Draws the hosts and their options.
+  /// Creates a random number of hosts, with randomly chosen options.
   Fleet(World& world, core::Random& random);
 
   std::vector<NodeId> ids() const;
-  /// This host has a shorter election timeout than the others, so it wins most elections.
+  /// Returns the host whose election timeout is shorter than the others', and which therefore wins
+  /// most elections.
   NodeId eager() const { return eager_; }
   /// The host's newest directory.
   Directory& directory(NodeId id) { return *hosts_.at(id).directories.back(); }
@@ -76,17 +80,19 @@ class Fleet {
   /// Stops the group on a host's newest directory, and erases it there.
   void erase(NodeId id, GroupId group);
   void restart(Directory& directory);
-  /// Gives the host an empty directory. The old one is kept.
+  /// Gives the host a new, empty data directory, and keeps the old one. If `moves` is set, the
+  /// host's address changes too.
   void replace_disk(NodeId id, bool moves);
-  /// Runs one of the host's old directories for a while. If that has another address, the newest
-  /// one may run beside it.
+  /// Runs a process on one of the host's old data directories for a while. If the old and the
+  /// newest directory use different addresses, both may run at once.
   void bring_back_old_directory(NodeId id);
 
-  /// Injects faults into the next few membership changes and elections of `target`. Null ends that.
+  /// Injects faults into the next few membership changes and elections of `target`. Pass null to
+  /// stop.
   void aim_faults(const Lineage* target);
-  /// Whether no host is isolated, and no old directory runs.
+  /// True if no host is isolated and no process is running on an old data directory.
   bool is_calm() const;
-  /// Lets a few milliseconds pass, and ends the faults whose time is over.
+  /// Advances simulated time by a few milliseconds, and ends the faults that have expired.
   void step();
   void wait(Duration span);
   bool has_failed() const { return world_.checkers().violation().has_value(); }
@@ -98,7 +104,7 @@ class Fleet {
     std::vector<std::unique_ptr<Directory>> directories{};  ///< The oldest comes first.
     std::optional<Duration> old_runs_until{};
   };
-  /// A voter's directory in one term of one group.
+  /// Identifies one vote: the group, the voter's instance id, and the term.
   using Ballot = std::tuple<GroupId, InstanceId, Term>;
 
   void start(Directory& directory);

@@ -1,5 +1,5 @@
-// A cluster whose state takes seconds to copy, so that pauses between snapshots grow long, and a
-// new member is still restoring when the operator takes the next step.
+// Tests a cluster whose snapshots take seconds to transfer. The backoff between snapshot attempts
+// then grows long, and a new member is still restoring when the operator takes the next step.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -25,8 +25,9 @@ class LargeCluster {
  private:
   using Kind = LastingFaults::Kind;
 
-  /// V39. A voter that needs a snapshot has a fault for up to minutes. When that fault ends, so
-  /// many other voters may fail that the majority needs the first one.
+  /// Checks V39: a voter that needs a snapshot must catch up, even after a fault has delayed it for
+  /// up to four minutes. In most runs the scenario then fails other voters, so that the quorum
+  /// depends on the lagging voter.
   void lose_one_voter_after_another() {
     const NodeId lagging = stage_.follower();
     LastingFaults first(stage_);
@@ -64,7 +65,9 @@ class LargeCluster {
     stage_.settles();
   }
 
-  /// Mostly spares the leader, because a new leader knows nothing of the earlier pauses.
+  /// Injects faults into the largest possible minority of voters, excluding `lagging`. Usually
+  /// excludes the leader too, because a new leader would reset the backoff between snapshot
+  /// attempts.
   void leave_bare_majority(LastingFaults& faults, NodeId lagging) {
     std::vector<NodeId> victims = shuffled(random_, stage_.members().voters());
     const std::size_t minority = (victims.size() - 1) / 2;
@@ -77,7 +80,7 @@ class LargeCluster {
     }
   }
 
-  /// V40. A node joins. As soon as it votes, the operator removes all other voters.
+  /// V40: a node joins, and as soon as it becomes a voter, the operator removes all other voters.
   void move() {
     MembershipChange removal;
     removal.remove = stage_.members().voters();

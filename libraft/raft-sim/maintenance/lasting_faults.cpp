@@ -83,11 +83,12 @@ void LastingFaults::leave_behind(NodeId id) {
     if (!stage_.await(stage_.begin_write(stage_.leader(), proposal), stage_.timeout).result) break;
   }
   for (const NodeId other : world_.up()) stage_.its_operator.take_snapshot(other);
-  // Allows time for two snapshots, since an earlier one may still be under way.
+  // Wait long enough to write two snapshots, since a node may still be writing an earlier one.
   world_.run_for(stage_.timeout + 2 * storage::time_to_grow(world_.profile().ballast_bytes));
 }
 
-/// Damages the node's state, unless another state is damaged or no other voter is healthy.
+/// Makes the node's state machine unreadable. Does nothing and returns false if there is no leader,
+/// the node is not a member, any node has a `healing` fault, or no other voter is healthy.
 bool LastingFaults::damage(NodeId id) {
   const auto is_source = [&](NodeId voter) { return voter != id && is_well(voter); };
   if (!stage_.leader() || has(Kind::healing) || stage_.members().find(id) == nullptr ||
@@ -108,7 +109,8 @@ void LastingFaults::make_all_disks_short() {
   note(world_, {}, "all disks stay short");
 }
 
-/// A leader may defer an append until its next heartbeat, and then waits for an election timeout.
+/// How long a leader may need to notice a fault. It may defer an append until its next heartbeat,
+/// and then waits one election timeout for the reply.
 Duration LastingFaults::time_to_notice() const {
   return stage_.timeout + 2 * (stage_.timing.heartbeat + stage_.timing.tick);
 }
@@ -124,7 +126,7 @@ void LastingFaults::replace(NodeId id) {
   world_.wipe(id);
   const auto found = struck_.find(id);
   if (found == struck_.end()) return;
-  // A fault of the network outlasts the disk.
+  // Replacing the disk does not end a network fault.
   if (found->second.kind != Kind::cut_off && found->second.kind != Kind::undialable)
     struck_.erase(found);
 }
@@ -156,7 +158,8 @@ bool LastingFaults::is_well(NodeId id) const {
 bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
   if (found == struck_.end()) return false;
-  // Such a node cannot dial a leader that was added since it last heard of the members.
+  // A node that accepts no connections can answer only if it has dialled the leader. Check for that
+  // connection, because the node does not dial a leader that is missing from its membership.
   if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
   return found->second.kind <= Kind::full;
 }

@@ -1,4 +1,5 @@
-// Faults that stay until the maintenance ends them, and what a leader can know of them.
+// Injects faults that last until the test ends them, and tracks when the leader should have
+// detected each one.
 #pragma once
 
 #include <cstdint>
@@ -15,34 +16,37 @@ class LastingFaults {
   enum class Kind : std::uint8_t {
     down,
     cut_off,
-    stalled,         ///< Its disk confirms no write.
+    stalled,         ///< Its disk writes never complete.
     full,            ///< Its disk refuses every write.
-    short_of_space,  ///< It reports a shortage, but still appends to its log.
+    short_of_space,  ///< It reports low disk space, but still appends to its log.
     behind,          ///< It needs a snapshot, and has no room for one.
-    healing,         ///< Its state cannot be read, and it has no room for a snapshot.
+    healing,         ///< Its state machine is unreadable, and it has no room for a snapshot.
     undialable,      ///< It can dial, but cannot be dialled.
-    slow,            ///< Its disk takes a fifth of an election timeout, which does no harm.
+    slow,            ///< Its disk latency is high but harmless: a fifth of an election timeout.
     count_           ///< The number of kinds.
   };
 
   explicit LastingFaults(Stage& stage) : stage_(stage), world_(stage.world) {}
 
-  /// Does nothing if the node has a fault already, or the run does not allow this one.
+  /// Injects a fault into the node, unless the node already has one or the run does not allow
+  /// `kind`.
   void strike(NodeId id, Kind kind);
   /// Stops the node, and lets the others compact their logs beyond its last entry.
   void leave_behind(NodeId id);
   void make_all_disks_short();
-  /// Notes a successful write. The leader can notice most faults only in the replies to an append.
+  /// Records that a write succeeded. are_noticeable() needs this, because the leader detects most
+  /// faults only from the replies to an append.
   void written();
-  /// The node gets a new disk, on a host without a fault.
+  /// Crashes the node and wipes its disk. This ends the node's fault, unless it is a network fault.
   void replace(NodeId id);
-  /// Ends the processes that hang on their disks. Nemesis::stop() ends the other faults.
+  /// Crashes every node whose disk is stalled. Nemesis::stop() ends the other kinds of fault.
   void end_stalls();
 
   /// Lists the faults, for a report.
   std::string describe() const;
   bool has(Kind kind) const;
-  /// Whether the node runs, and has no fault but a short or slow disk.
+  /// Whether the node is running and healthy. A disk that is slow or low on space counts as
+  /// healthy.
   bool is_well(NodeId id) const;
   /// Whether the node cannot answer an append.
   bool is_silent(NodeId id) const;
@@ -53,7 +57,9 @@ class LastingFaults {
  private:
   struct Struck {
     Kind kind;
-    std::optional<Duration> noticeable_at{};  ///< Absent until the next write.
+    /// The time by which the leader must have noticed the fault. Unset until the first successful
+    /// client write after the fault.
+    std::optional<Duration> noticeable_at{};
   };
 
   bool damage(NodeId id);

@@ -12,8 +12,8 @@ namespace {
 
 const std::string note_prefix = "maintenance: ";
 
-/// Keeps the limits, timeouts and kind of state machine that the seed has drawn, but none of its
-/// faults.
+/// Returns a fault-free profile. Its limits, timeouts and state machine type are copied from
+/// `drawn`.
 Profile calm_profile(const Profile& drawn, core::Random& random) {
   Profile profile;
   profile.seed = drawn.seed;
@@ -34,7 +34,7 @@ Profile large_profile(const Profile& drawn, core::Random& random) {
   profile.ballast_bytes = std::uint64_t{1} << 30;
   profile.is_durable = chance(random, 70);
   profile.machine_blocks = true;
-  // This limit is at least the size of the state.
+  // Let the log that is retained for a snapshot transfer grow as large as the state.
   profile.group.retention.log_hold_bytes_max = profile.ballast_bytes;
   return profile;
 }

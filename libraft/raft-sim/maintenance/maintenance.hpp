@@ -17,14 +17,14 @@ void change_members(Cluster& cluster, core::Random& random);
 /// Checks E1, E2, C5, O5 and V4.
 void replace_directories(World& world, core::Random& random);
 
-/// Sets the cluster up, and lets its members need snapshots and move. Checks V39 and V40.
+/// Creates the cluster, then forces snapshot transfers and moves members. Checks V39 and V40.
 void copy_large_states(Cluster& cluster, core::Random& random);
 
 inline bool chance(core::Random& random, std::uint64_t percent) {
   return random.between(0, 100) < percent;
 }
 
-/// Returns one of the items, of which there must be some.
+/// Returns a random item. `items` must not be empty.
 template <class Item>
 Item one_of(core::Random& random, const std::vector<Item>& items) {
   return items[random.between(0, items.size())];
@@ -38,7 +38,7 @@ std::vector<Item> shuffled(core::Random& random, std::vector<Item> items) {
   return items;
 }
 
-/// Traces a step of the maintenance, and counts it as reached.
+/// Writes a maintenance step to the trace, and counts it in the run's coverage statistics.
 void note(World& world, NodeId node, const std::string& what);
 
 }  // namespace raft::sim::maintenance

@@ -14,7 +14,8 @@
 namespace raft::sim::maintenance {
 namespace {
 
-/// Asks the node whether it may be added, and then adds it, as Group::async_add_member() does.
+/// Queries the new member's node to check that it can be admitted, then proposes the membership
+/// change. This mirrors Group::async_add_member().
 void add_member(Directory& asker, GroupId group, Member member) {
   member.promote = true;
   const auto add = [&asker, group, member](const Result<Introduction>& introduction) {
@@ -33,7 +34,7 @@ void add_member(Directory& asker, GroupId group, Member member) {
       group);
 }
 
-/// Decides on which hosts each group is to run, and takes steps until that is so.
+/// Chooses the hosts that each group should run on, and changes the memberships to match.
 class Replacer {
  public:
   Replacer(World& world, core::Random& random) : world_(world), random_(random) {}
@@ -42,7 +43,7 @@ class Replacer {
     for (std::uint64_t count = one_of<std::uint64_t>(random_, {1, 2, 2, 2, 3, 3});
          shards_.size() < count;) {
       Shard& shard = shards_.emplace_back();
-      // All hosts run the first group, which makes them one cluster.
+      // The first group runs on all hosts, so that all hosts belong to one cluster.
       bootstrap(shard, GroupId{shards_.size() - 1},
                 shards_.size() == 1 ? fleet_.ids() : some_hosts());
     }
@@ -61,7 +62,7 @@ class Replacer {
     Lineage* lineage = nullptr;
     std::set<NodeId> hosts{};  ///< The hosts that should be its voters.
     Way way = Way::join;       ///< How the next member is added.
-    Index asked_under{};       ///< The membership of the last request.
+    Index asked_under{};       ///< The membership's log index when a change was last requested.
     Duration ask_again_at{0};
 
     GroupId group() const { return lineage->group; }
@@ -79,7 +80,8 @@ class Replacer {
     const auto have_begun = [&] {
       return std::ranges::all_of(hosts, [&](NodeId id) {
         Directory& own = fleet_.directory(id);
-        // An old directory that still has the group makes the bootstrap fail.
+        // The bootstrap fails while a host runs an old data directory that still has the group.
+        // Retry with a restart once the faults are over.
         const replica::HostedGroup* const hosted = own.node.hosted(group);
         if (hosted != nullptr && hosted->failure() && fleet_.is_calm()) fleet_.restart(own);
         const replica::Replica* const replica = own.working(group);
@@ -90,7 +92,7 @@ class Replacer {
     write(shard);
   }
 
-  /// Lets the groups have different leaders.
+  /// Transfers the shard's leadership to a random host, so that groups can have different leaders.
   void transfer(const Shard& shard) {
     Directory* const leader = fleet_.leader(*shard.lineage);
     if (leader == nullptr) return;
@@ -102,7 +104,8 @@ class Replacer {
     fleet_.wait(std::chrono::milliseconds(30));
   }
 
-  /// The groups remove the host one by one, before or after it gets its new disk.
+  /// Replaces a host's disk. Each group on that host removes the host's old replica from its
+  /// membership, either before or after the replacement.
   void replace() {
     const NodeId id = chance(random_, 75) ? fleet_.eager() : one_of(random_, fleet_.ids());
     std::vector<Shard*> own;
@@ -127,7 +130,8 @@ class Replacer {
     meddle(id);
   }
 
-  /// Runs other random procedures during or after the replacement of a host.
+  /// Interferes during or after the replacement of host `id`. May bootstrap a group by mistake,
+  /// reuse a group id, or start the host from an old data directory.
   void meddle(NodeId id) {
     Shard& shard = any_shard();
     if (chance(random_, 40)) bootstrap_by_mistake(shard, id);
@@ -137,7 +141,8 @@ class Replacer {
     if (chance(random_, 70)) waits_for([&] { return fleet_.is_calm(); });
   }
 
-  /// The host's program finds no data of the group. So it creates the group, and adds the others.
+  /// Simulates an application that finds no local data for an existing group, and so wrongly
+  /// bootstraps the group again and adds the other hosts.
   void bootstrap_by_mistake(Shard& shard, NodeId id) {
     Directory& own = fleet_.directory(id);
     if (own.replicas.contains(shard.group()) || !own.node.cluster()) return;
@@ -164,8 +169,8 @@ class Replacer {
     bootstrap(shard, shard.group(), hosts);
   }
 
-  /// Adds a host and removes another one. To give the move up, the operator erases the new replica
-  /// first, and removes it afterwards.
+  /// Moves a replica by adding one host to the group and removing another. Sometimes aborts the
+  /// move: it then erases the new replica's data before removing that replica from the membership.
   void move(Shard& shard) {
     if (chance(random_, 50)) fleet_.aim_faults(shard.lineage);
     std::vector<NodeId> others = fleet_.ids();
@@ -191,14 +196,16 @@ class Replacer {
 
   // --- steps ---
 
-  /// V4: the group gets the wanted members, whatever the other groups still name.
+  /// Changes the group's membership to `shard.hosts`. This must succeed regardless of the other
+  /// groups' memberships (V4).
   void reconcile(Shard& shard) {
     draw_way(shard);
     const bool is_done = waits_for([&] { return take_step(shard); });
     require(is_done, "V4", shard, "does not get the members that the operator asks for");
   }
 
-  /// V2: without faults, a command reaches all members. Then former members are erased.
+  /// Waits for the faults to end and checks that a command reaches all members (V2). Then erases
+  /// the replicas of former members.
   void settle(Shard& shard) {
     waits_for([&] { return fleet_.is_calm(); });
     reconcile(shard);
@@ -208,7 +215,7 @@ class Replacer {
     }
   }
 
-  /// Returns whether nothing is left to do.
+  /// Takes one step towards the wanted membership. Returns true if nothing is left to do.
   bool take_step(Shard& shard) {
     Directory* const leader = fleet_.leader(*shard.lineage);
     if (leader == nullptr) return false;
@@ -245,7 +252,8 @@ class Replacer {
           shard.way == Way::join ? join_through(addresses) : wait_to_be_added());
     }
     if (!newcomer.node.is_up() || !may_ask(shard, leader)) return;
-    // A deposed leader may have refused the join, because it still names the old directory.
+    // Restart to retry the join. A deposed leader may have refused it, because that leader's
+    // membership still lists the node's old data directory.
     if (newcomer.working(group) == nullptr) return fleet_.restart(newcomer);
     if (leader.working(group)->core().membership().membership->find(newcomer.node.id) != nullptr)
       return;
@@ -255,7 +263,8 @@ class Replacer {
     if (shard.way == Way::add_member) add_member(leader, group, newcomer.as_member());
   }
 
-  /// Lets the operator repeat a request only after a pause.
+  /// Rate-limits the operator's requests. Returns true if the membership has changed since the last
+  /// request, or if the retry delay has passed.
   bool may_ask(Shard& shard, Directory& leader) {
     const Index present = leader.working(shard.group())->core().membership().index;
     if (std::exchange(shard.asked_under, present) == present && world_.now() < shard.ask_again_at)
@@ -264,8 +273,8 @@ class Replacer {
     return true;
   }
 
-  /// A removal names only a node id. `expected_index` keeps a delayed removal from removing the new
-  /// directory with that id.
+  /// Submits a membership change. A removal specifies only a node id, so a delayed one could remove
+  /// a replacement node that reuses the id. Setting `expected_index` prevents that.
   static void ask(const Shard& shard, Directory& leader, MembershipChange change) {
     change.expected_index = shard.asked_under;
     leader.node.run(
@@ -301,7 +310,8 @@ class Replacer {
   // --- draws and waits ---
 
   void draw_way(Shard& shard) {
-    // The way of adding a replica must not change once that replica has started.
+    // Keep `shard.way` if all replicas have started, since a started replica cannot switch to
+    // another method of joining.
     const auto has_started = [&](NodeId id) {
       return fleet_.directory(id).replicas.contains(shard.group());
     };
@@ -315,7 +325,7 @@ class Replacer {
   }
   Shard& any_shard() { return shards_[random_.between(0, shards_.size())]; }
 
-  /// Returns three or four hosts that belong to the cluster, if so many do.
+  /// Returns three or four random hosts of the cluster, or fewer if it does not have enough.
   std::vector<NodeId> some_hosts() {
     std::vector<NodeId> hosts = shuffled(random_, fleet_.ids());
     std::erase_if(hosts, [&](NodeId id) { return !fleet_.directory(id).node.cluster(); });

@@ -12,7 +12,8 @@ namespace {
 using replica::Replica;
 using Answer = Inquiries::Answer;
 
-/// The leader must report a member that is down, and refuse a transfer to it.
+/// Checks that the leader's status shows `absent` as unresponsive, and that a leadership transfer
+/// to that member times out.
 void is_missed(Stage& stage, NodeId absent) {
   stage.eventually("A7", stage.patience(), [&] {
     const Status status = stage.status(stage.leader());
@@ -65,8 +66,8 @@ void loses_leader(Stage& stage) {
     replica.read(ReadLevel::linearizable, replica::never, {}, without_reply(answer));
   });
   world.run_for(std::chrono::milliseconds(5));
-  // Wait until the requests are forwarded. A sync may delay them, and they would then go straight
-  // to the next leader.
+  // Wait until `peer` has forwarded the requests to the old leader. Otherwise a disk sync could
+  // delay the requests so long that they are sent directly to the next leader.
   world.run_until([&] { return world.replica(peer)->awaits_answer_of(former); }, stage.timeout);
   const std::uint64_t said = world.checkers().news(peer, former);
   const Term term = world.checkers().newest_term();
@@ -113,8 +114,9 @@ void breaks_links(Stage& stage) {
 // A process that was paused must not mistake the pause for silence of its peers.
 void pauses(Stage& stage) {
   const NodeId one = stage.spare();
-  // With several groups the leader may fall asleep meanwhile. A pre-vote then wakes it, which all
-  // nodes must refuse; that takes pre-vote and check-quorum.
+  // With several groups, this scenario needs both pre-vote and check-quorum. An idle leader may
+  // quiesce while the follower is paused. On resuming, the follower wakes the leader with a
+  // pre-vote request. Only with both options on do all nodes reject that request.
   const bool is_guarded = stage.options.pre_vote && stage.options.check_quorum;
   if (!one || (stage.world.groups().size() > 1 && !is_guarded)) return;
   const Term term = stage.world.checkers().newest_term();
@@ -134,7 +136,7 @@ void pauses(Stage& stage) {
       "a pause of a follower, or of all nodes together, causes an election");
 }
 
-// One group stops on a node whose other groups go on, and is back after a while.
+// Stops one group on a node and restarts it later. The node's other groups keep running.
 void restarts_group(Stage& stage) {
   World& world = stage.world;
   const NodeId peer = stage.spare();
@@ -206,10 +208,12 @@ void catches_up(Stage& stage) {
     world.run_for(std::chrono::microseconds(500));
   }
   if (!stage.require(offered > 0, "A7", "the leader reports no snapshot that it sends")) return;
-  // A node that has restarted may update its attributes, which counts as a pending write.
+  // Skip the writes if only one proposal may be pending at a time. The restarted node may occupy
+  // that slot with a proposal that updates its member attributes.
   if (stage.leader() == leader && stage.options.limits.pending_proposals_max > 1) compacts();
   if (!stage.settles() || stage.leader() != leader) return;
-  // With a small `log_hold_bytes_max`, the growing log may rightly abort the snapshot transfer.
+  // Skip the remaining checks if `log_hold_bytes_max` is small. The leader may then legitimately
+  // abort the snapshot transfer as its log grows.
   if (stage.options.retention.log_hold_bytes_max < Retention{}.log_hold_bytes_max) return;
   const std::uint64_t installed = stage.status(absent).counters.snapshots_installed;
   stage.require(installed == 1, "V21",

@@ -41,7 +41,8 @@ struct RestJudge {
     if (status.shortage || status.damage) return "shortage";
     if (status.version != newer_release(world.subject())) return "version";
     if (!status.version_waits_for.empty()) return "version_waits_for";
-    // A delayed membership change may restore an old address, until the node's next start.
+    // A delayed membership change may put the node's old address back into the membership. The
+    // address is corrected only when the node next starts.
     const bool may_be_old =
         world.profile().has(Fault::move) && world.profile().has(Fault::membership);
     return may_be_old || members.find(node.id)->address == node.address ? nullptr : "address";
@@ -79,14 +80,15 @@ struct RestJudge {
       ++snapshots;
       largest_bytes = std::max(largest_bytes, node.disk->files().look_at(name)->size());
     }
-    // Extra snapshot files may stay until the next snapshot: those written while another was being
-    // sent, and those received but not needed.
+    // A node may keep extra snapshot files until it takes its next snapshot. Extra files arise when
+    // it writes one snapshot while sending another, or receives a snapshot that it does not need.
     const bool is_durable = world.profile().is_durable;
     const bool may_keep =
         node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());
     if (!may_keep && snapshots > (is_durable ? 0 : 1) + node.process->group(group)->offers())
       return "snapshots that it does not need";
-    // The log is not compacted until a comparison has confirmed each state copied from a peer.
+    // Skip the log size check while a replica's state, installed from a peer's snapshot, awaits
+    // confirmation by a state comparison. The log is not compacted until then.
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
@@ -136,8 +138,9 @@ void falls_silent(Stage& stage) {
   });
 }
 
-// Idle groups must fall asleep, even with a call pending that only waits. A call whose answer was
-// lost, or a snapshot held for a healing peer, keeps its group awake until it times out.
+// Checks that idle groups go to sleep, even while an await call is pending. Two things may keep a
+// group awake until they time out: a call whose reply was lost, and a snapshot retained for a peer
+// that is being repaired.
 void sleeps(Stage& stage) {
   World& world = stage.world;
   if (stage.chance(50)) stage.inquiries.await_membership(stage.leader());
@@ -149,8 +152,8 @@ void sleeps(Stage& stage) {
   };
   const Duration patience =
       default_deadline + 2 * (stage.timing.snapshot_patience + stage.patience());
-  // A delayed message that is also duplicated or reordered may arrive half a minute after the
-  // faults have stopped. It rightly wakes its group, and the observation begins again.
+  // Repeat the check if a duplicated or reordered message arrives during it. Such a message may be
+  // delayed until half a minute after the faults have stopped, and it legitimately wakes its group.
   const auto stragglers = [&] {
     return world.effects().of(Fault::duplicate) + world.effects().of(Fault::reorder);
   };
@@ -171,7 +174,7 @@ void counts_heartbeats(Stage& stage) {
   if (!peer) return;
   const std::uint64_t before = stage.world.checkers().heartbeats(leader, peer);
   stage.world.run_for(periods * (stage.timing.heartbeat + stage.timing.tick));
-  // A node of higher priority may take over at any time. Then count again for the new leader.
+  // A higher-priority node may become leader at any time. If one has, restart the heartbeat count.
   if (stage.world.profile().has(Fault::priorities) && stage.leader() != leader) {
     if (stage.settles()) counts_heartbeats(stage);
     return;
@@ -183,7 +186,8 @@ void counts_heartbeats(Stage& stage) {
 
 }  // namespace
 
-// The time allowed includes the pause after which a failed snapshot is retried.
+// Checks the files, status and activity of an idle cluster. The timeout `patience` allows for the
+// longest backoff before a failed snapshot is retried.
 void rests(Stage& stage) {
   World& world = stage.world;
   const Duration patience = replica::lifecycle::longest_pause + 10 * stage.patience();

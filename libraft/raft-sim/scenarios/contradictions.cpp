@@ -10,7 +10,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// Hands the message to the node as if its sender had sent it; no checker sees that.
+/// Delivers a forged message directly to its recipient, bypassing the network and the checkers.
 void forge(Stage& stage, const Message& message) {
   World& world = stage.world;
   world.on_node(message.to, Duration{0}, [&world, message] {
@@ -21,7 +21,7 @@ void forge(Stage& stage, const Message& message) {
 
 }  // namespace
 
-// Each forged message is one that a node could send after its disk has lost data.
+// Sends forged messages that a real node could send only after its disk has lost data.
 void contradicts(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

@@ -1,4 +1,4 @@
-// Scenarios in which a state is wrong or cannot be read.
+// Scenarios in which a replica's state machine data is corrupt or unreadable.
 #include "sim/faults/damage.hpp"
 
 #include <algorithm>
@@ -14,8 +14,8 @@ namespace {
 using std::chrono::hours;
 using std::chrono::seconds;
 
-/// Waits until all replicas are sound. The limit includes `snapshot_patience`, which is how long a
-/// comparison waits for a member that hangs.
+/// Waits until all replicas have a correct state. The timeout allows for `snapshot_patience`, the
+/// time for which a state comparison waits for a hung member.
 bool heals(Stage& stage) {
   return stage.world.run_until(
       [&] { return is_sound(stage.world, GroupId{}); },
@@ -52,8 +52,9 @@ void stalls_source(Stage& stage) {
   world.node(stuck).machine_faults.hung_until = world.now() + hours(1);
   damage_state(world, damaged, GroupId{}, false);
   stage.inquiries.compare(leader);
-  // The comparison may find no majority, since unconfirmed copies of a state cannot outvote a
-  // member.
+  // The replicas' state comparison may find no majority, because a replica restored from a peer's
+  // snapshot cannot outvote others until its data is confirmed. Schedule the operator to pick the
+  // correct replica in that case.
   world.later(10 * stage.timeout + seconds(2),
               [&its_operator = stage.its_operator] { its_operator.resolve_split(GroupId{}); });
   stage.require(heals(stage), "H6",
@@ -71,13 +72,14 @@ void leaves_one_learner(Stage& stage) {
   world.run_for(2 * stage.timeout);
   for (const NodeId id : stage.members().voters()) damage_state(world, id, GroupId{}, true);
   world.run_for(2 * stage.timeout);
-  // Restart the voters, or the damaged leader would stay in office.
+  // Restart the voters. Otherwise the damaged leader would keep its leadership.
   for (const NodeId id : stage.members().voters()) stage.restart(id);
   stage.require(heals(stage), "H7", "the voters do not heal from a sound learner");
 }
 
-// A follower is down while another replica's state is corrupted. It returns after the log was
-// compacted, or without its own state, so it needs a snapshot and may get the corrupt one.
+// Tests a snapshot that may spread corruption. While one follower is down, another replica's state
+// is corrupted. The follower then needs a snapshot, because the log was compacted or its own state
+// was discarded, and it may receive the corrupt state.
 void copies_wrong_state(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -86,7 +88,8 @@ void copies_wrong_state(Stage& stage) {
   world.stop(absent);
   if (must_heal) lose_state(world, absent, GroupId{});
   if (must_heal) asks_for_comparison(stage);
-  // A healing replica most likely takes its snapshot from the member with the lowest id.
+  // Corrupt the likely source of the snapshot that `absent` will receive. If `absent` must heal,
+  // that is the other voter with the lowest id. Otherwise it is the leader.
   const NodeId lowest =
       stage.members().voters().at(stage.members().voters().front() == absent ? 1 : 0);
   damage_state(world, must_heal ? lowest : leader, GroupId{}, false);
@@ -113,7 +116,8 @@ void copies_wrong_state(Stage& stage) {
                 stage.its_operator.has_seen_split() ? "H5" : "H2", "a wrong state is not repaired");
 }
 
-// The replica is cut off as soon as it learns that its state is wrong, so that it cannot heal.
+// Restarts a replica whose state is corrupt. The replica is partitioned as soon as it detects the
+// corruption, so that it cannot be repaired before the restart.
 void restarts_wrong_state(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

@@ -24,7 +24,8 @@ void stalls_leader(Stage& stage) {
                 "no writes while the machine of the leader " + to_string(leader) + " is stuck");
 }
 
-// Each write takes half an election timeout, so nothing looks stuck.
+// A leader with a slow disk or state machine must transfer leadership. Each write takes only half
+// an election timeout, so the leader is slow but never appears stalled.
 void slows_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -49,8 +50,8 @@ void slows_leader(Stage& stage) {
   };
   while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
     const Stage::Pending write = stage.begin_write(through, {stage.inquiries.fresh_command()});
-    // Check during the wait too: a write queued on the slow disk may last until leadership has
-    // moved.
+    // Keep polling the leader's status while the write is pending, because a write queued on the
+    // slow disk may not complete until leadership has moved.
     const auto is_answered = [&] {
       look();
       return write->is_answered;
@@ -76,7 +77,8 @@ void stalls_everyone(Stage& stage) {
   const auto has_warned = [&] {
     return world.node(leader).process->voice().has_warned("entries wait");
   };
-  // The warning may come this much later if the machine hangs in a read or a capture.
+  // Allow eight more election timeouts: the warning comes later if the state machine hangs in a
+  // read or a snapshot capture.
   stage.require(has_warned() || world.run_until(has_warned, 8 * stage.timeout), "V27",
                 "a machine hangs without a warning");
 }
@@ -97,7 +99,8 @@ void stalls_followers(Stage& stage) {
 
 // --- the log ---
 
-// The nodes are restarted, so that the leader has to read the corrupt entry from its disk.
+// A follower must catch up although an entry that it needs is corrupt in the leader's log. The
+// nodes are restarted, so that the leader has to read that entry from disk.
 void rots_log(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -145,7 +148,8 @@ void slows_links(Stage& stage) {
 
 // --- sleep ---
 
-// The followers stop the group at some time before or after the leader would fall asleep.
+// The leader must step down after all followers stop their replicas. The stop time is random, so
+// the idle leader may or may not be asleep by then.
 void deserts_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

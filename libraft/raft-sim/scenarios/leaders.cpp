@@ -1,4 +1,4 @@
-// Scenarios in which a leader must stay, or must give way.
+// Scenarios that check when a leader keeps its leadership and when it loses it.
 #include <algorithm>
 #include <chrono>
 #include <memory>
@@ -15,7 +15,8 @@ using std::chrono::seconds;
 /// The longest time between two ticks of a node, plus the delay of a late event loop.
 constexpr Duration two_ticks = milliseconds(62);
 
-/// Makes a read and a write on every node, without a deadline. Returns how many are unanswered.
+/// Starts a read and a write on every node, without a deadline. Returns a live count of the
+/// requests that are still pending.
 std::shared_ptr<const std::size_t> asks_everywhere(Stage& stage) {
   const auto open = std::make_shared<std::size_t>(2 * stage.world.ids().size());
   for (const NodeId id : stage.world.ids()) {
@@ -55,8 +56,8 @@ void isolates_one(Stage& stage) {
                 node_name(victim) + " was cut off and has unseated the leader");
 }
 
-// A leader that is cut off steps down once the last answer is an election timeout old, also if its
-// group sleeps. Requests that are under way are served soon after the election.
+// A partitioned leader must step down one election timeout after the last reply from a follower,
+// even if its group is asleep. Pending requests must complete soon after the next election.
 void cuts_leader(Stage& stage) {
   World& world = stage.world;
   if (!stage.spare() || !stage.options.check_quorum) return;
@@ -82,8 +83,9 @@ void cuts_leader(Stage& stage) {
       "requests still wait although a new leader is elected");
 }
 
-// All disks stall together, as a shared disk would. The leader's stalls first and recovers last, so
-// that the others look faster before and after. Snapshots are written meanwhile.
+// The leader must keep leadership when all disks stall together, as a shared disk would. The
+// leader's disk stalls first and recovers last, so that the followers briefly look faster.
+// Snapshots are written during the stall.
 void stalls_disks(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
@@ -105,7 +107,7 @@ void stalls_disks(Stage& stage) {
                 "the disks of all stood still, and that has unseated the leader");
 }
 
-// The leader's disk is nearly full, and a majority has space.
+// Nearly fills the leader's disk, while a majority of the nodes still has free space.
 void fills_leader(Stage& stage) {
   const NodeId leader = stage.leader();
   DiskWeather& disk = *stage.world.node(leader).disk_weather;

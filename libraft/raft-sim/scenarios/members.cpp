@@ -1,4 +1,4 @@
-// Scenarios in which members change, take over, or run short of space.
+// Scenarios for membership changes, leadership transfers and full disks.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -146,7 +146,7 @@ void transfers(Stage& stage) {
                 "A7", node_name(leader) + " reports its election wrongly");
 }
 
-// Writes need space on a majority, unless they free some.
+// Checks that a write needs free disk space on a majority, unless the write itself frees space.
 void fills_disks(Stage& stage) {
   World& world = stage.world;
   const NodeId full = stage.spare();
@@ -183,12 +183,13 @@ void outgrows_disks(Stage& stage) {
   constexpr int writes = 20;
   World& world = stage.world;
   for (const NodeId id : world.ids()) {
-    // An earlier error of the disk may make its snapshots fail.
+    // Skip the scenario if a snapshot fails, as it may after an earlier disk error.
     if (!stage.take_snapshot(id).result) return;
   }
   for (const NodeId id : world.ids()) world.node(id).disk->leave_room(room_bytes);
   stage.is_staged();
-  // A node does not snapshot early to free space while it holds a snapshot for a healing peer.
+  // Allow extra time if repair is enabled, because a node may be retaining a snapshot to repair a
+  // peer. While it does, it will not take a new snapshot just to free disk space.
   const bool may_lend = world.profile().group.integrity.heal;
   const Duration lent_until = world.now() + (may_lend ? 2 : 0) * stage.timing.snapshot_patience;
   Duration end = Duration::max();

@@ -1,4 +1,4 @@
-// Scenarios in which a start goes wrong. They use nodes outside the simulated cluster.
+// Scenarios in which a node's startup fails. They use nodes outside the simulated cluster.
 #include <chrono>
 #include <functional>
 #include <string>

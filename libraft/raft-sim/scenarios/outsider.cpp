@@ -78,7 +78,7 @@ class OutsiderHost final : public replica::Host {
   Outsider::Watch* watch = nullptr;
 };
 
-/// One group in one process, with the parts that it runs on.
+/// One group's replica in an Outsider process, with its state machine and other dependencies.
 class OutsiderGroup {
  public:
   OutsiderGroup(Outsider& node, replica::Host& host, SimulatedStorageThread& thread,
@@ -96,7 +96,7 @@ class OutsiderGroup {
   replica::HostedGroup& hosted() { return hosted_; }
 
  private:
-  /// Every backup is that of an empty state.
+  /// Simulates importing a backup, by writing a snapshot file with placeholder content.
   Result<SnapshotMeta> take_backup(const std::vector<Member>& founders) {
     SnapshotMeta meta;
     meta.last = {Term{3}, Index{40}};

@@ -35,7 +35,8 @@ class Outsider {
   Outsider(World& world, NodeId node);
   ~Outsider();
 
-  /// Starts a new process. A process that is still running first ends as in a power cut.
+  /// Starts a new process. If the previous process is still running, first crashes it as a power
+  /// cut would.
   Result<void> start(const GroupOptions& options);
   Result<void> start(const Founding& founding);
   void stop();
@@ -55,7 +56,7 @@ class Outsider {
   replica::HostedGroup* hosted(GroupId group);
 
   Status status() const;
-  /// Whether it leads, and has applied all of its log.
+  /// Whether the node is the leader and has applied its whole log.
   bool leads() const;
   /// Returns the cluster id stored on the disk, or 0 if there is none.
   ClusterId cluster();
@@ -63,7 +64,8 @@ class Outsider {
 
   NodeId id;
   std::string address;
-  Duration quiet{0};  ///< See replica::Home.
+  /// How long the node waits for an existing cluster to contact it before it bootstraps alone.
+  Duration quiet{0};
   Disk disk;
   std::optional<HollowStore> store;  ///< Absent: the state machine is volatile.
   Watch* watch = nullptr;

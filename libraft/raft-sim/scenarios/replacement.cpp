@@ -24,7 +24,7 @@ bool removes(Stage& stage, GroupId group, NodeId id) {
   });
 }
 
-/// Stops all groups but the first on all other nodes.
+/// On every node except `newcomer`, stops all groups except the first.
 void stop_other_groups(Stage& stage, NodeId newcomer) {
   for (const NodeId id : stage.world.ids()) {
     for (const GroupId group : stage.world.groups()) {
@@ -38,14 +38,15 @@ void stop_other_groups(Stage& stage, NodeId newcomer) {
 
 }  // namespace
 
-// A wiped node becomes a voter of the first group while the last group still lists its old data
-// directory. The last group's leader must ignore it (M11), whether it is elected before or after
-// the node connects.
+// A wiped node becomes a voter of the first group while the last group's membership still has the
+// node's old instance id. The last group's leader must ignore the node (M11), whether that leader
+// is elected before or after the node connects.
 void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();
   if (!wiped || !stage.its_operator.can_lose(wiped)) return;
-  // A group cannot restart on a failed disk, and the operator repairs no node during a scenario.
+  // Skip the scenario if any node has a disk error. A group cannot restart on a failed disk, and
+  // the operator does not repair nodes during a scenario.
   const auto has_bad_disk = [&](NodeId id) {
     return world.node(id).process->disk_error().has_value();
   };

@@ -1,4 +1,4 @@
-// Scenarios of writes, reads and the calls that wait.
+// Scenarios for writes, reads and the await calls.
 #include <algorithm>
 #include <chrono>
 #include <memory>
@@ -44,7 +44,8 @@ Duration comparison_time_max(const Stage& stage, std::uint64_t bytes) {
   return stage.patience() + stage.timing.snapshot_patience + hashing;
 }
 
-/// Only the result tells the size of the state, so the caller checks the time afterwards.
+/// Compares the replicas' states, and waits long enough for a state of 1 MiB. The real size is
+/// known only afterwards, so the caller checks the elapsed time against comparison_time_max().
 Stage::Outcome compare(Stage& stage, NodeId node) {
   constexpr std::uint64_t state_bytes_max = 1 << 20;
   const Stage::Pending pending = stage.begin(
@@ -52,7 +53,7 @@ Stage::Outcome compare(Stage& stage, NodeId node) {
   return stage.await(pending, comparison_time_max(stage, state_bytes_max));
 }
 
-/// The nodes whose disks say that their state is in doubt.
+/// Returns the nodes on which a marker file flags the state machine's data as unconfirmed.
 std::vector<NodeId> marked(const World& world) {
   std::vector<NodeId> ids = world.ids();
   std::erase_if(ids, [&](NodeId id) {
@@ -82,7 +83,8 @@ void writes(Stage& stage) {
   for (std::uint64_t left = count; left > 0; --left) {
     quickest = std::min(quickest, stage.write(node).took);
   }
-  // Allow two more disk delays: a worker's job takes as long as one, and applying may read the log.
+  // If applying needs a worker thread, allow two extra `disk_trip` delays: one for the worker's
+  // job, and one because applying may read the log from disk.
   const bool needs_worker = stage.world.profile().machine_blocks.value() ||
                             stage.world.profile().has(Fault::small_limits);
   stage.require(quickest <= 4 * hop + (needs_worker ? 3 : 1) * disk_trip, "V22",
@@ -112,8 +114,8 @@ void writes(Stage& stage) {
                 "A7", "a leader that has just written knows no pace of its own");
 }
 
-// Concurrent writes must share their syncs. For writes in quick succession, a thrifty leader must
-// batch its messages to the peers that it does not need for a quorum.
+// Checks batching. Concurrent writes must share disk syncs. With thrifty replication, the leader
+// must also batch rapid writes in its messages to followers that are not needed for a quorum.
 void streams(Stage& stage) {
   constexpr std::uint64_t count = 60;
   World& world = stage.world;
@@ -147,7 +149,8 @@ void streams(Stage& stage) {
                 "the number of appends does not fit GroupOptions::thrifty");
 }
 
-// A read needs no disk, no worker and no timer. It may wait for the end of an earlier round.
+// Checks read latency. A read must not wait for a disk, a worker thread or a timer. It may wait for
+// a leadership confirmation round that is already in flight.
 void reads(Stage& stage) {
   const NodeId leader = stage.leader();
   const bool has_lease = stage.options.lease_reads && stage.world.groups().size() == 1 &&
@@ -176,7 +179,8 @@ void reads(Stage& stage) {
                 "reads by lease are counted wrongly");
 }
 
-// A session remembers the replies to its last 64 requests, also of those that came out of order.
+// Checks that a session caches the replies to its last 64 requests, including requests that arrived
+// out of order.
 void repeats(Stage& stage) {
   const Bytes client = "staged";
   std::vector<std::pair<Command, Applied>> done;
@@ -253,7 +257,9 @@ void compares(Stage& stage) {
   stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
                 "a comparison takes longer than its rate of hashing needs");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
-  // After a disk error, a file that marks a state as doubtful may be left over.
+  // The state comparison must report exactly the nodes in `copies`, which have a marker file that
+  // flags their state as unconfirmed. Skip this check if any node has had a disk error, which may
+  // leave a stale marker file.
   const bool are_marks_true = std::ranges::none_of(stage.world.ids(), [&](NodeId id) {
     return stage.world.node(id).process->disk_error().has_value();
   });

@@ -115,8 +115,8 @@ void play(Stage& stage, const Scenario& scenario) {
 
 void play_scenarios(Cluster& cluster) {
   Stage stage(cluster);
-  // Skip the scenarios after a comparison without a majority. Only the operator can end such a
-  // split, even if the states have become equal.
+  // Skip the scenarios if a comparison of the replicas' states found no majority. Only the operator
+  // can clear that condition, even if the states have become equal since.
   const auto is_split = [&](GroupId group) { return stage.its_operator.sees_split(group); };
   if (std::ranges::any_of(stage.world.groups(), is_split)) return;
   stage.world.jobs().are_prompt = true;

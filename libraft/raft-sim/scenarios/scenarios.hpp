@@ -6,8 +6,9 @@
 
 namespace raft::sim::scenarios {
 
-/// The Epilogue of raft-sim. Checks the idle cluster, plays about a third of the scenarios, and
-/// then one that leaves the cluster unusable. Finally runs the maintenance tests on a new cluster.
+/// Ends a raft-sim run (see Epilogue). Checks the idle cluster and runs about a third of the
+/// scenarios, followed by one that leaves the cluster unusable. Finally runs the maintenance tests
+/// on a new cluster.
 void play_some(Cluster& cluster);
 
 // at_rest.cpp
@@ -36,31 +37,35 @@ void pauses(Stage& stage);
 void restarts_group(Stage& stage);
 void catches_up(Stage& stage);
 
-// replacement.cpp
-/// V4, refusal: a wiped node joins before its last group has removed it.
+// Checks the invariants V4 and "refusal" when a wiped node tries to rejoin before all groups have
+// removed it.
 void returns_too_early(Stage& stage);
 
 // leaders.cpp
 void isolates_one(Stage& stage);  ///< V7: an isolated node unseats no leader.
 void cuts_leader(Stage& stage);   ///< V8, V20: a leader without a majority is replaced.
-void stalls_disks(Stage& stage);  ///< V11: disks that stall together unseat no leader.
+void stalls_disks(Stage& stage);  ///< V11: a stall of all disks causes no leader change.
 void fills_leader(Stage& stage);  ///< V12: a leader with a full disk hands over.
 
 // lasting.cpp
-void stalls_leader(Stage& stage);     ///< V14: writes continue if the leader's machine stalls.
+/// V14: writes continue if the leader's state machine hangs or lags.
+void stalls_leader(Stage& stage);
 void stalls_followers(Stage& stage);  ///< V16: writes continue if a minority's machines stall.
 void slows_leader(Stage& stage);      ///< V26: a leader with a slow disk or machine hands over.
 void stalls_everyone(Stage& stage);   ///< V27: the leader stays if all machines hang.
 void slows_links(Stage& stage);       ///< V17: a large command on slow links deposes no leader.
-void deserts_leader(Stage& stage);    ///< V18: a leader whose followers stop the group steps down.
-void rots_log(Stage& stage);          ///< V28: a follower catches up despite a corrupt leader log.
+/// V18: a leader steps down if its followers stop their replicas.
+void deserts_leader(Stage& stage);
+void rots_log(Stage& stage);  ///< V28: a follower catches up despite a corrupt leader log.
 
 // damage.cpp
-void damages_leader(Stage& stage);      ///< V15: space can be freed despite a damaged leader.
+/// V15: writes that free space continue while the leader is damaged and all disks are low on space.
+void damages_leader(Stage& stage);
 void stalls_source(Stage& stage);       ///< H6: a replica heals although a member hangs.
-void leaves_one_learner(Stage& stage);  ///< H7: the voters heal from a learner.
-void copies_wrong_state(Stage& stage);  ///< H3, H5, H8: a copied wrong state wins no comparison.
-/// H4: a state found wrong serves no reads, even after a restart.
+void leaves_one_learner(Stage& stage);  ///< H7: damaged voters are repaired from a learner.
+/// H3, H5, H8: a corrupt state that spreads by snapshot never wins a state comparison.
+void copies_wrong_state(Stage& stage);
+/// H4: a replica whose state was found to be corrupt serves no reads, even after a restart.
 void restarts_wrong_state(Stage& stage);
 
 // contradictions.cpp
@@ -69,7 +74,8 @@ void restarts_wrong_state(Stage& stage);
 void contradicts(Stage& stage);
 
 // mistakes.cpp
-void makes_mistakes(Stage& stage);  ///< O3: a disk fails at startup. Also runs starts.cpp.
+/// O3: injects disk errors at startup. Also runs the scenarios in starts.cpp.
+void makes_mistakes(Stage& stage);
 
 // starts.cpp
 // O3 to O5: nodes start with random options, lose their disks and get old ones back. They run in a

@@ -13,8 +13,8 @@
 
 namespace raft::sim {
 
-/// Under random faults any call may fail. A scenario injects its own faults, so each call has one
-/// correct outcome and a short time limit. All calls go to the first group.
+/// The cluster as scenarios use it. Random faults are off and each scenario injects its own, so
+/// every call has one correct outcome and a short time limit. All calls go to the first group.
 class Stage {
  public:
   struct Outcome {
@@ -48,7 +48,7 @@ class Stage {
   /// Records that the scenario has set up its situation, so that it counts as covered. require()
   /// does this too.
   void is_staged() { has_staged_ = true; }
-  /// Returns whether a scenario has staged something since the last call.
+  /// Returns whether is_staged() or require() was called, and resets that flag.
   bool take_staged() { return std::exchange(has_staged_, false); }
 
   // --- checks; each returns whether the run goes on ---
@@ -58,15 +58,16 @@ class Stage {
   bool succeeds(const Outcome& outcome, const std::string& what) {
     return expect(outcome, std::nullopt, what);
   }
-  /// Waits until `wrong` returns an empty text. After `at_most`, reports its text as a violation.
+  /// Waits until `wrong()` returns an empty string. If that takes longer than `at_most`, reports
+  /// the returned string as a violation of `invariant`.
   bool eventually(const char* invariant, Duration at_most,
                   const std::function<std::string()>& wrong);
   /// Waits until all nodes are members and have applied the whole log.
   bool settles();
   bool has_failed() const { return world.checkers().violation().has_value(); }
 
-  /// Whether, within 20 election timeouts and 10 s, three writes in a row take less than a second
-  /// each.
+  /// Whether the cluster serves writes sent to node `through`. Tries for 20 election timeouts plus
+  /// 10 s to complete three consecutive writes in under a second each.
   bool serves(NodeId through, bool frees_space = false);
 
   // --- the cluster ---
@@ -77,13 +78,13 @@ class Stage {
   NodeId anyone();
   /// Returns the voters other than the leader, in random order.
   std::vector<NodeId> followers();
-  /// A voter that does not lead; 0: there is none.
+  /// Returns a voter other than the leader, or 0 if there is none.
   NodeId follower();
-  /// Returns a follower whose loss leaves every group a quorum. Returns 0 if there is none, or if
-  /// priorities may move the leadership in this run.
+  /// Returns a follower that can fail without any group losing its quorum. Returns 0 if there is
+  /// none, or if election priorities may cause leadership transfers in this run.
   NodeId spare();
   bool chance(std::uint64_t percent) { return random.between(0, 100) < percent; }
-  /// The time limit for a call, long enough for one that waits for worker threads.
+  /// The timeout for a call. It is long enough even if the call waits for worker threads.
   Duration patience() const;
 
   World& world;

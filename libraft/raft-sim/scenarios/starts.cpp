@@ -20,10 +20,11 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// Within this time, a member connects to each node in its membership, and that node queries it
-/// back.
+/// The time allowed for a member to connect to each node in its membership, and for that node to
+/// query the member in return.
 constexpr Duration reached_within = seconds(3);
-/// The maximum age of a reply or an agreement to bootstrap when it takes effect.
+/// The longest time assumed between a node sending a reply, such as its consent to a bootstrap, and
+/// the receiver acting on it.
 constexpr Duration in_flight_max = seconds(1);
 
 /// Tracks how long a condition has been true without interruption.
@@ -42,9 +43,10 @@ struct Computer {
     Founding founding;
     Duration since{0};
     Status status{};
-    /// How long each node has been in this node's membership, and thus been dialled.
+    /// For each node, how long it has been in this node's membership. This node has been dialling
+    /// it for the same time, since a node dials all members.
     std::map<NodeId, Streak> names{};
-    /// How long its committed membership has included both itself and other nodes.
+    /// How long the node's committed membership has included both this node and at least one other.
     Streak is_among_others{};
   };
 
@@ -60,11 +62,11 @@ struct Computer {
   Founding usual{};
   std::unique_ptr<Outsider> node{};
   std::vector<std::unique_ptr<Outsider>> old_directories{};
-  std::optional<Life> life{};  ///< Absent: it is down.
+  std::optional<Life> life{};  ///< Empty while the node is down.
 };
 
-/// Runs computers on a separate, fault-free network, and checks what they do. A node whose group
-/// has failed exits.
+/// Runs simulated computers on a separate, fault-free network, and checks their behaviour. When a
+/// node's group fails, the node's process exits.
 class Site {
  public:
   Site(World& outer, std::size_t size)
@@ -195,8 +197,10 @@ class Site {
 
   void check_failure(Computer& computer) {
     const Error why = *computer.life->status.failure;
-    // A sole member may stop when another cluster contacts it, even if it had peers at the last
-    // poll.
+    // Checks O5: unless the operator removed it, a node may fail only if it has no peers (for
+    // example, when another cluster contacts it), and never with `removed`. The polled membership
+    // can be stale, so the node counts as having peers only once it has had them for the duration
+    // `in_flight_max`.
     const bool has_others = computer.members().members.size() > 1 &&
                             computer.life->is_among_others.lasts(in_flight_max, world_.now());
     const bool is_expelled = why.code == Errc::removed || has_others;
@@ -231,8 +235,8 @@ class Site {
   std::vector<Computer> computers;  ///< Declared after `world_`, so that they are destroyed first.
 };
 
-/// A simulated operator, who mostly starts each node with its planned options and sometimes with
-/// others.
+/// A simulated operator. It usually starts each node with the planned options, and sometimes with
+/// different options.
 class Installer {
  public:
   Installer(Site& site, core::Random& random) : site_(site), random_(random) {}
@@ -295,11 +299,12 @@ class Installer {
     pause();
   }
 
-  /// Wipes the initial members while the others are down, so that they bootstrap a second cluster.
-  /// It has the same id if the options fix that. Its membership is newer, and lacks the other
-  /// nodes.
+  /// Creates a second cluster: stops all nodes, then wipes and restarts the initial members, which
+  /// bootstrap again. If the options specify a cluster id, both clusters have that id. The second
+  /// cluster's membership has a higher log index than the first's, and omits the stopped nodes.
   void founds_twin() {
-    // Let all joins finish: a joining node would ask again, and cannot tell the two clusters apart.
+    // Let all joins finish first. A node that is still joining would retry after its restart, and
+    // could join the second cluster by mistake.
     site_.wait(in_flight_max);
     for (Computer& computer : all_) site_.stop(computer);
     for (std::size_t at = 0; at < founders_; ++at) {
@@ -365,14 +370,16 @@ class Installer {
       pause();
     }
   }
-  /// Bootstraps the node alone on a new disk, and then restarts it with the list of all nodes.
+  /// Wipes the node and bootstraps it as a single-node cluster. Then restarts it with all nodes
+  /// listed as initial members.
   void try_alone(Computer& computer) {
     site_.wipe(computer);
     site_.start(computer, {.bootstrap = true});
     site_.wait(seconds(3));
     site_.start(computer, list(0, all_.size()));
   }
-  /// All founders lose their disks, and any one of them gets the backup.
+  /// Wipes the disks of all initial members, and restores the backup on one of them, chosen at
+  /// random.
   void restore() {
     for (Computer& computer : all_) site_.stop(computer);
     const Computer* const holder = &all_[random_.between(0, founders_)];

@@ -16,7 +16,8 @@ void ApplyQueue::hand_out_entries(const Log& log, const HardState& hard, Instant
     const std::size_t room = bytes_max_ - unapplied_bytes_;
     const Index first = handed_out_.next();
     if (first < log.memory_first()) {
-      // Reads half of the limit, and at least one byte, while the other half is applied.
+      // Read only half of the byte limit (at least one byte), so that reading overlaps with
+      // applying.
       const std::size_t bytes = std::min(room, bytes_max_ / 2 + 1);
       ready.fetch.push_back({NodeId{}, first, std::min(end, log.memory_first().prev()), bytes,
                              hard.term, PeerSession{}});
@@ -36,7 +37,8 @@ void ApplyQueue::hand_out(EntryPtr entry, Instant now, Ready& ready) {
 
 void ApplyQueue::fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant now,
                          Ready& ready) {
-  if (restoring_ || fetch.first != handed_out_.next()) return;  // A snapshot has replaced them.
+  // Ignore the fetched entries if a snapshot has superseded them.
+  if (restoring_ || fetch.first != handed_out_.next()) return;
   RAFT_ASSERT(!entries.empty(), "L3: a committed entry is nowhere: " + to_string(fetch.first));
   fetching_to_apply_ = false;
   for (EntryPtr& entry : entries) hand_out(std::move(entry), now, ready);

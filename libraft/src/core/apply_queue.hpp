@@ -1,4 +1,4 @@
-// Committed entries on their way to the state machine.
+// Queues committed entries and passes them to the state machine.
 #pragma once
 
 #include <deque>
@@ -11,7 +11,8 @@
 
 namespace raft::core {
 
-/// Methods that Core has too are documented there.
+/// Hands committed entries to the state machine, and tracks which of them have been applied.
+/// Methods that also exist in Core are documented in core.hpp.
 class ApplyQueue {
  public:
   ApplyQueue(Index applied, std::size_t bytes_max)
@@ -21,7 +22,8 @@ class ApplyQueue {
   void fetched(const LogFetch& fetch, std::vector<EntryPtr> entries, Instant now, Ready& ready);
   void applied(Index upto, Instant now, Duration election_timeout);
   void lose_machine(Ready& ready);
-  /// Drops the waiting entries, and hands out no more until applied() reports `upto`.
+  /// Prepares for restoring a snapshot whose last index is `upto`. Drops the queued entries, and
+  /// passes no more to the state machine until applied() is called with that index.
   void await_restore(Index upto, Ready& ready);
   void excuse_machine(Instant now) {
     for (Unapplied& entry : unapplied_) entry.since = now;
@@ -53,10 +55,11 @@ class ApplyQueue {
   std::size_t bytes_max_;
   Index applied_;                    ///< The last entry that the state machine has applied.
   Index handed_out_;                 ///< The last entry that the state machine was given.
-  std::deque<Unapplied> unapplied_;  ///< The entries between these two.
+  std::deque<Unapplied> unapplied_;  ///< The entries after `applied_`, up to `handed_out_`.
   std::size_t unapplied_bytes_ = 0;
   bool fetching_to_apply_ = false;  ///< The driver is reading the next entries from disk.
-  std::optional<Index> restoring_;  ///< The state machine must first be restored up to this index.
+  /// The last index of a snapshot that must be restored before more entries are applied.
+  std::optional<Index> restoring_;
   Pace pace_;
 };
 

@@ -1,5 +1,5 @@
-// The changes of membership that a leader refuses unless they are forced, because the group could
-// not go on after them.
+// Checks whether a membership change would leave the group unable to make progress. The leader
+// refuses such a change unless it is forced.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -19,12 +19,14 @@ std::vector<NodeId> ids_of(const Membership& membership) {
   return ids;
 }
 
-/// The state alone does not tell, because the leader probes a peer between two snapshot transfers.
+/// Whether the peer can catch up only from a snapshot. Checking `peer.state` is not enough, because
+/// the peer is in State::probe between two attempts to send the snapshot.
 bool needs_snapshot(const Progress& peer, const Log& log) {
   return peer.state == Progress::State::snapshot || peer.next <= log.base().last.index;
 }
 
-/// Returns "node 2 is healing, node 3 is short of disk space", for the nodes that have a trouble.
+/// Lists the nodes for which `trouble_of` reports a problem, for example "node 2 is healing, node 3
+/// is short of disk space".
 template <class TroubleOf>
 std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) {
   std::string list;
@@ -41,12 +43,13 @@ std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
   std::optional<Error> objection = next.is_joint() ? why_no_majority(next) : std::nullopt;
   if (!objection) objection = why_writes_would_stop(next, Space::needed);
-  // While disks are short, the group still takes deletes and changes of its members.
+  // Check again ignoring disk space. A group that is low on space still accepts deletes and
+  // membership changes, and must remain able to commit them.
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
   return objection ? objection : why_no_sound_state(next);
 }
 
-/// Why the leader cannot count on the node at all; null if it can.
+/// Returns why the node is unavailable to the leader, or null if it is available.
 const char* Core::why_absent(NodeId id) const {
   if (id == options_.id) return nullptr;
   const auto found = leader_state()->peers.find(id);
@@ -60,7 +63,7 @@ const char* Core::why_absent(NodeId id) const {
   return peer.match == Index{} ? "has acknowledged no entry yet" : nullptr;
 }
 
-/// Why the member has no state from which the group could go on; null if it has one.
+/// Returns why the member's state machine has no usable state, or null if it has one.
 const char* Core::why_stateless(NodeId id) const {
   if (id == options_.id) return lacks_machine() ? "is healing" : nullptr;
   const Progress& peer = leader_state()->peers.at(id);
@@ -68,7 +71,7 @@ const char* Core::why_stateless(NodeId id) const {
   return needs_snapshot(peer, log_) ? "needs a snapshot" : nullptr;
 }
 
-/// Why the member could not take a new entry; null if it could.
+/// Returns the reason why the member cannot append a new entry, or null if it can.
 const char* Core::why_cannot_write(NodeId id, Space space) const {
   const Progress* const peer = id == options_.id ? nullptr : &leader_state()->peers.at(id);
   if (peer != nullptr && needs_snapshot(*peer, log_)) return "needs a snapshot";
@@ -80,8 +83,8 @@ const char* Core::why_cannot_write(NodeId id, Space space) const {
   return is_full && space == Space::needed ? "is short of disk space" : nullptr;
 }
 
-/// Refuses a change after which no majority of the new voters is up and has caught up: nothing
-/// could be committed any more.
+/// Refuses a membership change unless a majority of the new voters is up and has caught up. Without
+/// that majority, the group could not commit any entry.
 std::optional<Error> Core::why_no_majority(const Membership& next) const {
   std::string behind;
   NodeId unheard;
@@ -111,10 +114,12 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
                                            (down.empty() ? "; add them as learners first" : down)};
 }
 
-/// Refuses a change that would stop writes. If they have stopped already, the change may be the
-/// cure.
+/// Refuses a membership change after which no majority could write. If no majority can write now
+/// either, the change is allowed, because it may fix that.
 std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
-  // A healing voter still appends to its log, so the group may be writing only with its help.
+  // Check twice. The first pass counts only voters whose state machine is usable. The second also
+  // counts the other voters, because they still append to their logs and the current majority may
+  // depend on them.
   for (const bool needs_state : {true, false}) {
     const auto trouble_of = [&](NodeId id) {
       const char* trouble = why_absent(id);
@@ -129,12 +134,13 @@ std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space s
   return std::nullopt;
 }
 
-/// A healing member gets its state from another one, so one member must keep a usable state. So
-/// must one voter, since a healing leader serves no requests.
+/// Refuses a membership change that would take away the last member, or the last voter, with a
+/// usable state. Damaged replicas need a healthy member to copy the state from. The group also
+/// needs a healthy voter to elect, because a damaged leader serves no requests.
 std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
   const auto trouble_of = [&](NodeId id) {
     if (const char* const absence = why_absent(id)) return absence;
-    // A restore may still fail, and the member is healing then.
+    // A member that is restoring a snapshot does not count, because the restore may still fail.
     const bool restores =
         id != options_.id && leader_state()->peers.at(id).health.state == Health::State::restoring;
     return restores ? detail::phrase::is_restoring : why_stateless(id);

@@ -1,5 +1,7 @@
-// A replica that was erased and starts again under the same instance. Its tombstone keeps term and
-// vote, and stands for the erased log in elections. See decision 37.
+// Handles a replica that was erased and starts again with the same instance id. The erasure leaves
+// a tombstone with the current term, the vote, and the last log entry's term and index. Elections
+// use that last entry in place of the erased log. See
+// docs/internals/decisions/0037-an-erased-replica-keeps-its-promises.md.
 #include <algorithm>
 
 #include "core/core.hpp"
@@ -7,9 +9,10 @@
 
 namespace raft::core {
 
-/// Starts a new term and returns true if the leader may believe that this replica still has the
-/// erased entry `lacking`. A leader never resends what a peer has acknowledged, but the next leader
-/// finds out anew what each peer has.
+/// Forces an election if the leader may wrongly believe that this replica has the entry at index
+/// `lacking`. That happens if the replica acknowledged the entry in this term, and then erased its
+/// log. The current leader would never resend the entry, but a new leader probes each follower's
+/// log again. Returns whether a new term was started.
 bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
   const Erasure& erased = hard_.erased;
   if (message.term != erased.term || lacking > erased.last.index) return false;
@@ -18,16 +21,18 @@ bool Core::ends_term_of_erasure(const Message& message, Index lacking) {
   return true;
 }
 
-/// Returns the entry that a returning replica must commit to count as caught up, or null if this
-/// replica is not returning.
+/// Returns the entry that a rejoining replica must commit to count as caught up. Returns null
+/// unless this replica is catching up after an erasure or an empty start.
 EntryId* Core::awaited() {
   if (hard_.erased) return &hard_.erased.awaited;
   return first_contact_ ? &*first_contact_ : nullptr;
 }
 
-/// Tracks, at each committed membership, whether a returning replica is a member again. A replica
-/// that starts empty may also find its own earlier addition and removal in the log. So it gets a
-/// tombstone like an erased replica, as soon as the cluster version allows one.
+/// Tracks whether a rejoining replica is a member again. Called for each committed membership.
+///
+/// The log may contain an earlier addition and removal of this replica. An erased replica ignores
+/// those entries because it has a tombstone (`hard_.erased`). A replica that starts empty must
+/// ignore them too, so it is given a tombstone once the cluster version supports erasure.
 void Core::follow_return(const LoggedMembership& committed) {
   const auto is_named_by = [this](const LoggedMembership& logged) {
     return logged.membership->names(options_.id, options_.instance);
@@ -37,8 +42,10 @@ void Core::follow_return(const LoggedMembership& committed) {
       hard_.erased = {hard_.term, {}, *first_contact_};
     if (hard_.erased || is_named_by(committed)) first_contact_.reset();
   }
-  // The replica was a member when the leader first reached it, or became one later. So any removal
-  // from here on is a new one, even if it is committed in the same turn.
+  // A replica that started empty has a tombstone only so that it ignores its old removals in the
+  // log. Drop the tombstone once a committed membership shows that the replica was a member at or
+  // after its first contact with the leader. Drop it immediately, so that a new removal takes
+  // effect even if it is committed in the same event loop iteration.
   const Erasure& erased = hard_.erased;
   if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
   if (committed.index <= std::max(erased.awaited.index, log_.base().last.index)) return;
@@ -48,13 +55,16 @@ void Core::follow_return(const LoggedMembership& committed) {
   named_by_ = before.index;
 }
 
-/// An erased replica receives a log that contains its earlier addition and removal. So it counts as
-/// a member only once it has committed all that the leader had at their first contact, which
-/// includes the entry that adds it again.
+/// Makes an erased replica a member again once it has caught up. Before that, it may still be
+/// replaying its own earlier addition and removal.
+///
+/// To have caught up, its last committed entry must be at least as new as both `erased.last` and
+/// `erased.awaited`. The former is the last entry that it erased. The latter is the end of the
+/// leader's log at their first contact, and so covers the entry that adds the replica again.
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
   if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;
-  // A leader that has offered a snapshot at once has not shown yet where its log ends.
+  // If the leader has sent only a snapshot so far, the end of its log is still unknown.
   if (hard_.erased.awaited == EntryId{} && hard_.commit == log_.base().last.index) return;
   const LoggedMembership& current = log_.membership_at(hard_.commit);
   if (!current.membership->names(options_.id, options_.instance)) return;

@@ -1,4 +1,5 @@
-// Whether this node and its group have disk space, and how well this node keeps up.
+// Reports whether this node and its group have free disk space, and how slow this node's disk and
+// state machine are.
 #include <algorithm>
 
 #include "core/core.hpp"

@@ -1,8 +1,12 @@
-// Tells a slow link from a dead peer. Heartbeats share a connection with large entries and with
-// other groups, and may wait behind them for seconds. So while bytes arrive, a peer's silence is
-// measured by the timestamps in its messages: from this group's last message to the last message of
-// any group. A group that has stopped on a busy node is therefore still detected in time. None of
-// this promises or extends a lease, or confirms a read.
+// Distinguishes a slow link from a dead peer. Heartbeats share a connection with large entries and
+// with other groups, and may be queued behind them for seconds.
+//
+// While bytes keep arriving from a peer, timeouts therefore use the peer's send timestamps instead
+// of arrival times. The peer counts as silent from its last message for this group until its last
+// message for any group. So if this group stops on the peer while other groups keep sending, the
+// failure is still detected promptly.
+//
+// Nothing in this file grants or extends a lease, or confirms a read.
 #include <algorithm>
 
 #include "core/core.hpp"
@@ -21,9 +25,10 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
-  // stood_still() advances `heard` as if the peer's clock ran as fast as ours. If `heard` is now
-  // ahead of the peer's clock, set it back. Do not do so just after the group has slept, when an
-  // old timestamp more likely comes from a congested link.
+  // `heard` (the timestamp of the peer's last message) and `clock` are both on the peer's clock.
+  // After this process was suspended, stood_still() may have advanced `heard` too far, so cap it at
+  // `clock`. Skip the cap soon after an idle group wakes up: a lower `clock` then more likely comes
+  // from data that a congested link has delayed.
   const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
     if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
       heard = std::min(heard, clock);
@@ -47,15 +52,17 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   reassure_leader(now_);
 }
 
-/// A peer cannot report that messages are held up before it has received one from this leader. So
-/// at the start of a term or a connection, any bytes from its node count as contact until the
-/// returned time.
+/// Returns the deadline for a peer's first reply in a new term or on a new connection. Until then,
+/// any bytes from the peer's node count as contact. This grace period is needed because the peer
+/// cannot report a slow link until the leader's first message has reached it.
 Instant Core::first_answer_due() const {
   return now_ + link_delay_max * options_.timing.election_timeout;
 }
 
-// The wait is shorter than at the start of a term, because the followers may have woken this leader
-// only to say that they are stopping.
+// Gives peers a grace period to send their first message after an idle group wakes up.
+//
+// The period is shorter than at the start of a term (first_answer_due()). Followers also wake the
+// leader when they shut down, and in that case the leader waits in vain.
 void Core::await_first_answers(Instant now) {
   constexpr int queue_max = 5;
   now_ = std::max(now_, now);
@@ -64,7 +71,8 @@ void Core::await_first_answers(Instant now) {
     leader->waking_until = due;
     for (auto& [id, peer] : leader->peers) peer.first_answer_due = due;
   } else {
-    // The leader's node has sent nothing for this group while it slept, and that is no silence.
+    // Give the leader a grace period too. It sent no messages while the group was asleep, and that
+    // silence must not count as a leader failure.
     leader_heard_.next_due = due;
   }
 }
@@ -85,8 +93,9 @@ void Core::reassure_leader(Instant now) {
   claim(leader_, HeartbeatReply{echo({leader_heard_.session, ReadRound{}, Index{}})});
 }
 
-/// Sends a heartbeat ahead of a large probe, because a peer can report arriving bytes only once it
-/// knows the leader and the session.
+/// Sends a heartbeat before a large probing append, which may be slow to arrive. From the heartbeat
+/// the peer learns the leader's id and the replication session. It needs both to report that it is
+/// still receiving the append.
 void Core::announce(NodeId id, Progress& peer, const std::vector<EntryPtr>& entries) {
   constexpr std::size_t quick_bytes_max = std::size_t{8} << 10;
   std::size_t bytes = 0;

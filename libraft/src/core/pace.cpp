@@ -5,7 +5,8 @@
 namespace raft::core {
 namespace {
 
-/// Scales `value` by the share that `time` has of the period over which the mean is taken.
+/// Scales `value` by the fraction of the averaging period (two election timeouts) that `time`
+/// covers. The fraction is capped at 1.
 Duration weighed(Duration value, Duration time, Duration election_timeout) {
   const Duration span = 2 * election_timeout;
   if (time >= span) return value;
@@ -16,7 +17,7 @@ Duration weighed(Duration value, Duration time, Duration election_timeout) {
 }  // namespace
 
 void Pace::ended(Instant begun, Instant now, Duration election_timeout, std::size_t entries) {
-  // Writes that are confirmed together count as one operation.
+  // Log writes that complete at the same instant count as one operation.
   if (begun < now && ended_ == now) return;
   const Duration busy = now - std::max(begun, ended_);
   mean_ += weighed(busy, busy, election_timeout) - weighed(mean_, now - ended_, election_timeout);

@@ -1,4 +1,4 @@
-// How long a disk takes for a write, or a state machine for its entries, over time.
+// Estimates the latency of log writes, or of applying entries to the state machine.
 #pragma once
 
 #include <array>
@@ -19,21 +19,22 @@ namespace raft::core {
 ///  - The age of the oldest unfinished operation.
 class Pace {
  public:
-  /// The median expires after this many idle election timeouts, so that an idle member does not
-  /// count as slow for ever.
+  /// The median latency is ignored after this many election timeouts without an operation.
+  /// Otherwise an idle member could count as slow for ever.
   static constexpr int median_counts_for = 60;
 
-  /// Records a finished operation that has applied `entries` entries. A write counts as one entry.
+  /// Records a finished operation. `entries` is the number of entries that were applied to the
+  /// state machine; for a log write it is 1.
   void ended(Instant begun, Instant now, Duration election_timeout, std::size_t entries = 1);
-  /// Returns the present estimate, or 0 if there has been no work. `pending` is when the oldest
-  /// unfinished operation began.
+  /// Returns the estimated latency, or 0 if there has been no work. `pending` is the start time of
+  /// the oldest unfinished operation.
   Duration at(Instant now, std::optional<Instant> pending, Duration election_timeout) const;
 
  private:
-  /// The last three durations, newest first. The initial values make the median equal to the
-  /// shortest duration until there are three.
+  /// The last three durations, newest first. The initial values are chosen so that, with fewer than
+  /// three samples, the median is the shortest sample.
   std::array<Duration, 3> last_{Duration{0}, Duration::max(), Duration{0}};
-  Duration mean_{0};  ///< As of `ended_`.
+  Duration mean_{0};  ///< The weighted mean latency at the time `ended_`.
   Instant ended_{};
 };
 

@@ -10,11 +10,11 @@
 namespace raft::core {
 namespace {
 
-/// Nodes check their disk space once a second. Where several share a full disk, a leader must not
-/// hand over to a node that has not checked yet.
+/// How long a leader's disk must be full before it transfers leadership. Nodes check their disk
+/// space only once a second, so a peer that shares the full disk needs this time to notice.
 constexpr Duration full_before_handover = std::chrono::seconds(2);
 
-// In election timeouts.
+// These durations are measured in election timeouts.
 constexpr int slow_before_handover = 4;
 constexpr int handovers_forgotten_after = 240;
 
@@ -48,7 +48,8 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   for (const auto& [id, peer] : outlook.peers) {
     const Member* member = outlook.membership.find(id);
     if (member == nullptr || !outlook.membership.is_voter(id)) continue;
-    // A healing leader has no snapshot for the new voters, so an outgoing one may have to send it.
+    // A voter that is being removed may become the successor only if the leader's state is damaged.
+    // A damaged leader cannot send snapshots to the new voters, so the outgoing voter may have to.
     const bool stays = member->role == Role::voter;
     if (!stays && outlook.own.state != Health::State::healing) continue;
     if (is_silent(peer, outlook) || !peer.health.can_lead() || !is_better_off(peer)) continue;
@@ -64,8 +65,8 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   return best;
 }
 
-/// Whether the peer's disk is much quicker than the leader's. The peer must be receiving entries,
-/// because an idle peer may share the slow disk without noticing.
+/// Whether the peer's disk is much faster than the leader's. Only a peer that is receiving entries
+/// qualifies. An idle peer's sync time may look good even if it shares the leader's slow disk.
 bool has_quicker_disk(const Progress& peer, const Outlook& outlook) {
   return peer.health.sync_time > Duration{0} && peer.state == Progress::State::replicate &&
          !is_silent(peer, outlook) &&
@@ -78,7 +79,8 @@ bool is_machine_stuck(const Outlook& outlook) {
 
 bool has_quicker_machine(const Progress& peer, const Outlook& outlook) {
   const Health& own = outlook.own;
-  // A peer that has not begun the entry at which the leader is stuck may get stuck there too.
+  // If the leader is stuck applying an entry, require the peer to have applied that entry already.
+  // Otherwise the peer may get stuck on it too.
   const Index proof = is_machine_stuck(outlook) ? own.applied.next() : own.applied;
   return peer.health.state == Health::State::serving && peer.health.applied >= proof &&
          !is_silent(peer, outlook) &&
@@ -86,14 +88,15 @@ bool has_quicker_machine(const Progress& peer, const Outlook& outlook) {
 }
 
 bool has_quicker_machines(const Outlook& outlook) {
-  // One quick voter is enough, because a command takes effect without being applied by a majority.
+  // One voter with a faster state machine is enough. Only the leader, not a majority, must apply a
+  // command before it is answered.
   return std::ranges::any_of(outlook.peers, [&](const auto& item) {
     return outlook.membership.is_voter(item.first) && has_quicker_machine(item.second, outlook);
   });
 }
 
-/// Whether the peer would do better as leader, given this trouble. If the leader has no usable
-/// state, any peer does.
+/// Whether transferring leadership to `peer` would relieve the leader's `trouble`. If the leader
+/// has no usable state, any peer qualifies.
 bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
   if (trouble == Trouble::no_machine) return true;
   if (peer.is_full && !outlook.full_since) return false;
@@ -104,7 +107,8 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
     case Trouble::slow_disk:
       return has_quicker_disk(peer, outlook);
     case Trouble::stuck_machine:
-      // A peer with a long delay may only have finished the same backlog a little sooner.
+      // A peer with a long apply delay is no better. It may merely have finished the same backlog a
+      // little sooner than the leader.
       if (peer.health.apply_delay >= outlook.election_timeout) return false;
       [[fallthrough]];
     case Trouble::slow_machine:
@@ -116,16 +120,17 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
   }
 }
 
-/// Whether a majority without the leader has written since the leader's disk began to hang. Earlier
-/// writes prove nothing, because the peers may share that disk.
+/// Whether enough followers to form a majority have completed a write since the leader's disk began
+/// to hang. Earlier writes prove nothing, because the followers may share the leader's disk.
 bool are_disks_tested(const Outlook& outlook, Instant hangs_since) {
   const Instant tested = hangs_since + outlook.election_timeout / 2;
   return others_suffice(outlook,
                         [&](const Progress& peer) { return peer.inflight.answered() >= tested; });
 }
 
-/// Whether only the leader's disk hangs. If the others cannot commit without that disk, another
-/// leader would wait for it too.
+/// Whether the leader's disk hangs while a majority of the voters can still write. Without such a
+/// majority, a leadership transfer is useless, because commits would still wait for the hanging
+/// disk.
 bool is_disk_stuck_alone(const Outlook& outlook) {
   const Instant since = outlook.writing_since.value_or(outlook.now);
   return outlook.now - since >= outlook.election_timeout && are_disks_tested(outlook, since) &&
@@ -198,14 +203,14 @@ std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
       outlook, [&](const Progress& peer) { return has_quicker_disk(peer, outlook); });
   const bool is_slow = has_slow_disk || has_quicker_machines(outlook);
   const Duration needed = timeout * (slow_before_handover << doublings_);
-  // A gap of an election timeout or more does not count: the group slept, the process was
-  // suspended, or another node led.
+  // Ignore the time since the last call if it is an election timeout or more. Such a gap means that
+  // the group was asleep, the process was suspended, or another node was the leader.
   const Duration passed = now - std::exchange(advised_at_, now);
   if (passed < timeout) slow_for_ += is_slow ? passed : -passed;
   slow_for_ = std::clamp(slow_for_, Duration{0}, needed);
   if (!is_slow || slow_for_ < needed) return std::nullopt;
-  // A pace stays high for a while after its cause has ended, so the leader must also be holding up
-  // an entry right now.
+  // The latency estimate stays high for a while after the slowness has ended. So also require that
+  // a write or an apply is delayed right now.
   const auto since = has_slow_disk ? outlook.writing_since : outlook.applying_since;
   if (now - since.value_or(now) < timeout / 10) return std::nullopt;
   return has_slow_disk ? Trouble::slow_disk : Trouble::slow_machine;

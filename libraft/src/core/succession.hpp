@@ -1,5 +1,5 @@
-// Decides when a leader transfers leadership by itself, to which voter, and which targets it
-// refuses.
+// The policy for leadership transfers: when a leader starts one on its own, which voter it picks,
+// and which requested targets it refuses.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 
 namespace raft::core {
 
-/// Whether a disk or a state machine that takes `own` is slow beside one that takes `other`.
+/// Whether the disk or state machine latency `own` is much higher than `other`.
 bool is_much_slower(Duration own, Duration other, Duration election_timeout);
 
 /// What a leader knows of itself and its peers at one moment.
@@ -25,21 +25,23 @@ struct Outlook {
   Duration election_timeout;
   Health own;
   std::optional<Instant> full_since;
-  std::optional<Instant> writing_since;   ///< When the oldest unconfirmed write began.
-  std::optional<Instant> applying_since;  ///< When the oldest unapplied entry was handed out.
-  NodeId unwilling;  ///< The target of the last transfer, if it did not take over.
+  std::optional<Instant> writing_since;  ///< When the oldest unfinished log write began.
+  /// When the oldest unapplied entry was passed to the state machine.
+  std::optional<Instant> applying_since;
+  NodeId unwilling;  ///< The target of the last leadership transfer, if that transfer failed.
   std::span<const NodeId> avoided;
   bool hand_over_when_slow = true;
 };
 
-/// Returns the voter that would serve best, or 0 if no voter answers and can lead.
+/// Returns the best voter to take over leadership, or 0 if none is responsive and able to lead.
 NodeId best_successor(const Outlook& outlook);
-/// Why leadership must not go to this peer.
+/// Returns why leadership must not be transferred to `target`, or nullopt if it may be.
 std::optional<Error> objection_to(NodeId target, const Outlook& outlook);
 
-/// A leader with a bad disk or state machine still sends heartbeats, so its followers elect no
-/// other (hashicorp/raft #503). It hands over by itself, but only where others are better off: if
-/// all are slow, as on a shared disk, a change would only cost time.
+/// Makes an unhealthy leader transfer leadership to a healthier node. A leader with a bad disk or
+/// state machine still sends heartbeats, so its followers would never replace it (hashicorp/raft
+/// #503). If all nodes are slow, as on a shared disk, the leader stays, because a transfer would
+/// only cost time.
 class Succession {
  public:
   struct Advice {
@@ -55,8 +57,9 @@ class Succession {
 
   Duration slow_for_{0};  ///< Grows while this leader is slow, and shrinks while it is not.
   Instant advised_at_{};
-  /// Each recent handover doubles the time for which slowness must last. Otherwise a load that
-  /// slows down any leader would send leadership round and round.
+  /// How often this node has recently transferred leadership because it was slow or its state
+  /// machine was stuck. The count is capped. Each transfer doubles how long the leader must be slow
+  /// before the next one. Otherwise a load that slows every leader would cause constant transfers.
   int doublings_ = 0;
   Instant doubled_at_{};
 };

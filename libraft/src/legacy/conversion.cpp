@@ -159,9 +159,11 @@ class Conversion {
     return {};
   }
 
-  /// Converts only the newest snapshot, because a starting node would remove the others. Without a
-  /// converter the file is only verified, and may be absent: it is then unknown whether the state
-  /// machine needs a snapshot.
+  /// Converts the newest snapshot. Older ones are skipped, because the node removes them at
+  /// startup.
+  ///
+  /// Without a converter, the snapshot is only verified, and a missing snapshot is not an error:
+  /// only a converter can tell whether the state machine needs one.
   Result<void> convert_newest_snapshot(GroupId group, const RecoveredLog& log) {
     const storage::SnapshotFiles old_files(old_snapshots_, group);
     const bool is_needed = converter_ != nullptr && stored_ < log.base.last.index;
@@ -261,7 +263,8 @@ Result<void> convert(const std::string& directory, const Converter* converter, c
   const auto lock = storage::DirectoryLock::acquire(directory);
   if (!lock) return lock.error();
   if (auto settled = settle_switch(directory); !settled) return settled;
-  if (!has_path(options.folder + "/CURRENT")) return {};  // Opening would make an empty log.
+  // Without CURRENT there is no log to convert, and opening the database would create an empty one.
+  if (!has_path(options.folder + "/CURRENT")) return {};
   if (auto made = storage::make_private_folder(directory + "/snapshots"); !made) return made;
   const auto engine = open_converted(directory, options, converter, std::nullopt);
   return engine ? Result<void>{} : engine.error();
@@ -287,7 +290,8 @@ Result<void> convert(MetaRecord& record, const Converter& converter) {
 Result<void> read_database(
     const std::string& folder,
     const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
-  // The engine's errors say "log database", but this database is a state machine's store.
+  // Replace "log database" with "database" in error messages, because the engine is used here to
+  // read a state machine's store.
   const auto of_store = [](Error error) {
     constexpr std::string_view log = detail::phrase::log_database;
     const std::size_t at = error.detail.find(log);

@@ -11,10 +11,12 @@
 
 namespace raft::legacy {
 
-/// Opens the log, after converting the directory if it has the old formats. The caller must have
-/// locked the directory, created its snapshots folder, and called settle_switch(). `converter` may
-/// be null. `boot` is the node's count of its starts; if check_boot() rejects it, nothing is
-/// converted. Errors: those of the engine, of recovery and of the converter.
+/// Opens the log. If the directory has the old formats, converts it first. The caller must have
+/// locked the directory, created its snapshots folder, and called settle_switch().
+///
+/// `converter` may be null. `boot` is the number of times that the node has started; nothing is
+/// converted if check_boot() rejects that number. Errors from the storage engine, from log recovery
+/// and from the converter are passed on.
 Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& directory,
                                                              const storage::RocksOptions& options,
                                                              const Converter* converter,

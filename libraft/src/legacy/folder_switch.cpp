@@ -13,13 +13,15 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// A work folder has the first name until the old files are removed, and the second afterwards.
+// The work folder holds the converted files. It is renamed from `building_name` to `moving_name`
+// once the old files have been removed.
 constexpr const char* building_name = "converted.tmp";
 constexpr const char* moving_name = "converted.move";
-// RocksDB finds its other files through this one. No release starts on a log that lacks it.
+// RocksDB finds its other files through CURRENT. No libraft release opens a log that lacks it.
 constexpr const char* current_name = "CURRENT";
 constexpr const char* decided_name = "CURRENT.aa8bf2e";
-// The log's work folder has a marker NAME.pending for each other folder that is not switched yet.
+// A marker NAME.pending in the log's work folder means that the folder NAME has not yet been
+// switched to its converted files.
 constexpr const char* pending_ending = ".pending";
 
 fs::path pending_mark_of(const fs::path& folder) {
@@ -96,8 +98,8 @@ Result<void> move_new_files(const fs::path& folder) {
   return done ? remove_tree(work) : done;
 }
 
-/// Fails if a folder that is marked as pending has no work folder. Without this check, a folder
-/// whose disk is not mounted would look as if it had been switched.
+/// Checks that each folder that still has to be switched contains its converted files. Without this
+/// check, a folder whose disk is not mounted would look as if it had already been switched.
 Result<void> check_pending_folders(const fs::path& log) {
   if (!is_there(log / building_name)) return {};
   const auto paths = list(log / building_name);
@@ -153,13 +155,14 @@ Result<void> settle_switch(const std::string& directory) {
   const fs::path log = fs::path(directory) / "log";
   const bool is_decided = is_switching(directory);
   if (!is_decided && !is_there(log / building_name)) return {};
-  // The process that committed the switch may have crashed before it synced the rename.
+  // Sync the log folder first. An earlier process may have committed the switch by renaming
+  // CURRENT, and crashed before that rename was durable.
   if (auto synced = sync_folder(log); !synced) return synced;
   if (auto found = is_decided ? check_pending_folders(log) : Result<void>{}; !found) return found;
   auto folders = list(directory);
   if (!folders) return folders.error();
-  // The log is switched last. Until then its renamed CURRENT file stops other releases from
-  // starting, and tells the next start to resume the switch.
+  // Switch the log folder last. While its CURRENT file is still renamed, other releases cannot
+  // start, and a restart after a crash resumes the switch.
   std::erase(*folders, log);
   folders->push_back(log);
   for (const fs::path& folder : *folders) {

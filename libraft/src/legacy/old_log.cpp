@@ -1,8 +1,11 @@
+// The formats of a log record in release 0.1.0-preview (old) and in release 0.1.0 (new):
+//
 // old record := entry
 // new record := count:u32 entry*
 // entry      := term:u64 index:u64 ...
 //
-// Both have format 1 in their envelope. All other values of the log are the same.
+// The record header says format 1 in both cases, so it cannot distinguish them. All other values in
+// the log database have the same format in both releases.
 #include "legacy/old_log.hpp"
 
 #include <cstdint>
@@ -18,8 +21,8 @@
 namespace raft::legacy {
 namespace {
 
-// An old record repeats its key's index right after the term. A new record can have the same bytes
-// at that offset only if its term and index exceed 2^32.
+// Detects the old record format, in which the log index from the key is repeated after the term. A
+// new-format record can match by accident only if its term and index exceed 2^32.
 bool is_old_record(BytesView key, BytesView value) {
   constexpr std::size_t envelope_and_term_bytes = 5 + 8;
   util::Reader in(value);

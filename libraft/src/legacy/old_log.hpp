@@ -12,8 +12,8 @@ namespace raft::legacy {
 /// converts all records of that group.
 class OldLog final : public storage::KvEngine {
  public:
-  /// If a group's last record cannot be read, the group is not converted. The recovery of its log
-  /// then reports the corruption.
+  /// Detects each group's format from its last record. If that record is unreadable, the group is
+  /// left unconverted, and log recovery later reports the corruption.
   explicit OldLog(const storage::KvEngine& engine);
 
   /// Whether release 0.1.0-preview wrote the log. Returns nullopt for a log without entries, which

@@ -37,8 +37,8 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
-  // A node must not bootstrap an erased group alone. It would ask no other node, so it could start
-  // a second history of a group that still runs elsewhere.
+  // Refuse to bootstrap an erased group on this node alone. No other node would be consulted, so
+  // the result could be a second history of a group that still runs elsewhere.
   const GroupId id = hosted_.id();
   const Founding& how = hosted_.options().founding;
   const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;

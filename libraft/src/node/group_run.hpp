@@ -16,10 +16,11 @@ namespace raft::node {
 /// Points to the user's state machine. The deleter destroys it only if the node owns it.
 using MachinePtr = std::unique_ptr<StateMachine, void (*)(StateMachine*)>;
 
-/// Opened on any thread, then handed to the node's strand, which alone uses it from then on.
+/// One run of a group, from its start to its stop. open() may be called on any thread. Afterwards
+/// the object is used only on the node's strand.
 class GroupRun {
  public:
-  /// `earlier_runs` is how often this process has started the group before.
+  /// `earlier_runs` is how many times this process has started the group before.
   GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine,
            std::uint64_t earlier_runs);
 

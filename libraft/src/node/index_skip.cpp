@@ -23,8 +23,8 @@ SnapshotMeta skipped(SnapshotMeta meta) {
   return meta;
 }
 
-/// Returns the metadata of a new group's first snapshot. Both index and term skip ahead, because
-/// the group continues from the snapshot's term.
+/// Returns the metadata of a new group's first snapshot. The group continues from the snapshot's
+/// index and term, so both are raised above those of the former group.
 SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> founders) {
   state.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
   return replica::with_founders(std::move(state), std::move(founders));
@@ -56,8 +56,8 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
   storage::LogStore store(engine, group);
   const Result<RecoveredLog> log = store.recover();
   if (!log) return log.error();
-  // The whole log is applied below. All its entries are certain to be committed only if this node
-  // is the sole member.
+  // Require this node to be the sole member. The code below applies the whole log, and with other
+  // members some entries might be uncommitted.
   const Membership& membership =
       *(log->memberships.empty() ? log->base.membership : log->memberships.back()).membership;
   if (membership.members.size() != 1 || !membership.is_voter(self)) {
@@ -89,7 +89,8 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
 }  // namespace
 
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
-  constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 50;  // In the year 2005.
+  // The earliest plausible time, in microseconds since 1970. It falls in the year 2005.
+  constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 50;
   constexpr std::uint64_t fallback_distance = std::uint64_t{1} << 32;
   const auto since_1970 = std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch());
   const auto clock = static_cast<std::uint64_t>(std::max<std::int64_t>(since_1970.count(), 0));
@@ -103,7 +104,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
 
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
   constexpr std::uint64_t distance_min = std::uint64_t{1} << 16;
-  constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 27;  // In the year 2024.
+  // The earliest plausible time, in seconds since 2020. It falls in the year 2024.
+  constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 27;
   constexpr std::int64_t clock_max = std::int64_t{1} << 31;
   constexpr std::chrono::sys_days epoch{std::chrono::year{2020} / 1 / 1};
   const std::int64_t seconds = std::chrono::floor<std::chrono::seconds>(now - epoch).count();
@@ -138,8 +140,8 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
-  // The marker file `retired` keeps the old replica from starting again, because its store is about
-  // to apply entries that may never be committed.
+  // Mark the old replica as retired, so that it cannot start again. The next step applies entries
+  // to its store that the old group may never commit.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
   if (done) done = apply_rest(machine, old_store, log->last);
   if (!done) return done;
@@ -180,8 +182,8 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
   return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
     if (contents.remaining() > 0) return contents.read(max);
-    // The copy gets a new checksum, which would hide a change of the backup during the copying. So
-    // the backup is verified again at the end.
+    // Verify the backup again after copying it. If the backup changed meanwhile, the copy's freshly
+    // computed checksum would not reveal that.
     const Result<SnapshotInfo> again = storage::verify_snapshot(**folder, name);
     if (!again) return again.error();
     if (storage::is_same_file(*again, *verified)) return Bytes();

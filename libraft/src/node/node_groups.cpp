@@ -1,12 +1,15 @@
 // Starts, stops and erases single groups of a node while its other groups run.
 //
-// start_group() opens the group on the calling thread, and hands it to the strand. Before that it
-// uses only thread-safe objects: the identity, the engine and the log sink.
+// start_group() opens the group on the calling thread, and then hands it to the node's strand. On
+// the calling thread it uses only thread-safe objects: the identity, the engine and the log sink.
 //
-// A group stops in the same order as a whole node. The next tick detaches its GroupRun from the
-// Group and from the host, which answers the pending requests. Jobs and writes in progress finish,
-// and their results are dropped. Only then is the GroupRun destroyed, and the group can be started
-// again or erased. The Group object stays, because other threads may point to it.
+// A group stops in these steps, as a whole node does:
+// 1. The group winds down until HostedGroup::may_close() is true.
+// 2. A tick detaches the GroupRun from the Group and the host. The host answers remaining requests.
+// 3. Jobs and writes in progress finish, and their results are dropped.
+// 4. The GroupRun is destroyed. The group can now be started again or erased.
+//
+// The Group object is never destroyed in these steps, because other threads may point to it.
 #include <algorithm>
 #include <utility>
 
@@ -17,7 +20,8 @@
 
 namespace raft {
 
-/// Reserves an idle group for `use`, and returns how often this node has started the group before.
+/// Reserves an idle group for `use`, and returns how many times this node has started the group
+/// before.
 Result<std::uint64_t> Node::Impl::reserve(GroupId id, Use use) {
   const util::MutexLock lock(slots_mutex_);
   if (!takes_groups_) return node::node_stopped();
@@ -87,7 +91,7 @@ void Node::Impl::take_in_groups() {
 
 // --- stopping ---
 
-/// Returns the stopped groups too.
+/// Returns all groups, including stopped ones.
 std::vector<Group::Impl*> Node::Impl::all_groups() {
   const util::MutexLock lock(slots_mutex_);
   std::vector<Group::Impl*> all;

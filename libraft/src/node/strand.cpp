@@ -11,7 +11,8 @@ namespace {
 
 namespace asio = boost::asio;
 
-/// Owns the helper thread that refuses calls to stopped nodes. Each execution context has its own.
+/// Owns a helper thread that fails the calls made after a node has stopped. There is one instance
+/// per execution context.
 class LateCalls final : public asio::execution_context::service {
  public:
   static inline asio::execution_context::id id;
@@ -21,7 +22,7 @@ class LateCalls final : public asio::execution_context::service {
   asio::any_io_executor executor() { return thread_->get_executor(); }
 
  private:
-  // Asio expects all pending handlers to be destroyed here, before any service is.
+  // Asio requires shutdown() to destroy all pending handlers, before any service is destroyed.
   void shutdown() override { thread_.reset(); }
 
   std::optional<asio::thread_pool> thread_{std::in_place, 1};
@@ -40,7 +41,8 @@ bool runs_on_io_context(asio::any_io_executor executor) {
 }  // namespace
 
 Strand::Strand(const asio::any_io_executor& executor) {
-  // A node that has stopped must not keep its context running.
+  // Use an executor that does not count as outstanding work, so that a stopped node does not keep
+  // its execution context running.
   const asio::any_io_executor idle =
       asio::prefer(executor, asio::execution::outstanding_work.untracked);
   if (const auto* const of_context = idle.target<asio::io_context::executor_type>()) {

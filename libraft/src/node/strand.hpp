@@ -37,22 +37,25 @@ class Strand {
 
   boost::asio::any_io_executor executor() const;
   boost::asio::any_completion_executor completion_executor() const;
-  /// Whether `executor` is known to be this strand.
+  /// Whether `executor` is this strand. Always false if the strand is type-erased (`erased_`).
   bool is(const boost::asio::any_completion_executor& executor) const {
     const Direct* const other = executor.target<Direct>();
     return other != nullptr && direct_ && *other == *direct_;
   }
 
-  /// Returns a work guard that keeps a thread pool running; it is empty for an io_context. A caller
-  /// takes the guard before it checks that the node is alive, and holds it until it has posted.
-  /// Otherwise the node and the pool could stop between those two steps.
+  /// Returns a work guard that keeps a thread pool running; it is empty if the node runs directly
+  /// on an io_context. A caller takes the guard before it checks that the node is alive, and holds
+  /// it until it has posted. Otherwise the node and the pool could stop between those two steps.
   boost::asio::any_io_executor work() const;
-  /// Returns the strand on which calls are refused after the node has stopped. An io_context can be
-  /// run again, so it keeps this strand. A joined thread pool cannot, so it gets a helper thread
-  /// that lives as long as the pool.
+  /// Returns the strand on which to fail calls that arrive after the node has stopped.
   ///
-  /// Unless the node runs directly on an io_context, the helper also forwards handlers that have
-  /// their own executor. They then need not wait for the node's executor.
+  /// If the node runs directly on an io_context, or the caller is already on this strand, the
+  /// result is always this strand. Otherwise it is a strand on a helper thread, which lives as long
+  /// as the execution context, in two cases:
+  ///
+  /// 1. The node runs on a thread pool. Unlike an io_context, a joined pool cannot be run again.
+  ///
+  /// 2. The call's handler has its own executor, and so should not wait for the node's executor.
   Strand for_late_calls(bool has_own_executor) const;
 
  private:

@@ -11,8 +11,8 @@ void Workers::tick(Instant now, std::size_t groups) {
   // bottleneck, and more threads would not help.
   constexpr Duration long_job = std::chrono::milliseconds(2);
   constexpr auto long_jobs = static_cast<std::uint64_t>(patience / long_job);
-  // Jobs also look long when they share few cores. So beyond this size, the pool grows only if no
-  // job finishes at all.
+  // Once the pool has this many threads, it grows only if no job finishes at all. With so many
+  // threads, jobs may be slow merely because they compete for CPU cores.
   constexpr std::size_t many_threads = 32;
   const std::uint64_t slow_count = threads() < many_threads ? threads() * long_jobs : 0;
   const std::uint64_t finished = finished_;

@@ -1,5 +1,5 @@
-// What each version of the library has added. docs/server/upgrading.md says how a version is
-// raised.
+// Lists the features that each cluster version adds. docs/server/upgrading.md explains how to raise
+// the cluster version.
 #pragma once
 
 #include <cstdint>
@@ -10,18 +10,23 @@ namespace raft {
 
 /// Each enumerator's value is the first library version that has the feature.
 enum class Feature : std::uint8_t {
-  versions = 2,           ///< Members report their versions, and a command may require one.
+  /// Members report their versions, and a command may require a minimum cluster version.
+  versions = 2,
   versioned_records = 2,  ///< A stored record is flagged if it needs a newer release.
   extensible_hello = 2,   ///< A handshake may end with fields that the receiver does not know.
   comparisons = 2,        ///< Replicas compare digests of their states.
   healing = 2,            ///< A damaged replica can fetch a snapshot from any member.
-  sleep = 2,              ///< Idle groups stop their heartbeats, and rely on those of the nodes.
-  erasure = 2,            ///< An erased replica keeps a tombstone, and may rejoin its group.
-  more_sessions = 2,      ///< The limits and records of sessions change: see Sessions::raise().
-  copies = 3,             ///< A digest says whether the state came from a peer's snapshot.
-  trust = 3,              ///< If states differ without a majority, an operator may choose one.
-  log_reading = 3,        ///< The state records which commands were not executed.
-  newcomers_apart = 3,    ///< Sessions with only one request have a separate limit.
+  /// Idle groups stop their own heartbeats, and rely on node-level heartbeats.
+  sleep = 2,
+  erasure = 2,        ///< An erased replica keeps a tombstone, and may rejoin its group.
+  more_sessions = 2,  ///< Client sessions have new limits and a new record format.
+  copies = 3,         ///< A digest says whether the state came from a peer's snapshot.
+  /// If the replicas' states differ and no majority agrees, an operator may declare one replica's
+  /// state correct.
+  trust = 3,
+  log_reading = 3,  ///< The state records which commands were not executed.
+  /// Client sessions that have made only one request count against a separate session limit.
+  newcomers_apart = 3,
 };
 
 /// The library version that has none of the features above.

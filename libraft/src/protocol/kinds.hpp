@@ -1,5 +1,6 @@
-// The numbers of message kinds and entry kinds, on the wire and on disk. A number never changes and
-// is never reused. A new meaning gets a new kind, with the version that introduces it.
+// The numbers that identify message types and entry types, on the wire and on disk. A number never
+// changes and is never reused. To change the meaning of a type, add a new Kind, and set `since` to
+// the protocol version that introduces it.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,7 @@ namespace raft {
 
 struct Kind {
   std::uint8_t number = 0;  ///< Unique among the alternatives of one variant.
-  std::uint32_t since = 1;  ///< The first version of libraft's protocol that has it.
+  std::uint32_t since = 1;  ///< The first protocol version that supports this kind.
 };
 
 /// A type that is not listed below gets number 0, which causes a compile error in the codec.

@@ -11,8 +11,8 @@
 
 namespace raft::replica {
 
-/// The total number of bytes that the groups have claimed of one resource. Used on the host's
-/// thread only.
+/// Counts how many bytes of one resource, such as disk space, all groups of a node use together.
+/// Used on the host's thread only.
 class Budget {
   struct Sum {
     std::uint64_t bytes = 0;
@@ -28,7 +28,8 @@ class Budget {
     Claim& operator=(const Claim&) = delete;
     ~Claim() { release(); }
 
-    /// Releases the previous amount, even from a different budget, and claims `bytes` of `budget`.
+    /// Reserves `bytes` of `budget`. First releases this object's previous reservation, which may
+    /// be in a different budget.
     void set(Budget& budget, std::uint64_t bytes) {
       release();
       if (bytes == 0) return;
@@ -46,7 +47,8 @@ class Budget {
     std::uint64_t bytes() const { return bytes_; }
 
    private:
-    std::shared_ptr<Sum> sum_;  ///< Null while nothing is claimed.
+    /// The budget's shared counters. Null while this object reserves no bytes.
+    std::shared_ptr<Sum> sum_;
     std::uint64_t bytes_ = 0;
   };
 
@@ -59,11 +61,14 @@ class Budget {
 };
 
 struct Budgets {
-  Budget logs;          ///< The disk space of log entries that are already applied.
-  Budget early_writes;  ///< Snapshots and flushes that are written early to free disk space.
+  Budget logs;  ///< The disk space of log entries that are already applied.
+  /// The disk space reserved for snapshots and flushes that run early so that a log can be
+  /// compacted.
+  Budget early_writes;
   /// For each peer, the snapshot bytes that were requested from it and are not yet written to disk.
   std::map<NodeId, Budget> chunks;
-  std::map<NodeId, PeerWindow> windows;  ///< The limit of `chunks` for each peer.
+  /// For each peer, the maximum number of bytes allowed in `chunks`.
+  std::map<NodeId, PeerWindow> windows;
 };
 
 }  // namespace raft::replica

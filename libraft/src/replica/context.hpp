@@ -24,8 +24,9 @@ struct Self {
   NodeId id;
   InstanceId instance;
   BootNumber boot;
-  std::uint64_t seed = 0;  ///< Differs at each start, and is random for each data directory.
-  /// Where peers reach this node. If empty, the membership's address applies.
+  /// A random seed that differs between data directories and between starts.
+  std::uint64_t seed = 0;
+  /// The address at which peers reach this node. If empty, the address in the membership is used.
   std::string address = {};
 };
 
@@ -38,7 +39,7 @@ inline Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
   return priority == 0 ? 5 * timing.election_timeout : Duration{0};
 }
 
-/// Whether the latest or the committed membership lists this node with this data directory.
+/// Whether the latest or the committed membership lists node `id` with the instance id `directory`.
 bool is_member(const core::Core& core, NodeId id, InstanceId directory);
 
 /// The leader's snapshot, which this replica needs and has declined for lack of space.
@@ -47,8 +48,9 @@ struct UnfitSnapshot {
   Error why;
 };
 
-/// Components keep no flags of their own for whether the replica has failed, is healing or is
-/// stopping. They ask this struct, which derives the answers from MachineState and GroupPhase.
+/// The state shared by the components of a replica. Components query it to learn whether the
+/// replica has failed, is healing or is stopping, instead of keeping their own flags. The answers
+/// are derived from MachineState and GroupPhase.
 struct Context {
   Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
           std::unique_ptr<Machine> state, lifecycle::FirstState& first,
@@ -56,8 +58,8 @@ struct Context {
 
   bool has_failed() const { return machine.state().failed() != nullptr; }
   std::optional<Error> failure() const;
-  /// Whether the state machine's state is unusable. This is also true if the replica is not allowed
-  /// to fetch a replacement.
+  /// Whether the state machine's data is unusable. Despite the name, this is true even if healing
+  /// from a peer is not allowed.
   bool is_healing() const { return machine.state().healing() != nullptr; }
   bool is_stopping() const { return ports.phase.is_stopping(); }
   /// Whether this node accepts forwarded requests.
@@ -67,23 +69,27 @@ struct Context {
   /// Returns an error if disk space is lacking for the state machine, for the log, or for a
   /// snapshot that this replica must receive.
   std::optional<Error> shortage() const;
-  /// Whether the connected peer has a member's id, but not the data directory that the membership
-  /// lists for that id. Such a connection exists for the sake of other groups.
+  /// Whether the connected peer has a member's node id but a different instance id, which means
+  /// that it runs on another data directory. The peer stays connected because other groups may need
+  /// it.
   bool is_other_directory(NodeId peer) const;
-  /// A leader ignores a peer with the wrong data directory, because that peer lacks the member's
-  /// log, term and vote. Other replicas still talk to it, because their membership may be outdated.
+  /// Whether to drop messages to and from `peer`. A leader drops them if the peer's instance id
+  /// differs from the member's, because such a peer lacks the member's log, term and vote. A
+  /// non-leader lets them pass, because its own view of the membership may be outdated.
   bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
-  /// Whether the transport has verified the peer's id, and the peer has a member's data directory.
-  /// Only such a peer can prove this replica's log wrong, because another directory may hold an
-  /// unrelated group with the same id.
+  /// Whether the transport has verified the peer's node id, and the peer is a member with a
+  /// matching instance id (if known). A peer with a different instance id may hold an unrelated
+  /// group with the same group id. A message that contradicts this replica's log counts as evidence
+  /// of data loss only if its sender passes this check.
   bool is_proven_member(NodeId peer) const;
-  /// Whether the peer is connected, and does not have the wrong data directory.
+  /// Whether the peer is connected, and its instance id does not conflict with the membership.
   bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
-  /// Returns the peer's last node-level heartbeat, or nullopt if it has the wrong data directory.
+  /// Returns the peer's last node-level heartbeat, or nullopt if the peer's instance id conflicts
+  /// with the membership.
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) const;
-  /// Returns how many voters this node reaches, itself included, and how many make a majority. In a
-  /// joint membership, both numbers describe the half that is further from its majority. Both are 0
-  /// while no membership is known.
+  /// Returns the number of reachable voters (including this node), and the size of a majority. In a
+  /// joint membership, both numbers refer to the voter set, old or new, that is further from having
+  /// a reachable majority. Both are 0 while no membership is known.
   std::pair<std::size_t, std::size_t> voters_in_reach() const;
 
   void send(NodeId to, ServiceBody body) const {
@@ -104,7 +110,8 @@ struct Context {
   core::Core core;
   SerialQueue files_queue;  ///< Runs every job that changes snapshot files or marker files.
   lifecycle::MachineRunner machine;
-  Index applied;  ///< The last index that the machine has applied, as known on this thread.
+  /// The state machine's last applied index, as last reported to the replica's thread.
+  Index applied;
   LoggedMembership applied_membership;
   NodeId told_leader;  ///< The leader that was last reported to Driver::leader_changed().
   LeaderClock leader_clock;

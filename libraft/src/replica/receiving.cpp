@@ -15,8 +15,8 @@ void Replica::receive(const Message& message) try {
   // No correct node raises its term by this much in one step. Adopting such a term could exhaust
   // the range of terms.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
-  // A peer that sends one absurd term may send thousands. So at most one line is logged in this
-  // interval, with the count so far.
+  // The minimum interval between log lines about implausibly high terms. A peer that sends one such
+  // term may send thousands, so each line reports the total so far.
   constexpr Duration absurd_term_log_pause = std::chrono::seconds(10);
   if (message.term.value > core_.term().value + leap_max) {
     ++context_.counters.absurd_terms;
@@ -56,7 +56,7 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     return context_.wake();
   }
   // Routine version requests and replies do not wake the group. They may come at the same interval
-  // as its attempts to sleep, and would then keep it awake for ever.
+  // as the group's attempts to sleep, and would then keep the group awake for ever.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
   // These messages may come from an unknown node. A joining node is not a member yet, and does not
@@ -67,8 +67,9 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
                                std::holds_alternative<VersionRequest>(message.body) ||
                                std::holds_alternative<VersionReply>(message.body);
   const bool is_stranger = !core_.knows(from) && from != core_.leader();
-  // An unknown node that asks for a digest gets an empty reply, and stays connected. The two
-  // replicas may be far apart in the log, and so have different memberships.
+  // A DigestRequest from an unknown node receives an empty reply instead of a disconnect. The
+  // sender may be a valid member: replicas that are far apart in the log can have different
+  // memberships.
   if (const auto* asked = std::get_if<DigestRequest>(&message.body);
       asked != nullptr && (is_stranger || context_.has_failed())) {
     context_.send(from, DigestReply{asked->index, {}});
@@ -130,8 +131,9 @@ void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
 
 // --- connections ---
 
-/// A new connection may replace one whose end was never reported, for example after a power cut of
-/// the peer. Requests forwarded over the old one get no answer.
+/// Handles a new connection to `peer`. It may replace a connection whose loss was never reported,
+/// for example after the peer lost power. Requests forwarded over the old connection will never be
+/// answered.
 void Replica::peer_connected(NodeId peer) {
   sleep_.wake_up();
   core_.peer_connected(peer, sleep_.now());
@@ -166,12 +168,14 @@ void Replica::refused(NodeId peer, const Refused& why) {
     return fail({Errc::newer_format, why.detail});
   }
   if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
-  // Ignore a peer whose membership is older than ours. Also ignore every peer until a committed
-  // membership lists this node: it is still joining, and peers may remember an earlier node with
-  // its id. The reply to its JoinRequest says whether the id is free.
+  // Ignore the refusal if the peer's membership is older than ours, or if no committed membership
+  // has listed this node yet. A node that is still joining may be mistaken for an earlier node with
+  // the same id. It learns whether its id is free from the reply to its JoinRequest.
   if (why.membership < core_.membership().index || !core_.was_named()) return;
-  // If a local caller has requested this node's removal, the replica answers it before failing.
-  // Waiting is safe, because the peer will also refuse the next handshake.
+  // Do not fail this replica yet if a local request can still complete. There are two cases:
+  // 1. The replica has not applied its own removal yet, and a write is waiting to be applied.
+  // 2. The request to remove this node is waiting for the leader's reply.
+  // The replica still fails later, because the peer will also refuse the next handshake.
   if (has_removal_to_apply() && requests_.awaits_apply()) return;
   if (why.reason == Refusal::removed && requests_.awaits_own_removal()) return;
   fail({why.reason == Refusal::removed ? Errc::removed : Errc::id_taken, why.detail});

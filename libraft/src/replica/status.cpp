@@ -21,8 +21,9 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
              health.state == Health::State::healing};
 }
 
-/// Marks the members that are much slower than a majority. A sync time of 0 means that the disk has
-/// written nothing yet, so it does not count as fast.
+/// Sets `is_slow` for the members that are much slower than a majority of the voters. A voter with
+/// a sync time of 0 has written nothing yet, so its disk does not count as faster. It does count if
+/// the slow member's disk is stuck.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

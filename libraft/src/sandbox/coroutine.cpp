@@ -44,7 +44,8 @@ struct Coroutine::State {
   std::function<void()> function;
   std::mutex mutex;
   std::condition_variable changed;
-  Phase phase = Phase::fresh;  ///< Only the thread whose turn it is changes this.
+  /// Changed only by the running thread: the coroutine's, or the caller of resume().
+  Phase phase = Phase::fresh;
   std::thread thread;
 };
 
@@ -63,8 +64,8 @@ void Coroutine::resume() {
   state_->enter(State::Phase::running);
   if (is_first) {
     state_->thread = std::thread([this, state = state_] {
-      // `ending` is the last thread_local object to be destroyed. So the destructors of the
-      // function's thread_local objects run while resume() still waits.
+      // Keep resume() waiting until the function's thread_local objects are destroyed. `ending` is
+      // constructed first, so its destructor runs last and then releases resume().
       struct Ending {
         std::shared_ptr<State> state;
         ~Ending() { state->enter(State::Phase::returned); }
@@ -77,8 +78,9 @@ void Coroutine::resume() {
   state_->wait_while(State::Phase::running);
 }
 
-// An exception that leaves a noexcept function calls std::terminate(), so we install a handler.
-// That handler is process-wide, so the mutex keeps out simulations on other threads.
+// Unwinding the coroutine through a noexcept function calls std::terminate(). Install a terminate
+// handler that suspends the coroutine forever instead of aborting. The handler is process-wide, so
+// a mutex keeps simulations on other threads from replacing it meanwhile.
 void Coroutine::resume_to_unwind() {
   static std::mutex one_at_a_time;
   const std::lock_guard lock(one_at_a_time);

@@ -1,4 +1,4 @@
-// A blocking function that runs only while its caller waits for it.
+// A coroutine for blocking code. The code runs only while another thread waits in resume().
 #pragma once
 
 #include <functional>
@@ -6,8 +6,9 @@
 
 namespace raft::sandbox {
 
-/// The function has a thread of its own, so that sanitizers and debuggers understand its stack.
-/// That thread and the caller of resume() take turns, and never run at the same time.
+/// Runs a function that can yield and be resumed. The function runs on its own thread, so that
+/// sanitizers and debuggers understand its stack. That thread and the caller of resume() never run
+/// at the same time.
 class Coroutine {
  public:
   /// The function begins with the first resume(), and must not throw.
@@ -19,16 +20,17 @@ class Coroutine {
 
   /// Runs the function until it yields or ends.
   void resume();
-  /// Like resume(), for a function that will now throw to unwind its stack. If it has yielded
-  /// inside a destructor, unwinding would terminate the program, so the function is abandoned
-  /// instead.
+  /// Resumes a function that is about to throw in order to unwind its stack. If the function
+  /// yielded inside a destructor, the exception would terminate the program. In that case the
+  /// function is suspended forever instead.
   void resume_to_unwind();
   bool has_begun() const;
   bool has_ended() const;
 
   // --- called by the function itself ---
   void yield();
-  /// The function counts as ended. Its thread sleeps for ever, and its objects are never destroyed.
+  /// Marks the coroutine as ended without unwinding it. Its thread sleeps forever, and the objects
+  /// on its stack are never destroyed.
   [[noreturn]] void abandon();
 
  private:

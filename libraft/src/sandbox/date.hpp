@@ -6,8 +6,8 @@
 
 namespace raft::sandbox {
 
-/// While it lives, this thread's wall clock begins at the given time and advances by a millisecond
-/// with each reading. Monotonic clocks are not changed.
+/// Fakes this thread's wall clock while the object exists. The clock starts at the given time and
+/// advances by a millisecond each time it is read. Monotonic clocks are unaffected.
 class Date {
  public:
   explicit Date(std::chrono::milliseconds since_1970);

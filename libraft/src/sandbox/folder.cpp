@@ -67,7 +67,8 @@ void write_image(const Image& image, const fs::path& root) {
 
 }  // namespace
 
-/// Keeps its file open, so that a removed file stays readable and its inode is not used again.
+/// A tracked file. Holds a descriptor open, so that after an unlink the content stays readable and
+/// the inode number is not reused.
 class Folder::File {
  public:
   explicit File(int descriptor) : descriptor_(descriptor) {}
@@ -112,8 +113,8 @@ class Folder::File {
     mark_ = static_cast<char*>(page);
     marker.copy(mark_, marker.size());
   }
-  /// Reads the marker through a pipe. A thread of the store may truncate the file at any moment,
-  /// and reading the page directly would then raise SIGBUS.
+  /// Returns whether the marker written by mark() is still in the mapped page. Copies it through a
+  /// pipe, because a direct read would raise SIGBUS if a thread of the store truncated the file.
   bool is_marked() const {
     std::array<int, 2> pipe{};
     if (::pipe2(pipe.data(), O_CLOEXEC) != 0) fail("open a pipe");
@@ -153,8 +154,8 @@ Folder::Folder(const Image& image, bool loses, std::uint64_t seed, bool tears)
     const std::lock_guard lock(registry().mutex);
     registry().folders.push_back(this);
   }
-  // Check that our fsync() is in effect. If the program defines its own, all data would look
-  // unsynced, so power cuts must lose nothing.
+  // Check that our override of fsync() is in effect. If the program defines its own, we see no
+  // syncs and all data looks unsynced. In that case, turn off data loss in power cuts.
   ::fsync(own);
   ::close(own);
   const std::lock_guard lock(registry().mutex);
@@ -183,8 +184,8 @@ Image Folder::after_kill() {
   if (!loses_) return image;
   std::map<const File*, int> links;
   for (const auto& [path, name] : names) ++links[name.file.get()];
-  // Files with several hard links count as synced: an image stores a separate copy for each link,
-  // and a later sync would reach only one of them.
+  // Treat a file with several hard links as fully synced. The image stores a separate copy for each
+  // link, so a later sync through one link would wrongly leave the other copies unsynced.
   for (const auto& [path, name] : names) {
     if (name.file && links[name.file.get()] == 1) image.items[path].synced = name.file->synced();
   }
@@ -250,7 +251,8 @@ void Folder::sync_names() {
   inherited_.reset();
 }
 
-/// Also syncs files that have no name, which it finds through the process's open descriptors.
+/// Syncs every file of the folder. Files without a directory entry are found through the process's
+/// open descriptors.
 void Folder::sync_everything() {
   sync_names();
   std::error_code gone;
@@ -263,7 +265,8 @@ void Folder::sync_everything() {
   }
 }
 
-/// Returns null if the descriptor is not a regular file, or the file cannot be opened.
+/// Returns the tracked File for `descriptor`, or null if it is not a regular file or cannot be
+/// opened.
 std::shared_ptr<Folder::File> Folder::file_behind(int descriptor) {
   constexpr std::size_t unnamed_max = 16;
   struct stat status {};
@@ -335,8 +338,8 @@ Items Folder::written_items(const Names& names) {
 Items Folder::settled_items(const Names& names) {
   Items items = written_items(names);
   for (const auto& [path, name] : names) {
-    // Each file gets its own generator, so that the varying content of a store's diagnostic log
-    // does not change what happens to the other files.
+    // Use a separate random generator for each file. A store's diagnostic log differs between runs,
+    // and must not affect the random choices for the other files.
     core::Random random(random_.next());
     Bytes& content = items[path].content;
     if (name.file) content = settle(name.file->synced(), std::move(content), tears_, random);

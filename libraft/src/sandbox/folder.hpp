@@ -15,12 +15,13 @@
 
 namespace raft::sandbox {
 
-/// A sync of a file in this folder does not reach the disk; the folder only records the synced
-/// content. Any thread may change the files. Errors of the real disk are thrown as exceptions.
+/// A temporary folder that simulates crashes. A sync of one of its files is intercepted: it only
+/// records the synced content, and does not reach the real disk. Any thread may change the files.
+/// Errors of the real disk are thrown as exceptions.
 class Folder {
  public:
-  /// Fills a new folder from `image`. If `loses` is set, power cuts lose unsynced data. For
-  /// `tears`, see settle().
+  /// Creates a folder with the contents of `image`. If `loses` is set, power cuts lose unsynced
+  /// data. If `tears` is also set, an unsynced append may keep its full length but end in zeros.
   Folder(const Image& image, bool loses, std::uint64_t seed, bool tears = false);
   /// Removes the folder.
   ~Folder();
@@ -28,15 +29,16 @@ class Folder {
   Folder& operator=(const Folder&) = delete;
 
   const std::string& path() const { return path_; }
-  /// Returns a random state that a power cut could leave now.
+  /// Returns the folder's contents after a simulated power cut, with a random loss of unsynced
+  /// data.
   Image after_power_cut();
   /// Returns the state that a killed process leaves: all data is there, but some is still unsynced.
   Image after_kill();
 
-  /// Runs `call`, and returns the state after a power cut just before a randomly chosen sync or
-  /// rename in it. Returns nothing if the end of the call was chosen instead. `at_cut` runs at each
-  /// provisional choice, so its last run belongs to the result. While it runs, the syncs and
-  /// renames of all folders wait.
+  /// Runs `call` and simulates a power cut at a random point in it: just before a sync or rename,
+  /// or at the end. Returns the resulting files, or nullopt if the end was chosen. The point is
+  /// chosen by reservoir sampling, and `at_cut` runs each time a candidate is picked, so its last
+  /// run is at the returned point. While `at_cut` runs, syncs and renames block in all folders.
   std::optional<Image> after_power_cut_in(const std::function<void()>& call,
                                           const std::function<void()>& at_cut = {});
 
@@ -46,7 +48,8 @@ class Folder {
   /// Syncs all files of the Folder that contains `descriptor`. If no Folder contains it, syncs all
   /// Folders on its file system; without a descriptor, all Folders. Returns whether any was synced.
   static bool sync_all(std::optional<int> descriptor);
-  /// `to` is relative to the descriptor `base`, as for renameat().
+  /// Runs the rename `real`, and treats it as a possible point for a simulated power cut. The
+  /// destination `to` is relative to the descriptor `base`, as in renameat().
   static int rename(int base, const char* to, const std::function<int()>& real);
 
  private:
@@ -74,15 +77,18 @@ class Folder {
   bool loses_;
   bool tears_;
   core::Random random_;
-  /// The files by inode: those that have a name, had one at the last sync, or are in `unnamed_`.
+  /// Tracked files by inode number. A file is tracked if it has a directory entry, had one at the
+  /// last sync, or is in `unnamed_`.
   std::map<std::uint64_t, std::weak_ptr<File>> files_;
-  /// The latest files that were synced while they had no name. An O_TMPFILE file is linked later.
+  /// The most recent files that were synced without a directory entry. They are kept because an
+  /// O_TMPFILE file may be linked into the folder later.
   std::deque<std::shared_ptr<File>> unnamed_;
   Names synced_names_;
-  /// The initial image's `with_synced_names`. The first sync clears it.
+  /// The items left if a power cut undoes the previous process's unsynced creations, renames and
+  /// removals. Taken from the initial image, and cleared by the first sync.
   std::optional<Items> inherited_;
   std::uint64_t syncs_ = 0;
-  /// The number of syncs and renames so far in after_power_cut_in(). Absent outside that call.
+  /// Counts the syncs and renames during a call of after_power_cut_in(). Nullopt outside that call.
   std::optional<std::uint64_t> steps_;
   std::function<void()> at_cut_;
   std::optional<Image> drawn_;

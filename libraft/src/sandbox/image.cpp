@@ -13,7 +13,8 @@ constexpr std::size_t settled_page_bytes = 4096;
 constexpr std::size_t sector_bytes = 512;
 
 /// Zeroes random sectors of an append, because a disk writes sectors in any order. The first sector
-/// keeps its bytes and the last one has set the file's size, so only those between are zeroed.
+/// is kept because it may hold earlier data. The last sector is kept because the file's new size
+/// implies that it was written.
 void make_holes(Bytes& file, std::size_t from, core::Random& random) {
   for (std::size_t at = (from / sector_bytes + 1) * sector_bytes; at + sector_bytes < file.size();
        at += sector_bytes) {
@@ -42,8 +43,9 @@ std::string loss_of_content(const Bytes& before, const Bytes& after) {
 
 }  // namespace
 
-// An append, including one to an emptied file, is cut at a random byte and may have holes. For any
-// other change, each page independently keeps either its old or its new content.
+// Returns a file's content after a power cut. An unsynced append, including one to an emptied file,
+// is cut at a random byte and may have holes. For any other change, each page independently keeps
+// either its old or its new content.
 Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random) {
   if (synced.content == written) return written;
   const std::uint64_t outcome = random.between(0, tears ? 6 : 4);

@@ -31,15 +31,15 @@ using Items = std::map<std::string, Item>;
 
 struct Image {
   Items items;
-  /// Set after a kill. The items that remain if a later power cut undoes the creations, renames and
-  /// removals since the last sync.
+  /// The folder's contents if a later power cut undoes the unsynced file creations, renames and
+  /// removals. Set only if the crash was a process kill.
   std::optional<Items> with_synced_names{};
   /// Describes the data lost in a power cut, with one sentence for each file.
   std::vector<std::string> losses{};
 };
 
-/// Returns random content that a power cut could leave in a file that now contains `written`. For
-/// `tears`, see Subject::tears_appends.
+/// Returns random content that a power cut could leave in a file that now contains `written`. If
+/// `tears` is set, an unsynced append may keep its full length but end in zeros.
 Bytes settle(const Synced& synced, Bytes written, bool tears, core::Random& random);
 
 /// Compares the files before and after a power cut, for Image::losses.

@@ -14,10 +14,12 @@
 namespace raft::sandbox {
 namespace {
 
-/// How long ask() waits for a thread that neither returns nor sleeps, because it spins on a lock.
+/// The timeout of ask(). Without it, ask() would wait forever for a thread that spins on a lock,
+/// since such a thread neither returns nor sleeps.
 constexpr std::chrono::seconds answer_patience{1};
 
-/// In the stat file, the thread's state comes after its name in parentheses: see proc(5).
+/// Whether the thread is sleeping. In /proc's stat file, the state letter follows the parenthesised
+/// thread name; see proc(5).
 bool is_asleep(pid_t thread) {
   std::string line;
   std::getline(std::ifstream("/proc/self/task/" + std::to_string(thread) + "/stat"), line);
@@ -53,8 +55,8 @@ std::optional<std::uint64_t> Probe::ask() {
   wait_until([&] { return asking.has_ended || (asking.id != 0 && is_asleep(asking.id)); },
              answer_patience);
   if (!asking.has_ended) return std::nullopt;
-  // Join before reading the answer. If only the user's program is built with ThreadSanitizer, it
-  // sees a join as synchronisation, but not our atomic.
+  // Join before reading the answer, to avoid a false ThreadSanitizer report. If libraft is not
+  // instrumented, the sanitizer does not see our atomic as synchronisation, but it does see a join.
   asking.thread.join();
   return asking.answer;
 }

@@ -1,4 +1,4 @@
-// Queries a store while another call into that store is interrupted.
+// Queries a store while another call into that store is suspended.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,8 @@
 
 namespace raft::sandbox {
 
-/// Runs the query on another thread, because it may need a mutex that the interrupted call holds.
+/// Queries an object while one of its calls is suspended. The query runs on another thread, because
+/// it may need a mutex that the suspended call holds.
 class Probe {
  public:
   /// `question` may be called on any thread.
@@ -19,8 +20,8 @@ class Probe {
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
-  /// Calls `question`. Returns nothing if it blocks or throws, since no other thread could get an
-  /// answer at this moment either.
+  /// Calls `question` and returns its result. Returns nullopt if the call blocks or throws, since a
+  /// real concurrent thread could not obtain a result at this moment either.
   std::optional<std::uint64_t> ask();
 
  private:

@@ -26,8 +26,8 @@ Shortages& shortages() {
   return *one;
 }
 
-/// Lets allow() skip the lock in the usual case. Every write of the program calls allow(), even a
-/// write in a signal handler.
+/// False while no Shortage exists, so that allow() can skip the lock. This matters because every
+/// write() in the program calls allow(), even from a signal handler.
 std::atomic<bool> has_shortages{false};
 
 }  // namespace

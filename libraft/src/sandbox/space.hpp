@@ -7,8 +7,9 @@
 
 namespace raft::sandbox {
 
-/// While it lives, the files below `folder` can grow by `room` bytes in all. A write that needs
-/// more is cut short, and the next one fails with ENOSPC. Removing a file frees nothing.
+/// Simulates a nearly full disk. While this object exists, the files under `folder` can grow by
+/// `room` bytes in total. A write that needs more is cut short, and the next one fails with ENOSPC.
+/// Removing a file frees no space.
 class Shortage {
  public:
   Shortage(std::string folder, std::uint64_t room);

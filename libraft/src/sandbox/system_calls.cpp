@@ -76,7 +76,8 @@ extern "C" {
   return sync_file(descriptor, real, SYS_fdatasync);
 }
 
-// The C library declares these two noexcept, so a failure of the real disk ends the program here.
+// The C library declares the next two functions noexcept. So if the real disk fails inside them,
+// the resulting exception terminates the program.
 // NOLINTNEXTLINE(bugprone-exception-escape)
 [[gnu::weak, gnu::visibility("default")]] int syncfs(int descriptor) noexcept {
   return Folder::sync_all(descriptor) ? 0 : static_cast<int>(::syscall(SYS_syncfs, descriptor));
@@ -106,7 +107,7 @@ extern "C" {
   });
 }
 
-#ifndef __USE_FILE_OFFSET64  // With this macro, pwrite is an alias of pwrite64.
+#ifndef __USE_FILE_OFFSET64  // If this macro is defined, pwrite already aliases pwrite64.
 [[gnu::weak, gnu::visibility("default")]] ssize_t pwrite(int descriptor, const void* data,
                                                          size_t bytes, off_t offset) {
   return ::pwrite64(descriptor, data, bytes, offset);

@@ -16,7 +16,8 @@ namespace raft::detail {
 /// How long a node that shuts down waits for its pending requests.
 inline constexpr Duration stop_grace = std::chrono::seconds(5);
 
-/// Each request is one attempt, which blocks until it has an answer or `until` has passed.
+/// Each request method makes a single attempt, and blocks until the reply arrives or the deadline
+/// `until` passes.
 class ServerPort {
  public:
   using Time = SessionPool::Clock::time_point;
@@ -31,7 +32,8 @@ class ServerPort {
   virtual bool is_own_thread() const = 0;
   virtual SessionPool new_sessions() = 0;
 
-  // The node itself ends the next three requests at their deadline.
+  // The node enforces the deadlines of propose(), read() and backup(), so the port does not have to
+  // cancel them.
   virtual Result<Applied> propose(const Bytes& command, const ProposeOptions& options) = 0;
   /// `function` must not throw. If it is empty, the call is only a read barrier.
   virtual Result<void> read(ReadLevel level, Time until,

@@ -15,13 +15,15 @@ namespace {
 
 using Time = detail::ServerPort::Time;
 
-// The limit is below the lifetime of a client session, so that retries are still deduplicated.
+// The maximum time for which a request is retried. It is shorter than the lifetime of a client
+// session, so that retries are still deduplicated.
 constexpr Duration patience_max = std::chrono::minutes(30);
 constexpr Duration retry_pause = std::chrono::milliseconds(10);
 
 Failure invalid(const std::string& why) { return Failure({Errc::invalid_argument, why}); }
 
-/// Rewords "cancelled" as a missed deadline, because the port cancelled the request, not the user.
+/// Reports a "cancelled" error as a missed deadline. The user did not cancel the request:
+/// ServerPort did when the deadline passed.
 Error without_cancellation(const Error& error) {
   return error.detail == detail::phrase::cancelled
              ? Error{error.code, "no answer within the deadline"}
@@ -47,7 +49,8 @@ class Server::Impl {
 
   /// Checks that the calling thread may block, and returns the call's absolute deadline.
   Time begin_call(Duration deadline);
-  /// Repeats `attempt` while it fails with an error for which `may_pass` is true, up to `until`.
+  /// Retries `attempt` until the deadline `until`, as long as `may_pass` classifies its error as
+  /// transient.
   template <class Attempt, class MayPass = bool (*)(Errc)>
   auto retried(Time until, Attempt attempt, MayPass may_pass = may_retry);
   /// Runs `attempt(port, until)` with retries. Returns its value, or throws its error.
@@ -113,7 +116,7 @@ Applied Server::Impl::propose(const Bytes& command, ProposeOptions options) {
     return port_->propose(command, options);
   };
   return value_of(retried(until, attempt, [&](Errc code) {
-    // Unless the caller has supplied the session, the next attempt uses a different one.
+    // An expired session is retried with a new session, unless the caller supplied the session.
     if (code == Errc::session_expired) return !has_session;
     return may_retry(code) && (code != Errc::not_leader || options.term == Term{});
   }));
@@ -146,8 +149,8 @@ void Server::Impl::add(const Member& member, Duration deadline) {
                                                  " was added, but does not vote yet" +
                                                  (why.empty() ? "" : ": " + why)});
   };
-  // On a follower, the leader's reply may arrive before the entry that adds the member. The read
-  // barrier waits for that entry.
+  // If this node is a follower, it may receive the leader's reply before it has the log entry that
+  // adds the member. A linearizable read waits until this node has that entry.
   const auto current =
       retried(until, [&] { return port_->read(ReadLevel::linearizable, until, {}); });
   if (!current) throw not_voting(current.error());
@@ -163,8 +166,8 @@ void Server::Impl::add(const Member& member, Duration deadline) {
   }
 }
 
-/// Adds the cause to an error's text, for example which nodes cannot be reached. The error code
-/// stays, because it says whether the request was executed.
+/// Adds the cause to an error's text, for example which nodes cannot be reached. The error code is
+/// preserved, because it says whether the request was executed.
 Failure Server::Impl::explained(const Error& error) {
   const Status now = port_->status(std::chrono::milliseconds(100));
   if (now.failure) {
@@ -217,7 +220,7 @@ void Server::run_read(ReadLevel level, Duration deadline,
   std::exception_ptr thrown;
   const std::function<void(Index)> guarded = [&](Index applied) {
     try {
-      thrown = nullptr;  // An earlier attempt may have run the function, and then failed.
+      thrown = nullptr;  // Discard any exception from an earlier, failed attempt.
       function(applied);
     } catch (...) {
       thrown = std::current_exception();
@@ -261,7 +264,8 @@ void Server::remove_member(std::uint64_t id, Duration deadline) {
 
 void Server::change_membership(const MembershipChange& change, Duration deadline) {
   impl_->call(deadline, [&](auto& port, Time until) {
-    // The group waits for a restore only until default_deadline, but this call may have more time.
+    // The change may have to wait for a member to restore a snapshot. One attempt waits at most
+    // default_deadline, so retry until this call's own deadline.
     while (true) {
       Result<void> changed = port.change_membership(change, until);
       if (!awaits_restore(changed) || port.time_until(until) <= std::chrono::seconds(1))

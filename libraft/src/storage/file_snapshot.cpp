@@ -140,8 +140,8 @@ class Source {
   std::uint64_t left_;
 };
 
-/// Streams a file or a folder. For each item it returns the header in `pending_`, and then the
-/// file's content from `source_`.
+/// Streams a file or a folder as a snapshot. For each item of a folder, read() returns the item's
+/// header (buffered in `pending_`), and then any file content (read from `source_`).
 class FilesReader final : public SnapshotReader {
  public:
   FilesReader(const fs::path& path, Kind kind, AfterReading after)
@@ -150,7 +150,7 @@ class FilesReader final : public SnapshotReader {
   }
   ~FilesReader() override {
     if (after_ != AfterReading::remove) return;
-    // A reader of a file must not remove a folder that it was given by mistake.
+    // Use unlink() if a file is expected, so that a folder passed by mistake is not removed.
     if (kind_ == Kind::file) ::unlink(path_.c_str());
     if (kind_ == Kind::folder) static_cast<void>(remove_path(path_));
   }

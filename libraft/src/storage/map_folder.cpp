@@ -1,10 +1,10 @@
-// A plain folder is set aside by one rename. A mount point cannot be renamed, and renaming a
-// symlink would put the next map on another disk. In those two cases the files move into a
-// subfolder:
+// Moves a damaged map out of the way, normally by renaming its folder. A mount point cannot be
+// renamed, and renaming a symlink would put the next map on another disk. In those two cases the
+// files move into a subfolder:
 //
-// 1. FOLDER/damaged.tmp is made and synced. From then on the map counts as empty.
-// 2. The files move into it, CURRENT first, so that no release opens a part of the map.
-// 3. It is renamed to FOLDER/damaged.
+// 1. FOLDER/damaged.tmp is created and synced. From then on the map counts as empty.
+// 2. The files are moved into it, CURRENT first, so that no release opens a partial map.
+// 3. FOLDER/damaged.tmp is renamed to FOLDER/damaged.
 #include "storage/map_folder.hpp"
 
 #include <algorithm>
@@ -43,8 +43,8 @@ Result<void> set_aside_result(const std::error_code& error, const std::string& f
   return {};
 }
 
-// Removes the earlier quarantine `kept` to make room for `folder`. If `folder` has no table files,
-// it holds no data, so the earlier quarantine stays.
+// Removes the previously quarantined map at `kept`, so that `folder` can replace it. Does nothing
+// if `folder` has no table files, since it then holds no data worth keeping.
 Result<void> remove_if_superseded(const std::string& kept, const std::string& folder) {
   std::error_code error;
   if (has_tables(folder)) fs::remove_all(kept, error);
@@ -125,8 +125,9 @@ Result<void> finish_quarantine(const std::string& folder) {
   if (!is_quarantine_unfinished(folder)) return {};
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
   if (!files) return files.error();
-  // CURRENT is moved first. If both folders have one, an older release has created a new map since
-  // the interruption, and that map's files must stay.
+  // Do not move the files of a new map, which an older release may have created in `folder` after
+  // the quarantine was interrupted. A quarantine moves CURRENT first, so a new map exists if
+  // CURRENT is both in the quarantine subfolder and in `folder`.
   std::error_code ignored;
   const bool is_newer = fs::exists(folder + moving_within + "/CURRENT", ignored) &&
                         fs::exists(folder + "/CURRENT", ignored);

@@ -1,4 +1,4 @@
-// Checks whether the folder of a disk map holds data, and moves its files aside (quarantine).
+// Helpers for a disk map's folder: checking whether it holds data, and quarantining its files.
 #pragma once
 
 #include <string>

@@ -90,7 +90,8 @@ class MemoryMap final : public OrderedMap {
   }
 
   btree::Tree tree_;
-  // Guards the root against a Replacement that finishes on another thread during a read.
+  // Protects the root pointer of `tree_`. Replacement::finish() may swap the root on another thread
+  // during a read.
   mutable util::Mutex replacing_;
 };
 

@@ -1,6 +1,6 @@
-// RocksDB loses errors only in the code that applies range tombstones to a scan. So this iterator
-// scans without range tombstones. If a tombstone may cover a key, a point read checks whether the
-// key still exists.
+// Works around a RocksDB bug that hides read errors during a scan. The bug is in the code that
+// applies range tombstones, so this iterator tells RocksDB to ignore them. If a range tombstone may
+// cover a key, a point read checks whether the key still exists.
 #include "storage/rocks_iterator.hpp"
 
 #include <optional>
@@ -31,8 +31,9 @@ class CheckedIterator final : public rocksdb::Iterator {
     if (options.snapshot == nullptr) options.snapshot = own_snapshot_.emplace(&db).snapshot();
     point_read_.snapshot = options.snapshot;
     options.ignore_range_deletions = true;
-    // This filter sees each table with range tombstones before the scan reaches a key that they
-    // cover, because a table's key range includes its tombstones.
+    // Use the table filter to detect range tombstones; it excludes no table. RocksDB calls the
+    // filter before the scan enters a table's key range. That is early enough, because the key
+    // range includes the table's tombstones.
     options.table_filter = [this](const rocksdb::TableProperties& table) {
       if (table.num_range_deletions > 0) may_be_erased_ = true;
       return true;
@@ -86,7 +87,7 @@ class CheckedIterator final : public rocksdb::Iterator {
   rocksdb::ReadOptions point_read_;
   bool may_be_erased_;
   rocksdb::Status status_;  ///< The first error of a point read.
-  /// Also yields keys that range tombstones have deleted.
+  /// The underlying RocksDB iterator. It also yields keys that range tombstones have deleted.
   std::unique_ptr<rocksdb::Iterator> all_;
 };
 

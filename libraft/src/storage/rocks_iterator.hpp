@@ -1,4 +1,4 @@
-// An iterator over a RocksDB database that reports every error. This header includes RocksDB's.
+// A RocksDB iterator that reports every read error. Including this file pulls in RocksDB's headers.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 namespace raft::storage {
 
-/// Says whether the range tombstones that affect a scan may also be in memtables.
+/// Where the range tombstones that affect a scan may be: only in SST files, or also in memtables.
 enum class RangeTombstones : std::uint8_t { in_tables_only, anywhere };
 
 /// Use this instead of DB::NewIterator(). Before 8.6, if RocksDB's iterator cannot read a table, it

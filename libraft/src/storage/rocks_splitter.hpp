@@ -10,12 +10,16 @@
 
 namespace raft::storage {
 
-/// A compaction needs room for a copy of its table and of all that this overlaps in the next level.
-/// So the splitter cuts tables where deeper ones end. It must be the database's partitioner
-/// factory, and no other compaction may run during its calls.
+/// Compacting a table file needs disk space to rewrite both that file and the files that it
+/// overlaps in the next level. To keep the overlap small, this class splits each file at the last
+/// keys of the files in deeper levels.
+///
+/// It must be installed as the database's partitioner factory. No other compaction may run during
+/// its calls.
 class TableSplitter final : public rocksdb::SstPartitionerFactory {
  public:
-  /// Empties level 0, and leaves no table that overlaps more than about one in the next level.
+  /// Empties level 0, and splits table files until each overlaps at most about one file in the next
+  /// level.
   rocksdb::Status split_all(rocksdb::DB& db);
   /// Compacts one table into `level`, which is its own level or the next one.
   rocksdb::Status rewrite(rocksdb::DB& db, const std::string& table, int level);

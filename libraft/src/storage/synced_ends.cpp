@@ -60,7 +60,8 @@ Result<SyncedEnds> read_synced_ends(const FileSystem& files) {
   return *bytes == encode_ends(ends) ? ends : SyncedEnds{};
 }
 
-// The file's directory entry needs no sync here, because RocksDB syncs the folder when it opens.
+// This may create the file, but need not sync the folder: RocksDB does that when it opens the
+// database.
 Result<void> SyncedEndsWriter::begin(const std::string& folder) {
   const util::MutexLock lock(mutex_);
   wal_ = manifest_ = {};
@@ -111,8 +112,8 @@ void SyncedEndsWriter::synced(std::string_view path) {
   Growing* const growing = follow(path);
   if (growing == nullptr) return;
   growing->synced.bytes = growing->written;
-  // A new manifest is not recorded until CURRENT names it. RocksDB syncs it before that, but may
-  // still abandon it and reuse its file number.
+  // A new manifest is not recorded here: until CURRENT points to it, RocksDB may abandon it and
+  // reuse its file number, even after a sync. changed_manifest() records it after CURRENT changes.
   if (growing != &manifest_ || manifest_.synced.file != recorded_.manifest.file) return;
   recorded_.manifest = manifest_.synced;
   write();

@@ -1,6 +1,6 @@
-// The file `synced` in the log's database records how far RocksDB's write-ahead log and manifest
-// were synced. It reveals data loss that RocksDB overlooks: RocksDB treats a truncated file as torn
-// by a power cut, and does not notice if its newest write-ahead log is missing.
+// Detects data loss that RocksDB overlooks. RocksDB treats a truncated file as torn by a power cut,
+// and does not notice if its newest write-ahead log is missing. To catch both cases, a file named
+// "synced" in the database folder records how far the write-ahead log and the manifest were synced.
 #pragma once
 
 #include <atomic>
@@ -33,20 +33,21 @@ struct SyncedEnds {
   End manifest;
 };
 
-/// Returns zeros if the file is absent or invalid, which a power cut or a full disk can cause.
-/// Errors: storage_full, storage_failed.
+/// Reads the file named "synced". Returns zeros if it is absent or invalid, which a power cut or a
+/// full disk can cause. Errors: storage_full, storage_failed.
 Result<SyncedEnds> read_synced_ends(const FileSystem& files);
 
-/// Keeps the file `synced` up to date. The file is written only after the syncs that it records, so
-/// even an outdated version is a valid lower bound. It therefore needs no sync per batch, and a
-/// failed write is ignored. Any thread may use this class.
+/// Records how far RocksDB's write-ahead log and manifest have been synced, in a file named
+/// "synced". A position is recorded only after it is durable, so an outdated file is still a valid
+/// lower bound. That is why the file is not synced for each batch, and errors writing it are
+/// ignored. Thread-safe.
 class SyncedEndsWriter {
  public:
-  /// This is called before each attempt to open the database. It creates the file if needed, and
-  /// keeps its content.
+  /// Called before each attempt to open the database. Creates the file "synced" in `folder` if
+  /// needed, and keeps any existing content.
   Result<void> begin(const std::string& folder) RAFT_EXCLUDES(mutex_);
-  /// Called once the database is open. CURRENT then names the new manifest, and all earlier batches
-  /// are in table files.
+  /// Called once the database is open. CURRENT then points to the new manifest, and all earlier
+  /// batches are in table files.
   void opened() RAFT_EXCLUDES(mutex_);
   /// Called once a batch is durable, and so is the directory entry of its write-ahead log.
   void acknowledged() RAFT_EXCLUDES(mutex_);
@@ -55,7 +56,8 @@ class SyncedEndsWriter {
   /// Called after RocksDB has appended to, or synced, any of its files.
   void appended(std::string_view path, std::size_t bytes) RAFT_EXCLUDES(mutex_);
   void synced(std::string_view path) RAFT_EXCLUDES(mutex_);
-  /// Called once the file CURRENT durably names the newest manifest.
+  /// Called once the file CURRENT points to the newest manifest and its folder has been synced, so
+  /// that the change survives a power cut.
   void changed_manifest() RAFT_EXCLUDES(mutex_);
   /// Whether the open database has changed its manifest since the last call.
   bool take_manifest_change() { return has_changed_manifest_.exchange(false); }

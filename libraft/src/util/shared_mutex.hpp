@@ -1,4 +1,4 @@
-// A lock for many readers and a rare writer, which the readers cannot starve.
+// A reader-writer lock for frequent reads and rare writes. Readers cannot starve a writer.
 #pragma once
 
 #include <atomic>

@@ -76,8 +76,8 @@ std::string* why_of(const Handler& handler) {
   return FindWhy<Handler, std::string*>::get(handler, nullptr);
 }
 
-/// The token that as_result() returns. Its constructor avoids a coroutine bug of g++ 12, which
-/// node.hpp describes.
+/// The completion token that as_result() returns. It has a constructor only to avoid a g++ 12
+/// coroutine bug; see node.hpp.
 template <class Token>
 struct AsResult {
   explicit AsResult(Token inner) : token(std::move(inner)) {}

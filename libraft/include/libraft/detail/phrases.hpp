@@ -20,7 +20,7 @@ inline constexpr const char* cancelled = "cancelled";
 inline constexpr const char* log_database = "log database ";
 /// Follows a node's name in the `conflict` error of a request to trust that node's state.
 inline constexpr const char* gave_no_digest = " gave no digest";
-/// Follows a follower's name in a log line of the leader.
+/// Appears after a follower's name in the leader's log line about a delayed snapshot.
 inline constexpr const char* waits_for_fresh_snapshot = " waits for a fresh snapshot";
 /// An exception from user code is reported as, for example, "the state machine threw: TEXT".
 inline constexpr const char* state_machine = "the state machine";

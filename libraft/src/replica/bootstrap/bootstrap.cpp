@@ -14,7 +14,8 @@ bool is_same_list(const std::vector<Member>& a, const std::vector<Member>& b) {
   });
 }
 
-/// Whether the peer agrees, but was given a backup. A successful reply has a detail only then.
+/// Whether the peer agrees to the bootstrap, but was configured to start from a backup. Only in
+/// that case does a successful reply have a non-empty `detail`.
 bool expects_backup(const Result<Introduction>& introduction) {
   return introduction && introduction->reply && introduction->reply->error == 0 &&
          !introduction->reply->detail.empty();
@@ -57,7 +58,8 @@ Result<std::optional<RecoveredLog>> Bootstrap::begin(const RecoveredLog& empty) 
   return std::optional(*std::move(log));
 }
 
-/// Returns the initial members from the options by ascending id, or else this node alone.
+/// Returns the initial members from the options, sorted by id. If the options list no members, or
+/// Founding::bootstrap is set, this node is the only initial member.
 std::vector<Member> Bootstrap::founders() const {
   std::vector<Member> members;
   for (const InitialMember& initial : options_.founding.initial_members) {
@@ -90,7 +92,7 @@ Result<void> Bootstrap::take_first_state() {
                (from_store ? "the store" : "backup " + path) + ": " + fits.error().detail};
 }
 
-/// Returns the cluster id that the identity or the options prescribe, or 0 if any id will do.
+/// Returns the cluster id required by the node's identity file or options, or 0 if any id will do.
 ClusterId Bootstrap::wanted_cluster() const {
   const ClusterId own = start_.identity()->cluster;
   return own || options_.founding.bootstrap ? own : options_.founding.cluster;
@@ -132,8 +134,9 @@ void Bootstrap::advance() {
                              });
 }
 
-/// Starts to rewrite the first snapshot with the initial members' instances, or returns false if it
-/// has them. The copy may take minutes, so the members must agree once more afterwards.
+/// Starts rewriting the first snapshot to include the initial members' instance ids. Returns false
+/// if no rewrite is needed. Rewriting may take minutes, so afterwards the members are asked again
+/// whether they agree to the bootstrap.
 bool Bootstrap::name_founders() {
   if (founded_on_.last == Index{}) return false;
   const SnapshotMeta named = with_founders(founded_on_.base, gathering_->members());
@@ -161,9 +164,10 @@ void Bootstrap::answered_gathering(const Result<Introduction>& introduction) {
   if (!gathering_->is_complete()) start_.log_first_trouble();
 }
 
-/// Writes the first batch of the log: the cluster's id, its members and its initial state. Then it
-/// stores the id in the identity file; after a crash in between, the next start does that. It
-/// blocks, and may run on a worker, so it changes no field of this class.
+/// Writes the first batch of the log: the cluster id, the members and the initial state. Then
+/// stores the cluster id in the identity file. If the node crashes between these steps, it updates
+/// the identity file at its next start. This function blocks and may run on a worker, so it changes
+/// no field of this class.
 Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
   const std::vector<Member>& members = founders.members();
   const bool is_first = !start_.identity()->cluster && !founders.cluster();
@@ -177,8 +181,8 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
     if (const auto adopted = adopt(ports_.identity, given); !adopted) return adopted.error();
   }
   const auto own = start_.identity();
-  // The group takes the cluster id of the members' other groups, if they have any. A new id is made
-  // of the founder's random instance and its boot number.
+  // Reuse the cluster id of the members' other groups, if they have any. Otherwise derive a new id
+  // from the founder's random instance id and its boot number.
   const ClusterId cluster =
       own->cluster ? own->cluster
                    : ClusterId{own->instance.low, own->instance.high ^ own->boot.value};
@@ -221,15 +225,19 @@ std::string Bootstrap::waiting_for() const {
 
 // --- callers of other clusters ---
 
-// An initial member adopts a cluster id without a check only from its founder. Another caller may
-// mistake this node for a lost directory, and this node would pass that id on to the founder.
+// Whether `caller` is the founder whose bootstrap this node has agreed to. Only the founder's
+// cluster id is adopted without a check. Any other peer may belong to an old cluster that had a
+// member with this node's id. If this node adopted that old cluster id, it would pass it on to the
+// founder.
 bool Bootstrap::follows(const Hello& caller) const {
   return !start_.failure() && agreed_to_ == std::pair(caller.instance, caller.boot) &&
          may_belong_to(caller.cluster);
 }
 
-/// Verifies a claim by dialling the claimant's address, since any client can send such a hello.
-/// Once this node's group has other members, they depend on it, so the claim is ignored.
+/// Verifies a peer's statement, made in its handshake, that this node belongs to the peer's
+/// cluster. A handshake is not proof, since any client can send one, so this node connects back to
+/// the peer's address (`claimant_`) and asks. The check is skipped once this node's group has other
+/// members, because they depend on this node.
 void Bootstrap::check_claim(const core::Core* core) {
   if (no_founding_before_ == never) no_founding_before_ = start_.now() + start_.home.quiet;
   if (!claimant_ || is_asking_claimant_) return;
@@ -244,24 +252,30 @@ void Bootstrap::check_claim(const core::Core* core) {
                is_asking_claimant_ = false;
                claimant_.reset();
                if (introduction && introduction->reply) return answered_claim(*introduction);
-               // The claimant has not answered. A real member dials again, so wait for that.
+               // The peer has not answered. If it really is a cluster member, it will connect
+               // again, so postpone the bootstrap.
                if (gathering_) no_founding_before_ = start_.now() + start_.home.quiet;
              });
 }
 
-/// Handles the claimant's reply, which says whether its membership lists this data directory.
+/// Handles the reply of a peer that said this node is in its cluster. The reply says whether the
+/// peer's membership lists this data directory.
 void Bootstrap::answered_claim(const Introduction& introduction) {
   const ClusterId theirs = cluster_in(introduction);
   if (!theirs || theirs == start_.identity()->cluster) return;
   const ServiceReply& reply = *introduction.reply;
   const auto error = static_cast<Errc>(reply.error);
-  // A `conflict` means that this node is no member there. It could bootstrap a new cluster, but
-  // that is probably a mistake while the old cluster still dials it.
+  // Fail if the peer's cluster has another instance with this node's id (`id_taken`). During a
+  // bootstrap, also fail if this node is not a member of that cluster (`conflict`): the cluster
+  // still connects to this node, so creating a new one is probably a mistake.
   if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
     return start_.fail({error, reply.detail});
   }
   if (!gathering_) return;
-  // The claimant knows no other directory for this id. So its log, if any, lists this directory.
+  // The peer has accepted this node's id and instance id. So if the peer has a log of the group,
+  // this node is already a member of the peer's cluster. The founder (the node that would write the
+  // first log entry) must then fail, to avoid creating a second cluster. Any other node may adopt
+  // the peer's cluster id.
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
@@ -294,7 +308,8 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   const std::string other = "node " + to_string(from);
   const bool is_from_founder = request.members.size() > 1 && request.members.front().id == from;
   if (replica != nullptr && !replica->core().membership().membership->members.empty()) {
-    // A member may be needed until its removal is committed.
+    // Look in the committed membership first: the group may still need a member whose removal is
+    // not committed yet.
     const core::Core& core = replica->core();
     const Membership& committed = *core.log().membership_at(core.commit()).membership;
     const Member* named = committed.names(from, request.instance)
@@ -307,13 +322,15 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     }
     if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
     if (!is_from_founder) return {};
-    // The founder has erased its replica, and would begin a second history.
+    // The requester is a member that has erased its replica. Bootstrapping again would give the
+    // group a second, conflicting log.
     return Error{Errc::not_leader,
                  own + " still has the group: erase it there too, or let " + other + " join it"};
   }
-  // The refusal is temporary: this node may have founded the asker's cluster, and lost its disk.
+  // A joining node takes no part in a bootstrap. The error is retryable, because the requester's
+  // cluster may be valid: this node may have bootstrapped it, and then lost its disk.
   if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
-  // A node that only waits to be added agrees to any list.
+  // A node that is only waiting to be added accepts any list of initial members.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
     const std::optional<Error>& failure = start_.failure();
     if (failure) return Error{Errc::not_leader, own + " has failed: " + failure->detail};
@@ -329,7 +346,8 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   return Error{Errc::conflict, why};
 }
 
-/// Answers the founder if this node has no log of the group, and no conflicting list of members.
+/// Decides whether `founder` may bootstrap the group. Called only if this node has no log of the
+/// group and no conflicting list of members.
 Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId founder) {
   const std::string own = "node " + to_string(start_.self().id);
   if (awaits_first_data()) {
@@ -347,8 +365,8 @@ Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId fo
   return {};
 }
 
-/// Whether this node has learned its cluster id from a peer, but has no data of any group yet. A
-/// founder would create a second cluster with that id. An id from the options does not count.
+/// Whether this node has learned its cluster id from a peer (not from the options), but has no data
+/// of any group yet. Bootstrapping now would create a second cluster with that id.
 bool Bootstrap::awaits_first_data() const {
   if (!start_.is_joining_known_cluster()) return false;
   if (options_.founding.cluster && options_.founding.join.empty()) return false;

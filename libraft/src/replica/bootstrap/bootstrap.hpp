@@ -1,5 +1,6 @@
 // Bootstraps a group: the initial members agree, and the one with the smallest id (the founder)
-// writes the first log entry. It also stops a node that has lost its disk from doing that again.
+// writes the first log entry. Also prevents a node that has lost its disk from bootstrapping the
+// group a second time.
 #pragma once
 
 #include "protocol/limits.hpp"
@@ -9,37 +10,46 @@
 namespace raft::replica {
 
 /// Before a bootstrap, a node without a cluster waits this long for a connection from an existing
-/// cluster that lists it as a member. That is longer than the pause between two dials.
+/// cluster that lists it as a member. The wait exceeds the maximum redial interval, so such a
+/// cluster has time to dial this node.
 inline constexpr Duration founding_quiet = 2 * redial_pause_max;
 
 class Bootstrap {
  public:
   struct Events {
-    std::function<void(RecoveredLog)> founded;  ///< This node has written the first entry.
-    std::function<void(ClusterId)> claimed;     ///< An existing cluster accepts this directory.
+    /// Called when this node has bootstrapped the group by writing its first log entry.
+    std::function<void(RecoveredLog)> founded;
+    /// Called when an existing cluster accepts this node as a member.
+    std::function<void(ClusterId)> claimed;
   };
 
   Bootstrap(StartContext& start, Events events) : start_(start), events_(std::move(events)) {}
 
-  /// Delays any bootstrap by Home::quiet if the node has no cluster, because its directory may
-  /// replace a lost one. The delay starts with the first tick, since no peer can connect earlier.
+  /// If the node has no cluster, delays any bootstrap by Home::quiet. The node may have lost its
+  /// disk, and its old cluster needs time to contact it. The delay starts with the first tick,
+  /// since no peer can connect earlier.
   void listen_first();
-  /// Returns the new log if this node could write it at once. Otherwise advance() continues.
+  /// Starts the bootstrap. Returns the new log if this node could write it immediately. Otherwise
+  /// returns nullopt, and later calls of advance() continue the bootstrap.
   Result<std::optional<RecoveredLog>> begin(const RecoveredLog& empty);
   void end() { gathering_.reset(); }
   bool is_active() const { return gathering_.has_value(); }
   bool is_founder() const { return gathering_ && gathering_->is_founder(); }
 
-  /// The owner calls these two on each tick. `core` is null until there is a replica.
+  /// Call check_claim() and advance() on each tick. `core` is null until the replica exists.
   void check_claim(const core::Core* core);
   void advance();
   void received(NodeId from, const FoundingRequest& request, Reply& reply, const Replica* replica,
                 bool is_joining);
-  /// See Beginning for these three. follows() and waiting_for() require is_active().
+  /// Records the address of a peer whose handshake says that this node belongs to the peer's
+  /// cluster. check_claim() verifies that statement later.
   void claimed(const Hello& by) {
     if (!claimant_ && !by.address.empty()) claimant_ = by.address;
   }
+  /// Whether this node may adopt the cluster id of `caller` without verifying it. That is allowed
+  /// only for the founder whose bootstrap this node has agreed to. Requires is_active().
   bool follows(const Hello& caller) const;
+  /// Describes what the bootstrap is waiting for. Requires is_active().
   std::string waiting_for() const;
 
  private:
@@ -65,11 +75,11 @@ class Bootstrap {
   std::optional<Gathering> gathering_;
   RecoveredLog founded_on_;  ///< The initial state: empty, a backup, or the machine's own data.
   Instant no_founding_before_{};
-  /// The instance and boot number of the founder that this node has agreed to.
+  /// The instance id and boot number of the node that this node has allowed to bootstrap the group.
   std::optional<std::pair<InstanceId, BootNumber>> agreed_to_;
-  std::string held_by_;  ///< Why this founder waits although all members agree.
+  std::string held_by_;  ///< Why this node delays the bootstrap although all members agree.
   std::optional<std::string>
-      claimant_;  ///< The address of a node that takes this one for a member.
+      claimant_;  ///< The address of a peer that says this node is in its cluster.
   bool is_asking_claimant_ = false;
   util::LogThrottle throttle_{std::chrono::seconds(10)};
 };

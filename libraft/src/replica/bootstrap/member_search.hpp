@@ -14,18 +14,20 @@
 
 namespace raft::replica {
 
-/// The nodes that are connected, with the hello of each.
+/// The connected nodes, each with its handshake message.
 using Directories = std::map<NodeId, Hello>;
 
-/// Members may have changed their addresses while this node was down. So it dials the configured
-/// addresses, and the handshake tells each side the other's address. The search continues while
-/// there is a leader, since a missing member may know only old addresses.
+/// Finds members whose addresses changed while this node was down. This node dials the configured
+/// addresses, and both sides exchange their current addresses in the handshake. The search
+/// continues even if the group has a leader, because a disconnected member may be unable to
+/// reconnect by itself: all addresses that it has stored may be outdated.
 class MemberSearch {
  public:
   MemberSearch(const Founding& founding, const std::string& own_address);
 
-  /// Sets the addresses through which this node had joined before its restart. It dials them until
-  /// it hears a leader, since its own address may have changed before it learned the membership.
+  /// Sets the seed addresses through which this node joined before it restarted. The node dials
+  /// them until it hears from a leader. Without them, a node whose address changed before it
+  /// received the membership could not reconnect to the group.
   void joined_through(std::vector<std::string> seeds) { join_seeds_ = std::move(seeds); }
   /// Returns the address to dial now, if any. The owner calls this on each tick.
   std::optional<std::string> next(const core::Core& core, const Directories& connected,

@@ -62,7 +62,8 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
   if (const std::optional<Error> damage = own.damage()) return *damage;
   Result<Capture> capture = own.capture();
   if (!capture) return capture.error();
-  // The snapshot is ahead of the store, so the founder restores it and forgets the former members.
+  // Give the snapshot an index above the store's applied index, so that this node restores the
+  // snapshot. Restoring it replaces the old cluster's membership in the store.
   EntryId& last = capture->meta.last;
   if (last.index == Index{}) {
     last = origin;

@@ -13,15 +13,18 @@
 
 namespace raft::replica {
 
-/// Checks that the group may start with this machine and log. Call it before any write, so that a
-/// refused start can be repeated with other options. `founds` says that the log is empty and this
-/// node will bootstrap the cluster. Errors: conflict, if the machine has data that came from no
-/// log; corrupt, if the log of its store is gone; invalid_argument.
+/// Checks that the group may start with this state machine and log. Call it before any write, so
+/// that a refused start can be repeated with other options. `founds` is true if the log is empty
+/// and this node will bootstrap the cluster.
+///
+/// Errors: conflict (the store has data that was not written through a Raft log), corrupt (the log
+/// that produced the store's data is missing), invalid_argument.
 Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                                const Founding& founding, bool founds);
 
-/// Returns an entry id above any that the old cluster may have reached after `last`. If the
-/// function is null, the next index is used.
+/// A function that returns the term and index at which a new cluster starts, given the last entry
+/// applied in the old cluster. The result is higher than any entry that the old cluster may have
+/// reached. If the pointer is null, the new cluster starts at the index after `last`.
 using Skip = EntryId (*)(EntryId last);
 
 /// Writes the machine's state as the first snapshot of a new cluster. It blocks, and does not

@@ -1,4 +1,4 @@
-// The options, ports and failure that a group's bootstrap, joining and admission share.
+// The state shared by the code that bootstraps a group, joins one, or admits a node to one.
 #pragma once
 
 #include <functional>
@@ -30,11 +30,14 @@ class StartContext {
     Driver& driver;
     Worker& worker;
     storage::LogStore& store;
-    storage::KvEngine& engine;  ///< The engine under `store`.
+    storage::KvEngine& engine;  ///< The key-value engine that `store` writes to.
     util::Log log;
     TakeBackup take_backup{};
-    FounderChoice* choice = nullptr;  ///< The node's groups share it. Null with only one group.
-    /// Set both or neither. They serve a state machine that has data while its log is empty.
+    /// Decides which node bootstraps first. Shared by all groups of this node. Null if the node has
+    /// only one group.
+    FounderChoice* choice = nullptr;
+    /// Set both `machine` and `files`, or neither. They are needed if the state machine has data
+    /// while the log is empty.
     StateMachine* machine = nullptr;
     storage::SnapshotFiles* files = nullptr;
     Skip skip = nullptr;
@@ -49,7 +52,8 @@ class StartContext {
     const auto own = identity();
     return {own->node, own->instance, home.address, Role::voter, false, options.attributes};
   }
-  /// Such a node must not bootstrap, or it would create a second cluster with the same id.
+  /// Whether this node already has a cluster id and is joining this group. It must then not
+  /// bootstrap, or it would create a second cluster with the same id.
   bool is_joining_known_cluster() const {
     const auto own = identity();
     return own->cluster && own->joining.contains(options.group);
@@ -59,13 +63,14 @@ class StartContext {
     return check_prior_state(*ports.machine, log, options.founding, founds);
   }
 
-  /// Sends a request over a connection of its own. After close(), `answered` is not called.
+  /// Sends a request to `address` over a new connection. After close(), `answered` is not called.
   void ask(const std::string& address, std::optional<ServiceBody> request,
            util::UniqueFunction<void(const Result<Introduction>&)> answered) const;
   void respond(Reply& reply, NodeId to, RequestId id, const Result<void>& result,
                ServiceReply answer = {}) const;
 
-  /// Runs a job on a worker, so that other groups do not wait for the disk, and then `done`.
+  /// Runs `job` on a worker thread, and then calls `done` with the result. Using a worker keeps the
+  /// disk I/O from blocking other groups.
   template <class T>
   void write(util::UniqueFunction<Result<T>()> job, util::UniqueFunction<void(Result<T>)> done) {
     is_writing_ = true;
@@ -84,12 +89,13 @@ class StartContext {
     failure_ = error;
     ports.driver.failed(options.group, error);
   }
-  /// Records a failure that the driver already knows.
+  /// Records a failure that has already been reported to the driver.
   void failed(const Error& why) { failure_ = why; }
   const std::optional<Error>& failure() const { return failure_; }
   void close() { life_.reset(); }
   std::weak_ptr<const void> lifetime() const { return life_; }
-  /// The first problem is logged with the next tick. Later ones wait for `wait_log_interval`.
+  /// Called when a bootstrap or join has to wait. The first call makes the node log the reason at
+  /// the next tick. After that, the reason is logged only every `wait_log_interval`.
   void log_first_trouble() {
     if (!std::exchange(has_logged_trouble_, true)) log_wait_at = now();
   }

@@ -36,8 +36,8 @@ Result<void> remove_snapshots_if(storage::FileSystem& snapshots, Predicate is_er
   return has_removed ? snapshots.sync_folder() : Result<void>();
 }
 
-/// Returns the error if a scan of the erased key range still hits corruption, as the group's next
-/// start then would.
+/// Scans the group's erased key range, and returns the error if it is still corrupt. The group's
+/// next start would hit the same error.
 std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine) {
   const Result<void> scanned =
       engine.scan({storage::base_key(group), storage::key_behind(group, Index{~std::uint64_t{0}})},
@@ -48,9 +48,9 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// The erasure may have to be written twice. The engine purges a corrupt file only if a read has hit
-// the corruption before the erasure. But if the corruption is in records that log compaction has
-// deleted, reads hit it only after the first erasure.
+// Erases the group's log, in up to two passes. An erasure removes a corrupt table file only if a
+// read has already detected the corruption. If the corrupt records were deleted by log compaction,
+// nothing reads them until the check after the first pass, so a second pass is needed.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;
@@ -83,7 +83,8 @@ Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::File
   return keeper.change_identity([group](storage::Identity& own) { own.joining.erase(group); });
 }
 
-// An erased group that is joining again keeps its files: it may be receiving its first snapshot.
+// Removes the leftover snapshot files of erased groups. Skips a group that this node is joining
+// again, because that group may be receiving its first snapshot.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
                              const storage::Identity& identity) {
   return remove_snapshots_if(snapshots, [&](GroupId group) {

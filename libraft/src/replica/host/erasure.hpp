@@ -1,4 +1,4 @@
-// Erases the data of a group that does not run, and lists the groups that have data.
+// Erases the data of a stopped group, and lists the groups that have data on disk.
 #pragma once
 
 #include <vector>

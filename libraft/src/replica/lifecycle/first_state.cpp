@@ -12,8 +12,8 @@ namespace {
 using storage::StateMark;
 
 /// Refuses a store of another cluster or group, by comparing its last applied entry with this log.
-/// They cannot match by chance, since entries carry the time in nanoseconds and memberships contain
-/// random instance ids.
+/// An unrelated store cannot match by chance, since entries carry the time in nanoseconds and
+/// memberships contain random instance ids.
 Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
                          const ReadEntry& read_entry) {
   const Index index = applied.last.index;
@@ -40,9 +40,11 @@ Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
                    to_string(index) + " than this log has; put back this node's own store"};
 }
 
-/// Restores the newest snapshot that matches the log. Files that do not match were received, but
-/// never installed. A durable state machine needs this only if it is behind the start of the log,
-/// which means that it crashed before it had restored a received snapshot.
+/// Restores the newest snapshot whose last index and term match the log. A snapshot that does not
+/// match was received from a peer but never installed.
+///
+/// A durable state machine needs a restore only if its applied index is before the start of the
+/// log. That happens after a crash between installing a received snapshot and restoring it.
 Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
   auto found = files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; },
@@ -72,17 +74,17 @@ Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   return none ? Result<void>() : none.error();
 }
 
-/// Chooses whether healing begins by quarantining the store. A store that is empty or holds a
-/// peer's state is not quarantined, because it would overwrite the store that was quarantined
-/// earlier.
+/// Returns the first step of healing, which is normally to quarantine the state machine's store. An
+/// intact store is not quarantined if it is empty or was restored from a peer (`is_replaced`),
+/// because it would overwrite the store that was quarantined earlier.
 Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
   const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
                          machine.damage() || (!loaded && loaded.code() == Errc::corrupt);
   return has_store ? Healing::Step::quarantine : Healing::Step::restore;
 }
 
-/// Finishes quarantining the snapshots of a state that was taken out of service before a crash.
-/// Only snapshots of that state are kept; all others may have come from a peer.
+/// Finishes quarantining this replica's snapshot files after a crash. If the state machine is
+/// durable or `is_replaced` is set, the files may have come from a peer, and are removed instead.
 Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, bool is_replaced) {
   if (is_replaced || machine.is_durable()) return remove_files(files, log.last);

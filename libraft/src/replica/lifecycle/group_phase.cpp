@@ -31,7 +31,8 @@ void PhasedPorts::count(Start start, Completion done) {
   start([this, done = std::move(done)](const auto&... result) mutable {
     if (phase_.work_ended()) done(result...);
   });
-  // Counts the work after start(), because work whose start throws std::bad_alloc never ends.
+  // Count the work only after start() returns. If start() throws std::bad_alloc, the work never
+  // completes and would stay counted for ever.
   phase_.work_begun();
 }
 

@@ -16,14 +16,15 @@ class GroupPhase {
   enum class Phase : std::uint8_t {
     opening,  ///< There is no replica yet.
     running,
-    winding_down,  ///< New requests are refused, and pending ones go on.
+    winding_down,  ///< New requests are refused; pending requests continue.
     draining,      ///< Detached from the host; results of writes and jobs are dropped.
-    closed,        ///< Nothing uses the group's machine and files any more.
+    closed,        ///< The group's state machine and files are no longer in use.
   };
 
   Phase get() const;
   bool is_stopping() const { return entered_ >= Phase::winding_down; }
-  /// The time at which a stopping group gives up its pending requests, if its node keeps running.
+  /// The time at which a stopping group fails its pending requests. It applies if the group is
+  /// stopped while its node keeps running.
   const std::optional<Instant>& deadline() const { return deadline_; }
 
   /// Does nothing if the group has already reached `next`. The phase changes from `draining` to

@@ -167,8 +167,8 @@ Result<void> MachineRunner::restore(const Job& job) {
   return ports_.files.set_mark(storage::StateMark::differs, false);
 }
 
-/// Saves a state that differs from the other replicas' as a backup, from which a cluster can be
-/// bootstrapped. A state that cannot be read is not saved.
+/// Saves this replica's divergent state as a backup, from which a cluster can be bootstrapped. An
+/// unreadable state is not saved.
 Result<void> MachineRunner::keep() {
   if (std::optional<Result<Capture>> capture = std::exchange(piece_.capture, std::nullopt)) {
     if (!*capture) return capture->error();

@@ -22,7 +22,8 @@ struct Workpiece {
   };
 
   std::vector<Reading> reads{};
-  bool wants_digest = false;  ///< The job captures the state for a digest after its last entry.
+  /// Whether the job, after applying its last entry, captures the state for hashing.
+  bool wants_digest = false;
 
   std::vector<Outcome> outcomes{};
   std::optional<Result<Capture>> capture{};
@@ -55,9 +56,9 @@ class MachineRunner {
   void handle(Event event);
   /// Begins a job that has become due.
   void go_on();
-  /// Asks a durable machine how far it has flushed, and whether it has found damage.
+  /// Polls a durable state machine for its durable index and for any corruption that it has found.
   void look();
-  /// Whether the state machine reports corruption, which look() would then handle.
+  /// Whether the state machine reports an error through damage(), which look() would then handle.
   bool has_trouble() const;
 
   const MachineState& state() const { return state_; }
@@ -65,7 +66,8 @@ class MachineRunner {
   std::optional<Instant> job_begun() const {
     return state_.job() ? std::optional(piece_.begun) : std::nullopt;
   }
-  /// Returns the durable index as of the last look(), or 0 for a volatile machine.
+  /// Returns the durable index cached by the last call of look(), or 0 if the state machine is not
+  /// durable.
   Index durable_index() const { return durable_index_; }
   Duration oldest_session() const { return machine_->oldest_session(); }
   /// Call this only from within a read's callback.

@@ -11,7 +11,7 @@ namespace {
 using Kind = Job::Kind;
 using Step = Healing::Step;
 
-/// A job applies only this many entries, so that replies do not pile up.
+/// An apply job handles at most this many entries, so that undelivered replies do not pile up.
 constexpr std::ptrdiff_t entries_per_job = 64;
 constexpr Duration commit_pause = std::chrono::milliseconds(200);
 
@@ -134,7 +134,8 @@ bool MachineState::ended(Job& job, const Result<void>& result, const Circumstanc
   return follows_log() && (!commits || commit_ended(job, result, circumstances.now));
 }
 
-/// A full disk only pauses the state machine, as it does the log. No acknowledged write is lost.
+/// Handles the result of committing entries to the store. If the disk is full, the state machine
+/// becomes Blocked and retries later, so no acknowledged write is lost.
 bool MachineState::commit_ended(Job& job, const Result<void>& result, Instant now) {
   auto* const blocked = std::get_if<Blocked>(&condition_);
   if (result && blocked == nullptr) return true;
@@ -173,8 +174,8 @@ bool MachineState::restore_ended(const Job& job, const Result<void>& result, Ins
     if (restoring != nullptr && !is_durable_) restoring->is_readable = false;
     return false;
   }
-  // If the store was found corrupt during the restore, that explains the error. The replica then
-  // does not fail, but quarantines the store and restores again.
+  // A failed restore normally fails the replica. The exception is a durable store that was reported
+  // corrupt while the restore ran. Healing then quarantines the store and retries the restore.
   const bool has_remedy =
       is_durable_ && lost != nullptr && lost->step != Step::restore && is_damage(result.error());
   if (!has_remedy) condition_ = Failed{result.error()};
@@ -228,7 +229,8 @@ std::optional<Job> MachineState::choose(PendingWork& open, const Circumstances& 
   return commits ? std::optional(Job{Kind::commit}) : std::nullopt;
 }
 
-/// Reads wait while a restore is due, but they run during the pause after a failed attempt.
+/// Chooses the next job while a snapshot is to be restored. The restore has priority. Pending reads
+/// are handled only during the backoff after a failed restore.
 std::optional<Job> MachineState::choose(Restoring& restoring, Instant now) {
   if (!is_paused(restoring.shortage, now)) return Job{Kind::restore, {}, {}, {}, restoring.file};
   if (restoring.reads.empty()) return std::nullopt;

@@ -1,6 +1,6 @@
-// The states of a replica's state machine, and the choice of the next job on it. This file does no
-// I/O: machine_runner.hpp carries the jobs out. docs/internals/architecture.md has the table of
-// states.
+// Tracks whether a replica's state machine is serving, blocked, restoring, healing or failed, and
+// chooses its next job. This file does no I/O: machine_runner.hpp runs the jobs.
+// docs/internals/architecture.md has the table of states.
 #pragma once
 
 #include <algorithm>
@@ -74,8 +74,10 @@ struct Healing {
 
   Error why;
   Step step;
-  bool is_marked = false;  ///< The marker file `differs` exists, or is being written.
-  bool is_final = false;   ///< Healing is not allowed, so the replica fails after Step::mark.
+  /// Whether the marker file that flags the state as wrong (StateMark::differs) exists or is being
+  /// written.
+  bool is_marked = false;
+  bool is_final = false;  ///< Healing is not allowed, so the replica fails after Step::mark.
   std::optional<SnapshotInfo> file{};
   std::optional<Shortage> shortage{};
 };
@@ -96,19 +98,25 @@ struct Job {
     refuse_reads,  ///< Fails the waiting reads without calling the state machine.
     capture,
     flush,
-    mark,        ///< Writes the marker file `differs`.
-    keep,        ///< Writes an in-memory state to a snapshot, and quarantines the snapshots.
+    mark,  ///< Writes the marker file that flags the state as wrong (StateMark::differs).
+    /// Preserves the state machine's data before it is replaced: writes an in-memory state to a
+    /// snapshot, and quarantines the snapshot files.
+    keep,
     quarantine,  ///< Tells a durable state machine to move its files aside.
     restore,
   };
 
   Kind kind;
-  /// The entries to apply. After the job, all entries that it has committed to the store.
+  /// On input, the entries to apply. On completion, all entries that the job has committed to the
+  /// state machine's store.
   std::vector<EntryPtr> entries{};
   Tickets reads{};
   Index upto{};
   SnapshotInfo file{};
-  bool unmarks = false;  ///< The job removes the marker file `differs` after the restore.
+  /// Whether this restore replaces a state that has diverged from the other replicas. If so, the
+  /// job sets StateMark::replaced before the restore (durable state machines only), and clears
+  /// StateMark::differs after the restore has succeeded.
+  bool unmarks = false;
 };
 
 // --- events ---
@@ -130,7 +138,7 @@ struct SnapshotArrived {
 /// A comparison of the replicas, or the state machine itself, has reported an error outside a job.
 struct TroubleFound {
   Error why;
-  bool differs = false;  ///< The state looks sound, but differs from the majority's.
+  bool differs = false;  ///< The state is readable, but differs from the majority's.
 };
 struct JobEnded {
   Result<void> result;
@@ -145,18 +153,20 @@ using Event = std::variant<EntriesCommitted, ReadAsked, CaptureAsked, FlushAsked
 struct Circumstances {
   Instant now;
   bool may_heal = false;
-  bool takes_replies = true;  ///< False while too many replies still wait for their callers.
+  /// False while too many replies are waiting to be delivered. No apply job starts meanwhile.
+  bool takes_replies = true;
 };
 
-/// Allows at most one job at a time, and chooses the next job only when the previous one has ended.
-/// So no job can become stale in a queue. A job's result comes back as the event JobEnded.
+/// Schedules the state machine's jobs, one at a time. The next job is chosen only when the previous
+/// one has ended, so jobs are never queued and cannot become stale. A job's result is reported with
+/// the event JobEnded.
 class MachineState {
  public:
   MachineState(Condition first, bool is_durable)
       : condition_(std::move(first)), is_durable_(is_durable) {}
 
-  /// This is the only function that changes the condition. For a JobEnded event it returns the
-  /// finished job, unless the job has failed or its result has become obsolete.
+  /// Applies `event`. No other function changes condition(). For JobEnded, returns the finished
+  /// job, unless the job has failed or its result has become obsolete.
   std::optional<Job> handle(Event event, const Circumstances& circumstances);
   /// Begins and returns the next job. Returns null if a job is running, or if none is due.
   const Job* begin_job(const Circumstances& circumstances);
@@ -167,7 +177,7 @@ class MachineState {
   const Failed* failed() const { return std::get_if<Failed>(&condition_); }
   /// Whether the state machine accepts committed entries, which it does while Serving or Blocked.
   bool follows_log() const { return pending_work() != nullptr; }
-  /// Whether the replica is healing and has done every step that needs no snapshot.
+  /// Whether the replica is healing and cannot continue until it receives a snapshot.
   bool needs_snapshot() const;
   const Shortage* shortage() const;
   bool has_entries() const { return follows_log() && !pending_work()->entries.empty(); }

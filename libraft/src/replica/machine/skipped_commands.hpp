@@ -1,6 +1,6 @@
-// Records the indexes of the newest commands that were not executed, because their session had
-// already executed them or had expired. A reader of the log must leave them out. This is replicated
-// state, since version 3.
+// Records the log indexes of the most recently skipped commands, so that readers of the log can
+// omit them. A command is skipped if its client session has already executed it or has expired.
+// From cluster version 3 on, these indexes are part of the replicated state.
 #pragma once
 
 #include <cstddef>
@@ -16,8 +16,8 @@ inline constexpr std::size_t skipped_commands_max = 4096;
 
 class SkippedCommands {
  public:
-  /// Notes that the table has no information about entries up to `index`. This function and add()
-  /// append the records that they change to `changes`.
+  /// Records that skipped commands are known only for log indexes above `index`. Like add(),
+  /// appends each modified record to `changes`.
   void begin_after(Index index, std::vector<MetaRecord>& changes);
   void add(Index index, std::vector<MetaRecord>& changes);
 

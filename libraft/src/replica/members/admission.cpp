@@ -39,7 +39,9 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
   if (replica == nullptr) return {};
   const core::Core& core = replica->core();
   if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
-  // This replica may have the only copy of a group that the asker has lost and founded again.
+  // The requester has a member's node id but another instance id. It may have lost its data and
+  // bootstrapped the group again. Refuse the request, because this replica may hold the only copy
+  // of the original group's data.
   if (core.membership().membership->find(by.node) != nullptr) {
     const std::string asker = "node " + to_string(by.node);
     return Error{Errc::conflict, own + " runs a group of this id in which " + asker +
@@ -47,8 +49,10 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
                                      " is out of date, erase it first; if " + asker +
                                      " founded the group again, erase it there instead"};
   }
-  // A replica that has missed its removal does not know later members either. It cannot tell them
-  // from the members of a second group, which would overwrite its state.
+  // Refuse a requester that is not in this replica's membership. The request may be legitimate, if
+  // this replica has missed its own removal and the requester was added later. But the requester
+  // may also belong to an unrelated group with the same id, and joining that group would overwrite
+  // this replica's state.
   return Error{Errc::conflict, own + " runs another group of this id, with the members " +
                                    to_string(*core.membership().membership) +
                                    ", or has missed its removal: if the replica on " + own +

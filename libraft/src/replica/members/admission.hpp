@@ -1,4 +1,5 @@
-// Decides whether a node may be added to a group (thesis 4.1). Both sides check each other.
+// Decides whether a node may be added to a group (Raft thesis, section 4.1). The group checks the
+// new node, and the new node checks the group.
 #pragma once
 
 #include <string>
@@ -10,16 +11,17 @@
 
 namespace raft::replica {
 
-/// Checks that the expected node has answered, belongs to no other cluster, and supports the
-/// cluster version. Returns the change that adds it as a learner, with the instance id from its
-/// answer.
+/// Returns the membership change that adds `member` as a learner. `introduction` is the answer from
+/// the node at `member.address`, and supplies the instance id. Fails if that node has a different
+/// id, belongs to another cluster, replies with an error, or does not support the cluster version.
 Result<MembershipChange> change_to_add(Member member, const Introduction& introduction,
                                        ClusterId cluster, ClusterVersion version);
 
 /// Returns the error for an addition that is cancelled before the new node has answered.
 Error no_introduction(const std::string& address);
 
-/// Checks whether the node `by` may add this node. `replica` is null until there is one.
+/// Checks whether the node that sent `by` may add this node to the group. `replica` is null if this
+/// node has no replica of the group yet.
 Result<void> admit(const StartContext& start, const Hello& by, const Replica* replica);
 
 /// Passes a JoinRequest to the replica. A leader first dials the joining node, because an

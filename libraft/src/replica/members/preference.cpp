@@ -22,7 +22,8 @@ Preference::Step Preference::next_step(bool is_fit, Instant now) {
   if (!is_candidate || std::exchange(is_stepping_, true)) return Step::none;
   if (!fit_since_) fit_since_ = now;
   if (now - last_attempt_ > attempts_forgotten_after * timeout) doublings_ = 0;
-  // Voters that are preferred to this one get their chance first.
+  // Wait longer for each voter that is preferred over this node, so that those voters can request
+  // leadership first.
   const Duration needed = timeout * fit_for * ((1 << doublings_) + voters_preferred());
   if (now - *fit_since_ < needed) return Step::probe;
   fit_since_.reset();
@@ -36,8 +37,8 @@ void Preference::step_ended(bool has_succeeded) {
   if (!has_succeeded) fit_since_.reset();
 }
 
-/// Breaks ties between voters of equal priority by rendezvous hashing. So when a node leaves, only
-/// the groups that it led get another leader.
+/// Breaks ties between voters of equal priority by rendezvous hashing. With this scheme, removing a
+/// node changes the preferred leader of only those groups that it led.
 std::uint64_t Preference::rendezvous_hash(NodeId voter) const {
   return core::Random(core::Random(options_.group.value).next() ^ voter.value).next();
 }

@@ -12,8 +12,10 @@
 
 namespace raft::replica {
 
-/// The follower decides, since only it knows whether its state machine keeps up. It first probes
-/// with linearizable reads. If they keep succeeding in time, it asks the leader for a transfer.
+/// Moves leadership to a follower that outranks the leader. Priority decides, and with
+/// GroupOptions::spread_leaders a hash breaks ties. The follower initiates this, because only it
+/// can tell whether its state machine keeps up. It first tests itself with linearizable reads. If
+/// they keep succeeding in time, it asks the leader for a transfer.
 class Preference {
  public:
   enum class Step : std::uint8_t { none, probe, take_over };
@@ -21,7 +23,8 @@ class Preference {
   Preference(const GroupOptions& options, const core::Core& core, const Versions& versions)
       : options_(options), core_(core), versions_(versions) {}
 
-  /// The replica calls this periodically. `is_fit` says that nothing keeps it from leading.
+  /// Returns this follower's next step towards taking over leadership. Called periodically.
+  /// `is_fit` is true if nothing prevents the replica from leading.
   Step next_step(bool is_fit, Instant now);
   /// Reports the result of the probing read or the transfer that next_step() has asked for.
   void step_ended(bool has_succeeded);
@@ -43,8 +46,8 @@ class Preference {
   bool is_stepping_ = false;
   std::optional<Instant> fit_since_;
   Term fit_in_;
-  /// Counts recent requests for leadership. Each doubles how long the follower must probe before it
-  /// asks again.
+  /// How many times this follower has recently asked for leadership, capped at `fit_doublings_max`.
+  /// Each count doubles how long it must stay able to lead before it asks again.
   int doublings_ = 0;
   Instant last_attempt_{};
 };

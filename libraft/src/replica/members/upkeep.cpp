@@ -17,8 +17,8 @@ void Upkeep::tell_address() {
   const Duration patience = 2 * context_.options.timing.election_timeout;
   no_address_before_ = now + std::max<Duration>(patience, std::chrono::seconds(1));
   if (is_address_listed()) {
-    // The address looks right, but this node's log may lack a later membership change. So it checks
-    // again after a linearizable read.
+    // The address in the local membership is correct, but this node's log may lack a later
+    // membership change. Check again after a linearizable read.
     requests_.read(ReadLevel::linearizable, now + patience, {}, [this](const Result<void>& result) {
       is_address_told_ = is_address_told_ || (result && is_address_listed());
     });

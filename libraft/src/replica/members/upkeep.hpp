@@ -39,7 +39,8 @@ class Upkeep {
   Versions& versions_;
   Preference preference_{context_.options, core_, versions_};
   bool is_address_told_ = false;
-  /// tell_address() does not retry before this time, because its last request may still be pending.
+  /// The earliest time at which this node may ask again to update its address in the membership.
+  /// Until then, the previous request may still be pending.
   Instant no_address_before_{};
 };
 

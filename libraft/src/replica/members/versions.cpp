@@ -8,11 +8,12 @@
 namespace raft::replica {
 namespace {
 
-/// Requests are repeated, because a peer does not answer before it runs the group.
+/// Version requests are resent at this interval, because a peer does not answer until it has
+/// started the group.
 constexpr Duration pause_between_version_requests = std::chrono::seconds(1);
 
-/// A peer is silent after more unanswered requests than this. Counting requests instead of time
-/// keeps a node that has stalled from blaming its peers.
+/// A peer counts as unresponsive after more than this many unanswered requests. A timeout is not
+/// used, because a stall of this node would make healthy peers time out.
 constexpr std::uint64_t unanswered_max = 3;
 
 constexpr Duration hold_outlasts_member = std::chrono::minutes(10);
@@ -34,7 +35,7 @@ ClusterVersion accepted_version(const GroupOptions& options) {
   return older_of(newest, options.hold_version.value_or(newest));
 }
 
-// Library version 1 cannot record the state machine's version, which then counts as 1.
+// Library version 1 cannot store a state machine version, so it implies state machine version 1.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
   const std::uint32_t library = std::min(a.library, b.library);
   return {library, !has(library, Feature::versions) ? 1 : std::min(a.machine, b.machine)};
@@ -146,8 +147,9 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
-    // A replica builds its first status outside the event loop, where it must not use the
-    // transport. `connected_` is still empty then, so of() is not called for any peer.
+    // Call of() only for this node and connected peers, because for a peer it uses the transport.
+    // The replica's first status is built outside the event loop, where the transport must not be
+    // used; no peer is in `connected_` at that time.
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
     versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
   }

@@ -21,20 +21,22 @@ namespace raft::replica {
 ClusterVersion newest_version(const GroupOptions& options);
 /// Returns newest_version(), limited by GroupOptions::hold_version.
 ClusterVersion accepted_version(const GroupOptions& options);
-/// Returns the minimum of the library versions, and the minimum of the state machine versions.
+/// Returns the minimum of the library versions, and the minimum of the state machine versions. If
+/// the resulting library version is 1, the state machine version is 1 too.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b);
 /// Returns the maximum of the library versions, and the maximum of the state machine versions.
 ClusterVersion newer_of(ClusterVersion a, ClusterVersion b);
 
-/// Fails with newer_format, naming both versions, if a node whose newest version is `newest` cannot
-/// take part in a cluster of version `cluster`.
+/// Checks that `node`, which supports versions up to `newest`, can run in a cluster of version
+/// `cluster`. If not, fails with newer_format and a message that includes both versions.
 Result<void> check_version(NodeId node, ClusterVersion newest, ClusterVersion cluster);
-/// Like the overload above, but checks only the library version, since a handshake has no other.
+/// Like the overload above, but checks only the library version, which is the only version in a
+/// Hello.
 Result<void> check_version(const Hello& hello, ClusterVersion cluster);
 
-/// Asks each member for its versions, once per connection: a node that reconnects may run another
-/// release. Protocol version 1 has no such request, so a member that connects with it counts as
-/// running version 1.
+/// Tracks the versions that each member supports. A member is asked once per connection, because it
+/// may run a different release after reconnecting. A member that uses protocol version 1 cannot be
+/// asked, and is assumed to run version 1.
 class Versions {
  public:
   Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport,
@@ -45,8 +47,8 @@ class Versions {
   bool ask(const Membership& membership, Instant now);
   void answer(NodeId to, const Health& health, bool is_full);
   void answered(NodeId from, const VersionReply& reply);
-  /// Whether the message brings no news: it is a request, or a reply with the same versions and
-  /// priority as the last one.
+  /// Whether the message is a VersionRequest, or a VersionReply that repeats the versions and
+  /// priority of the peer's previous reply. Neither carries new information.
   bool is_routine(const ServiceMessage& message) const;
   /// Call this when the connection to the peer has closed or was replaced.
   void forget(NodeId peer) { peers_.erase(peer); }
@@ -63,14 +65,16 @@ class Versions {
   /// Returns the peer's last reply. Returns null if GroupOptions::probe_members is off, or if the
   /// peer does not answer.
   const VersionReply* probed(NodeId peer) const;
-  /// See Status::version_waits_for.
+  /// Lists the members that keep the cluster below this node's newest version, each with the
+  /// reason. The text is reported as Status::version_waits_for.
   std::string waits_for(const Membership& membership) const;
 
  private:
   struct Peer {
     Instant ask_again_at{};
     std::optional<VersionReply> reply;
-    std::uint64_t unanswered = 0;  ///< Requests since the last reply.
+    /// The number of VersionRequests sent to the peer since its last reply.
+    std::uint64_t unanswered = 0;
   };
 
   /// A member's GroupOptions::hold_version. It still applies for a while after the member's
@@ -88,7 +92,8 @@ class Versions {
   VersionReply own_;
   Transport& transport_;
   const std::set<NodeId>& connected_;  ///< The connected peers, as reported to the replica.
-  std::map<NodeId, Peer> peers_;       ///< The peers that were asked since they last connected.
+  /// The peers that were sent a VersionRequest since they last connected.
+  std::map<NodeId, Peer> peers_;
   std::map<NodeId, KnownHold> holds_;
 };
 

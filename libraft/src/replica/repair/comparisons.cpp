@@ -29,8 +29,8 @@ Comparisons::Comparisons(Context& context, StateStanding standing)
   seek_confirmation();
 }
 
-// The term is checked too, because a later leader may have overwritten entries that were still
-// uncommitted when the replica started.
+// Accepts only Compare entries appended since the replica started. A new entry has a higher index
+// than `last_at_start_`, or a higher term if a later leader has overwritten uncommitted entries.
 bool Comparisons::begins_at(const Entry& entry) const {
   return std::holds_alternative<Compare>(entry.body) && integrity_.compare &&
          (entry.index > last_at_start_.index || entry.term > last_at_start_.term);
@@ -56,8 +56,9 @@ void Comparisons::abandon() {
 
 // --- whether the state is confirmed ---
 
-/// A failure to write a marker file is only logged. After a restart, the replica then treats a
-/// confirmed state as unconfirmed, or does not report differing states until the next comparison.
+/// Updates `standing_` and the marker files that persist it. A failed file update is only logged,
+/// because the effects are mild. After a restart, the replica may treat a confirmed state as
+/// unconfirmed, or may not report differing states until the next comparison.
 void Comparisons::handle(StandingEvent event) {
   const StateStanding former = std::exchange(standing_, next(standing_, event));
   for (const MarkChange change : mark_changes(former, standing_)) {
@@ -74,8 +75,9 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
-/// If `source` has lost a dispute between differing states, its snapshot may hold the losing state.
-/// The dispute then counts as unsettled again.
+/// Called when a snapshot starts to arrive from `source`. If an earlier comparison rejected the
+/// state of `source`, the snapshot may still contain that wrong state. In that case this replica
+/// treats the disagreement as unresolved again, unless it has no usable state of its own.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
   if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
@@ -94,8 +96,12 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// Schedules another comparison, with backoff, if this replica or a connected member gave no
-/// digest. No event announces when that member can give one, so this replica has to poll.
+/// Schedules another digest comparison, with backoff, if `round` has left a replica's state
+/// unconfirmed. Polling is needed because members do not announce when they can compute a digest
+/// again.
+///
+/// Nothing is scheduled if this replica and all connected members have reported a digest, or if the
+/// replicas' states differ and no majority agrees.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
@@ -114,8 +120,8 @@ void Comparisons::plan_confirmation(const Round& round, const StateComparison& r
 
 // --- starting a comparison ---
 
-// The request names at least the applied index, because this replica can no longer compute a digest
-// for a Compare entry that it has already applied.
+// Requests a comparison at an index above both `after` and the applied index. This replica can no
+// longer compute a digest for a Compare entry that it has already applied.
 void Comparisons::want(Index after, NodeId trusted) {
   if (round_ && round_->index > after && (!trusted || trusted == round_->collected.trusted)) return;
   const CompareRequest request{std::max(after, core_.applied_index()), trusted};
@@ -159,8 +165,9 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
   const bool is_under_way = round_ || led_.appended > core_.commit();
-  // The leader pauses after a comparison in which the operator has chosen a state. A new comparison
-  // would cancel that choice on members that have not acted on it yet.
+  // If the last comparison carried the operator's choice of the correct replica, wait before
+  // starting another. A new comparison would cancel that choice on members that have not acted on
+  // it yet.
   const bool has_just_trusted = trust_result_.trusted && trust_result_.index == ended() &&
                                 now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_trusted || leader.transfer) return;
@@ -207,8 +214,8 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // A replica refuses to be the trusted member if a snapshot has replaced its state during the
-  // dispute. The operator may have meant its earlier state.
+  // If the operator has chosen this replica's state, but a snapshot has replaced that state since
+  // the disagreement began, report no digest. The operator may have meant the earlier state.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -236,8 +243,8 @@ bool Comparisons::ask_others(Round& round, Instant now) {
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  // The wait is at least an election timeout, because polling a member that is still hashing takes
-  // a heartbeat interval and a round trip.
+  // Wait at least an election timeout for hashing to make progress. Learning of a member's progress
+  // takes a heartbeat interval plus a round trip.
   const Duration patience = std::max(timing.snapshot_patience, timing.election_timeout);
   return awaits && now - round.progress_at < patience;
 }
@@ -247,13 +254,14 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
     send(from, DigestReply{request.index, core_.options().instance, state, value, about.is_copy,
                            is_split(standing_), about.is_void});
   };
-  // A slow sync also counts as stuck, because an entry is applied only once it is on disk.
+  // The replica is stuck if applying entries or syncing the log takes too long. Syncing matters
+  // because an entry is applied only after it is on disk.
   const Health health = core_.health();
   const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    // The digest of a state that was copied from a peer is withheld from older releases, which
-    // would count it towards the majority.
+    // If this replica's state came from a peer's snapshot, do not send its digest to a node that
+    // lacks Feature::copies. That node would wrongly count the digest towards the majority.
     const bool is_told =
         !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
@@ -289,8 +297,9 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 
 // --- results ---
 
-/// Updates `losers_` after a comparison has found this replica's state right. A member that gave no
-/// digest counts as a loser, since it may have the losing state.
+/// Updates `losers_`, the members that may still hold a rejected state. Called after a comparison
+/// has found this replica's state correct. A member that reported no digest is treated like one
+/// whose digest differs.
 void Comparisons::note_losers(const CollectedDigests& collected, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());
@@ -300,8 +309,9 @@ void Comparisons::note_losers(const CollectedDigests& collected, const StateComp
   losers_ = std::move(others);
 }
 
-/// Updates the StateStanding from a comparison's result. A disagreement lasts until the right
-/// digest is known. It does not end just because the members of one side are absent.
+/// Updates `standing_` from a comparison's result. Once the replicas' digests disagree, the
+/// disagreement stays open until the correct digest is known. It is not resolved merely because the
+/// dissenting members are absent from a later comparison.
 void Comparisons::draw_conclusions(const Round& round, StateComparison& result, bool is_receiving) {
   const CollectedDigests& collected = round.collected;
   const std::optional<std::uint64_t> settled = settled_digest(collected, *round.members);
@@ -337,9 +347,11 @@ bool Comparisons::is_open() const {
   return integrity_.compare && (is_split(standing_) || has_open_copies_);
 }
 
-/// Returns why the comparison has not confirmed this replica's state, or null if it has. Without a
-/// majority, the state is confirmed only if no voter can have a different state, or if the operator
-/// has declared it right.
+/// Returns why the comparison has not confirmed this replica's state, or null if it has.
+///
+/// Even a comparison in which too few members reported a digest can confirm the state. That
+/// requires that every other voter agrees or is healing, or that the operator has declared the
+/// state correct.
 const char* Comparisons::why_unconfirmed(const Round& round, const StateComparison& result) const {
   const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";

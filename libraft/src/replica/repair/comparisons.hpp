@@ -58,8 +58,8 @@ class Comparisons {
   /// a snapshot transfer.
   void seek_confirmation();
 
-  /// Asks the leader for a comparison at an index above `after`. The caller must repeat the call
-  /// until such a comparison has ended.
+  /// Asks the leader to have the members compare their state digests at a log index above `after`.
+  /// The caller must repeat the call until that comparison has ended.
   void want(Index after, NodeId trusted = {});
   /// Asks for the comparison that seek_confirmation() has scheduled, if it is due. The replica
   /// calls this periodically.
@@ -76,8 +76,8 @@ class Comparisons {
   /// Returns the index of the last comparison that has ended.
   Index ended() const { return last_ ? last_->index : Index{}; }
   const TrustResult& last_trust_result() const { return trust_result_; }
-  /// Whether the replicas' states still differ without a majority, or a state that was copied from
-  /// a peer is still unconfirmed.
+  /// Whether another comparison is needed: either the replicas' digests differ and none has a
+  /// majority, or a state restored from a peer's snapshot has not been confirmed yet.
   bool is_open() const;
   std::optional<StateComparison> last(Instant now) const;
   const Unconfirmed& unconfirmed() const { return unconfirmed_; }
@@ -91,8 +91,8 @@ class Comparisons {
     CollectedDigests collected{};
     /// The bytes hashed so far by each member that is not done.
     std::map<NodeId, std::uint64_t> hashed{};
-    /// The members that were stalled when this replica asked for their digest. They may still give
-    /// one to other members.
+    /// The members that answered this replica's digest request by reporting that they are
+    /// stalled. They may still send a digest to other members later.
     std::set<NodeId> stuck{};
     Instant ask_at{};
     Instant progress_at{};  ///< When any member, including this one, last made progress in hashing.
@@ -100,13 +100,16 @@ class Comparisons {
   /// Tracks the Compare entries that this replica has appended as the leader of `term`.
   struct Leading {
     Term term{};
-    std::int64_t period = 0;  ///< The value of period_at() at the last Compare entry.
+    /// How many compare_every intervals had elapsed when the last Compare entry was appended.
+    std::int64_t period = 0;
     Index appended{};
     TrustResult appended_trust{};
   };
-  /// Schedules the comparison that is to confirm a state copied from a peer.
+  /// The schedule for the next comparison, which is needed to confirm a state restored from a
+  /// peer's snapshot.
   struct Confirmation {
-    std::optional<Index> after{};  ///< Its index must exceed this; nullopt if none is scheduled.
+    /// The comparison's log index must exceed this. It is nullopt if no comparison is scheduled.
+    std::optional<Index> after{};
     Instant not_before{};
     Duration pause{};
 
@@ -123,9 +126,12 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* why_unconfirmed(const Round& round, const StateComparison& result) const;
-  /// Whether this replica or a peer has a copied state that no comparison has confirmed yet. A
-  /// peer's copy counts because this replica retains its log for it. This replica cannot rely on
-  /// the peer to ask again, since the peer may have received digests that this replica missed.
+  /// Whether this replica or a peer has a state from a snapshot transfer that no comparison has
+  /// confirmed yet.
+  ///
+  /// Peers are included because this replica postpones log compaction until it sees their states
+  /// confirmed. It cannot rely on a peer to request that comparison: the peer may already have
+  /// confirmed its state with digests that this replica missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const CollectedDigests& collected, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);
@@ -146,10 +152,10 @@ class Comparisons {
   std::optional<StateComparison> last_;
   Instant last_ended_at_{};
   bool has_open_copies_ = false;
-  /// The members that may still hold the losing state after a disagreement was settled in favour of
-  /// this replica's state. They may not know the result yet.
+  /// The members whose digest was rejected in favour of this replica's when a disagreement was
+  /// resolved. They may not have learned the result yet, and may still hold the rejected state.
   std::set<NodeId> losers_;
-  NodeId source_;  ///< The sender of the last snapshot.
+  NodeId source_;  ///< The peer that most recently began to send this replica a snapshot.
   TrustResult trust_result_{};
   Unconfirmed unconfirmed_{};
 

@@ -28,7 +28,7 @@ struct Digest::Work {
   // While a worker's job runs, only that job may use `capture`, `hash` and `hashed`.
   std::optional<Capture> capture{};
   std::uint64_t hash = fnv_basis;
-  /// The bytes that the last job has hashed; 0 at the end.
+  /// The number of bytes that the last job hashed, or 0 if it reached the end of the state.
   Result<std::size_t> hashed{std::size_t{0}};
 
   bool is_running = false;

@@ -11,7 +11,8 @@
 
 namespace raft::replica {
 
-/// The digest covers the sessions and the state machine's data. Used on the replica's thread.
+/// Computes a hash of the client sessions and the state machine's data. Used on the replica's
+/// thread.
 class Digest {
  public:
   Digest(Capture capture, std::size_t bytes_per_second, Worker& worker, Driver& driver);

@@ -1,4 +1,4 @@
-// Finds a sound snapshot for a replica whose state is damaged.
+// Finds a healthy member's snapshot to replace this replica's damaged state machine data.
 #pragma once
 
 #include <map>
@@ -18,10 +18,10 @@ class Healer {
 
   /// Starts a new search for a snapshot. Called when the state has become unusable.
   void begin();
-  /// The replica calls this while its machine needs a snapshot and none is on its way. It returns
-  /// the received snapshot once the machine may be restored from it.
+  /// Returns the received snapshot once the state machine may be restored from it. The replica
+  /// calls this while the state machine needs a snapshot and no transfer is in progress.
   std::optional<SnapshotInfo> tick(Instant now);
-  /// Whether the snapshot in the reply is to be fetched.
+  /// Handles a member's reply. Returns true if the caller should fetch the snapshot that it offers.
   bool received(NodeId from, const HealReply& reply, Instant now);
   void transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now);
 
@@ -34,12 +34,15 @@ class Healer {
     NodeId source{};
     bool wants_other_source = true;
     Instant asked_since{};
-    /// How many sources took too long. Each one doubles the time that the next one gets.
+    /// How many times a member has failed to prepare a snapshot in time, capped at `doublings_max`.
+    /// The timeout for the next member is doubled this many times.
     int overdue = 0;
     Instant heard{};
     Instant ask_at{};
-    Duration pause{};                          ///< Grows while members refuse or transfers fail.
-    std::map<NodeId, std::string> refusals{};  ///< Why each member last failed to help.
+    /// The backoff before asking the next member for a snapshot. It grows with each failed attempt.
+    Duration pause{};
+    /// For each member, why the last attempt to fetch a snapshot from it failed.
+    std::map<NodeId, std::string> refusals{};
     std::optional<SnapshotInfo> file{};
   };
 

@@ -60,8 +60,8 @@ void Repair::ask_for_comparison() {
   }
 }
 
-/// Answers the callers of trust_state(). This must happen before the comparison's result takes this
-/// replica's state out of service.
+/// Answers the pending trust_state() calls whose digest comparison has ended. tick() calls this
+/// before it acts on that comparison, which may take this replica's state out of service.
 void Repair::answer_trust_requests() {
   const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
@@ -88,15 +88,15 @@ void Repair::answer_trust_requests() {
 
 void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
   if (context_.options.integrity.compare) comparisons_.transfer_begun(wanted.from);
-  // Forgets a snapshot that was received earlier, because the new transfer may remove its file.
+  // Discard any snapshot received earlier, because the new transfer may remove its file.
   if (wanted.term != Term{}) received_.reset();
   snapshots_.receiver().start(wanted);
 }
 
 void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<void>& result) {
   if (context_.has_failed()) return;
-  // The start of the transfer has marked the state as copied from a peer. So a comparison must
-  // confirm the state, even if the snapshot is never restored.
+  // Request a digest comparison even if the snapshot is never restored. When the transfer began,
+  // this replica's state was marked as copied from a peer. Only a comparison can clear that mark.
   if (!context_.is_healing()) comparisons_.seek_confirmation();
   if (wanted.term == Term{}) {
     if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
@@ -130,15 +130,17 @@ void Repair::accept_received() {
   core_.snapshot_received(wanted, true, sleep_.now());
 }
 
-/// Saves a disputed state before a snapshot overwrites it, in the same way as a state that the
-/// majority has outvoted. A disputed state may be the only right one.
+/// If the replicas' states differ and no majority agrees, takes this replica's state out of
+/// service. That causes the state to be saved before a snapshot overwrites it, in case it is the
+/// only correct one.
 void Repair::withdraw_if_disputed() {
   if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
   const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
   context_.machine.handle(lifecycle::TroubleFound{why, true});
 }
 
-// The log on disk already begins after the snapshot: after a crash, recovery repeats this restore.
+// Restores the state machine from a peer's snapshot. The log on disk already begins after that
+// snapshot, so after a crash, recovery repeats the restore.
 void Repair::replace_state(const SnapshotInfo& file) {
   requests_.snapshot_replaces(file.meta.last.index);
   comparisons_.abandon();
@@ -227,10 +229,12 @@ void Repair::received(NodeId from, const HealRequest& request) {
   if (!reply) snapshots_.start();
 }
 
-/// A replica gives its state to a healing peer only after a comparison that began after the peer's
-/// first request, so that no wrong state spreads. If no comparison can confirm the state, the
-/// replica refuses, and the peer asks another member. Returns nullopt if a snapshot must be written
-/// first.
+/// Answers a peer that requests a snapshot to replace its damaged state. Returns nullopt if the
+/// snapshot must be written first.
+///
+/// To avoid spreading wrong data, this replica first has its own state confirmed, by a digest
+/// comparison that began after the peer's first request. If no comparison can confirm the state,
+/// the request is refused, and the peer asks another member.
 std::optional<HealReply> Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
   if (core_.is_restoring()) return refuse("its own state is being replaced");

@@ -37,7 +37,8 @@ class Repair {
   // --- healing ---
   void tick(Instant now);
   void state_lost();
-  /// See Status::damage.
+  /// While the replica is healing, returns what is wrong with its state and what it is waiting for.
+  /// Reported as Status::damage.
   std::optional<Error> damage() const;
   /// Returns the error with which to refuse requests, or nullopt if the state is usable.
   std::optional<Error> refusal_without_state() const;
@@ -61,13 +62,14 @@ class Repair {
   Snapshots& snapshots_;
   Comparisons comparisons_;
   Healer healer_{context_};
-  /// A snapshot from the leader, of which the core has not been told yet.
+  /// A snapshot that was received from the leader, but not yet reported to the core.
   std::optional<core::SnapshotWanted> received_;
-  /// Whether the snapshot being restored came from a peer. It is false if the replica is retrying
-  /// the restore of its own snapshot, for which the disk had no space at startup.
+  /// True if the snapshot being restored came from a peer. False if it is this replica's own
+  /// snapshot, whose restore is being retried because the disk was full at startup.
   bool restores_peers_file_ = false;
-  /// For each healing peer: its HealRequest::confirmed_after, and this replica's last log index
-  /// when the peer first sent that value.
+  /// For each peer that asks for a snapshot to heal from: first, its HealRequest::confirmed_after;
+  /// second, this replica's last log index when that value first arrived. Only a digest comparison
+  /// above both indexes can confirm this replica's state for that peer.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 

@@ -22,7 +22,8 @@ bool is_out_of_service(StateStanding standing) {
 
 StateStanding next(StateStanding standing, StandingEvent event) {
   using enum StateStanding;
-  // A state that is out of service is never compared, so only a restore changes its standing.
+  // While the state is out of service, it takes part in no comparison. Ignore every event except a
+  // snapshot restore.
   if (is_out_of_service(standing) && event != StandingEvent::restored) return standing;
   switch (event) {
     case StandingEvent::transfer_begun:
@@ -60,7 +61,8 @@ std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to) {
   using storage::StateMark;
   std::vector<MarkChange> changes;
   if (is_out_of_service(to)) return changes;
-  // Clears a stale marker `replaced`, whose removal may have failed after the previous split.
+  // When the replicas' states begin to disagree, clear StateMark::replaced. That marker may be left
+  // over from an earlier disagreement, if removing it failed.
   if (is_split(to) && !is_split(from)) changes.push_back({StateMark::replaced, false});
   if (is_split(from) != is_split(to)) changes.push_back({StateMark::split, is_split(to)});
   const bool is_replaced = to == StateStanding::replaced;

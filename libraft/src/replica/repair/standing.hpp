@@ -15,33 +15,44 @@
 namespace raft::replica {
 
 enum class StateStanding : std::uint8_t {
-  confirmed,      ///< The state was built from the log, or a comparison has confirmed it.
-  trusted,        ///< The operator has declared the state to be right.
-  copy,           ///< The state came, or is coming, from a peer. It counts towards no majority.
-  disputed,       ///< States differ, no majority agrees, and this one may be the only right one.
-  disputed_copy,  ///< Both `disputed` and `copy` apply.
-  withdrawn,      ///< The state was disputed, and is set aside so that a snapshot can replace it.
-  replaced,       ///< A snapshot has replaced the state, and the split is not settled yet.
-  outvoted,       ///< A comparison has found the state wrong, so it is out of service.
+  confirmed,  ///< The state was built from the log, or a comparison has confirmed it.
+  trusted,    ///< The operator has declared the state to be right.
+  /// The state came, or is coming, from a peer's snapshot. Its digest does not count towards a
+  /// majority.
+  copy,
+  /// The replicas' states differ and no majority agrees. This replica may hold the only correct
+  /// one.
+  disputed,
+  disputed_copy,  ///< The state is `disputed`, and it came, or is coming, from a peer's snapshot.
+  /// A disputed state was taken out of service, so that a peer's snapshot can replace it.
+  withdrawn,
+  /// A peer's snapshot has replaced a disputed state, and the replicas' disagreement is still
+  /// unresolved.
+  replaced,
+  outvoted,  ///< A comparison has found the state wrong, so it is out of service.
 };
 
 enum class StandingEvent : std::uint8_t {
   transfer_begun,  ///< A peer's snapshot has begun to arrive.
   restored,        ///< A peer's snapshot has been restored.
   split,           ///< A comparison has found different states and no majority.
-  settled,         ///< A comparison has found the right digest, but has not confirmed this state.
-  confirmed,       ///< A comparison has found this state right.
-  trusted,         ///< The operator has declared this state to be right.
-  taken_out,       ///< The state is taken out of service, although it can be read.
+  /// A comparison has determined the correct digest, but has not confirmed this replica's state.
+  settled,
+  confirmed,  ///< A comparison has found this state right.
+  trusted,    ///< The operator has declared this state to be right.
+  /// The replica stops serving from its state, because the state is outvoted or disputed. This
+  /// event does not cover a state that is unreadable.
+  taken_out,
 };
 
-/// Returns the standing after the event. No other code changes a standing.
+/// Returns the StateStanding that follows `event`. All transitions are defined here.
 StateStanding next(StateStanding standing, StandingEvent event);
 
 bool is_copy(StateStanding standing);
-/// Whether, as far as this replica knows, the states still differ and no majority agrees.
+/// Whether, as far as this replica knows, the replicas' states differ and no state has a majority.
 bool is_split(StateStanding standing);
-/// Whether the state may be the only right one, and so must be saved before a snapshot replaces it.
+/// Whether this replica may hold the only correct state. If so, the state must be saved before a
+/// snapshot replaces it.
 bool is_disputed(StateStanding standing);
 /// Whether the replica must not serve requests from this state, even after a restart.
 bool is_out_of_service(StateStanding standing);
@@ -53,9 +64,12 @@ struct MarkChange {
   storage::StateMark mark;
   bool is_set;
 };
-/// Returns the marker files to create or remove for a change of standing, in a crash-safe order.
-/// Two other places write marker files themselves. A snapshot transfer sets `copy`. Healing sets
-/// `differs`, then sets `replaced`, and finally removes `differs`.
+/// Returns the marker files to create or remove when the standing changes from `from` to `to`, in a
+/// crash-safe order.
+///
+/// The result omits the changes that other code makes. A snapshot transfer sets StateMark::copy.
+/// Healing sets StateMark::differs, then sets StateMark::replaced, and finally clears
+/// StateMark::differs.
 std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to);
 
 }  // namespace raft::replica

@@ -15,8 +15,8 @@ struct Survivor {
   /// Holds the error `conflict` if another group was already recovered from this replica. The
   /// replica may then be used only to repeat that recovery.
   Result<void> is_unused{};
-  /// If not empty, explains why the state is doubtful. Another replica with the same log is then
-  /// the better choice.
+  /// Why this replica's state may be wrong; empty if there is no such reason. If set, prefer
+  /// recovering from another replica that has the same log.
   std::string doubt{};
 };
 

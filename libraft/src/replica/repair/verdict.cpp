@@ -10,8 +10,9 @@ namespace {
 
 using Verdict = StateComparison::Verdict;
 
-/// Returns the digest that outvotes all others, if there is one. A voter that is a majority by
-/// itself needs a second member to agree.
+/// Returns the digest of the member that the operator has chosen, if any. Otherwise returns the
+/// digest that a majority reports. That majority must have at least two members, even if the group
+/// has only one voter. Members whose state came from a peer (`collected.copies`) do not count.
 std::optional<std::uint64_t> winning_digest(const CollectedDigests& collected,
                                             const Membership& membership) {
   if (collected.trusted) return collected.trusted_digest(membership);

@@ -21,14 +21,19 @@ struct CollectedDigests {
   /// The members whose state came from a peer's snapshot. They may all share that peer's error, so
   /// they do not count towards a majority.
   std::set<NodeId> copies{};
-  std::set<NodeId> healing{};  ///< These members have no state.
-  NodeId trusted{};            ///< The operator has said that this member's state is right.
-  bool is_split = false;       ///< Some member knows of an unsettled disagreement.
-  bool is_void = false;        ///< Some member has finished without the digest of `trusted`.
+  std::set<NodeId> healing{};  ///< The members whose state is unusable.
+  NodeId trusted{};            ///< The member whose state the operator has declared correct.
+  /// Whether any member reports an unresolved disagreement between the replicas' digests.
+  bool is_split = false;
+  /// Some member has finished the comparison without accepting the state of `trusted`. That cancels
+  /// the operator's choice.
+  bool is_void = false;
 
-  /// Returns the trusted member's digest, but only if a majority takes part in the comparison. A
-  /// member that applies the Compare entry late must not act on that digest alone: the others may
-  /// have refused the operator's request, and the trusted member's state may have changed since.
+  /// Returns the digest of `trusted`, the member whose state the operator has declared correct.
+  ///
+  /// Returns nullopt unless a majority takes part in the comparison. Otherwise a replica that
+  /// applies the Compare entry late could act on an outdated choice: the other members may have
+  /// refused the operator's request, and the trusted member's state may have changed since.
   std::optional<std::uint64_t> trusted_digest(const Membership& membership) const;
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };
@@ -36,10 +41,13 @@ struct CollectedDigests {
 /// Compares the digests. Sets only `verdict`, `differing`, `absent` and `copies` in the result.
 StateComparison judge(const CollectedDigests& collected, const Membership& membership);
 
-/// Returns the digest that is known to be right: the trusted member's, or one that a majority
-/// shares (not counting `copies`), or one that all members share. After a disagreement, unanimity
-/// is not enough if any state was copied from a peer, since the copy may have replaced the right
-/// state.
+/// Returns the digest that is known to be correct, if there is one. A digest is correct if the
+/// operator has chosen its member, or if a majority (at least two members) reports it. Members in
+/// `collected.copies` do not count towards that majority.
+///
+/// A digest is also correct if it is unanimous among the members that are not healing. Unanimity is
+/// not enough if a disagreement is unresolved and some member's state came from a peer's snapshot.
+/// That snapshot may have overwritten the only correct state.
 std::optional<std::uint64_t> settled_digest(const CollectedDigests& collected,
                                             const Membership& membership);
 

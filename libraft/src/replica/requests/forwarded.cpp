@@ -30,8 +30,9 @@ bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, cons
                        expiry.term == core_.term() ? late : requests_.not_leading());
     return false;
   }
-  // Converted to the leader's clock, the deadline is earlier than the caller's real one. So the
-  // leader gives the request at least the default deadline.
+  // Allow the request at least `default_deadline`, because `expiry` understates the caller's
+  // deadline. The follower computed `expiry` from an estimate of the leader's clock, and that
+  // estimate lags by the network delay.
   const Instant now = sleep_.last_look();
   const Instant deadline = std::max(now + default_deadline, deadline_in(expiry, now));
   const Ticket ticket = requests_.start({std::move(request), std::move(done), deadline, from});
@@ -52,8 +53,9 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
-  // Overload is checked first, even for a command that follows a refused one in its chain. With
-  // `dropped`, the follower would send that command again in vain.
+  // Check for overload first. The ordering check below fails with `dropped` if an earlier command
+  // of the same chain (ordered sequence) was refused. The follower would react to `dropped` by
+  // resending the command to this overloaded leader.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {
@@ -88,15 +90,16 @@ void Forwarded::received(NodeId from, const TransferRequest& request, Reply repl
                   request.expiry);
 }
 
-// Joining is idempotent: for a member with the same instance, at most its address and attributes
-// are updated.
+// Joining is idempotent. If the node is already a member with the same instance id, the request can
+// only update its address and attributes.
 void Forwarded::received(NodeId from, JoinRequest request, Reply reply) {
   Done done = answer_with(from, request.id, std::move(reply));
   if (!context_.leads()) return requests_.complete(std::move(done), requests_.not_leading());
   Member& newcomer = request.member;
   const ClusterVersion cluster = core_.membership().membership->version;
   if (const auto fits = check_version(newcomer.id, request.newest, cluster); !fits) {
-    // A node of version 1 would keep asking after newer_format.
+    // Send invalid_argument instead of newer_format to a node of library version 1, which would
+    // keep retrying after newer_format.
     const Errc code =
         !has(request.newest, Feature::versions) ? Errc::invalid_argument : fits.code();
     return requests_.complete(std::move(done), Error{code, fits.error().detail});

@@ -1,5 +1,5 @@
-// Serves the requests that other nodes forward to this one. It never forwards them again, because a
-// request could then circle while leaders change.
+// Serves the requests that other nodes forward to this node. A request is never forwarded a second
+// time, because it could then loop between nodes while leadership changes.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,9 @@ class Forwarded {
   const core::Core& core_ = context_.core;
   Sleep& sleep_;
   Requests& requests_;
-  /// For each peer, the chain in which a command was refused; see Callers.
+  /// For each peer, the id of the last chain in which a command was refused. A chain is a sequence
+  /// of proposals that must stay in order. Once one is refused, the rest of the chain is refused
+  /// too.
   std::map<NodeId, std::uint64_t> broken_chains_;
 };
 

@@ -1,4 +1,5 @@
-// Converts a follower's deadlines to the leader's clock, so that it can refuse late requests.
+// Converts a follower's deadlines to the leader's clock, so that the leader can refuse expired
+// requests.
 #pragma once
 
 #include <chrono>
@@ -9,9 +10,9 @@
 
 namespace raft::replica {
 
-/// The leader's clock shows at least what its last message says, plus the time since that arrived.
-/// So a translated deadline is never later than the true one, however long messages take, as far as
-/// both clocks run at the same rate.
+/// Estimates the leader's clock as the timestamp of its last message plus the time since that
+/// message arrived. Network delay can only make this estimate too low. So a deadline converted to
+/// the leader's clock is never too late, provided both clocks run at the same rate.
 class LeaderClock {
  public:
   /// A message of the present leader has arrived.
@@ -23,8 +24,9 @@ class LeaderClock {
     heard_at_ = now;
   }
 
-  /// Binds the request to `term`, even if the deadline is far away or the leader's clock is
-  /// unknown. In a later term, the request could be reordered with one that was sent after it.
+  /// Converts a request's deadline to the leader's clock. The request also expires when `term`
+  /// ends, even if the deadline is far away or the leader's clock is unknown. If it ran in a later
+  /// term, it could be reordered with a request sent after it.
   Expiry expiry_of(Instant deadline, Term term) const {
     constexpr Duration far_future = std::chrono::years(140);
     if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {term, far_future};
@@ -37,8 +39,9 @@ class LeaderClock {
   Instant heard_at_{};
 };
 
-/// The leader of `term` calls this. A deadline from another term cannot be compared, since the host
-/// may have rebooted in between.
+/// Whether a forwarded request has expired. Called by the leader of `term`. A deadline from another
+/// term counts as expired: the host may have rebooted since, so the clock values are not
+/// comparable.
 inline bool has_expired(const Expiry& expiry, Term term, Instant now) {
   return expiry.term != Term{} && (expiry.term != term || now.time_since_epoch() >= expiry.at);
 }

@@ -1,5 +1,5 @@
-// Reads applied commands from the log. The request waits for the machine, asks it which commands
-// were not executed, and reads the entries on a worker.
+// Reads applied commands from the log. A request first queries the state machine for the commands
+// that were skipped, and then reads the entries on a worker thread.
 #include <algorithm>
 #include <utility>
 
@@ -9,10 +9,11 @@
 namespace raft::replica {
 namespace {
 
-/// Limits how many indexes of skipped commands one read copies on the state machine's thread.
+/// Limits the number of log entries that one read covers. This bounds the work on the state
+/// machine's thread, where the read copies the indexes of the skipped commands in that range.
 constexpr std::uint64_t page_entries_max = 4096;
 
-/// `version` is in force at the first entry.
+/// Reads the requested commands into `page`. `version` is the cluster version at `read.from`.
 Result<void> fill_page(const LogRead& read, ClusterVersion version, const Storage& storage,
                        LogPage& page) {
   const LogRead::Known& known = *read.known;
@@ -60,7 +61,8 @@ void Requests::read_entries(Ticket ticket) {
   const LogRead& read = std::get<LogRead>(callers_.at(ticket).request);
   const auto end = [this, ticket, read](const Result<void>& result) {
     if (!result && result.code() == Errc::compacted) {
-      // The disk may have compacted more than the core has heard of.
+      // Tell the caller where to resume. Always resume after `read.from`: that entry has been
+      // compacted, even if the core's log base does not show it yet.
       read.page->next =
           std::max({read.known->after, core_.log().base().last.index, read.from}).next();
       return answer(ticket, Error{Errc::compacted, "entry " + to_string(read.from) +
@@ -73,7 +75,8 @@ void Requests::read_entries(Ticket ticket) {
   if (read.from <= std::max(read.known->after, core_.log().base().last.index)) {
     return end(Errc::compacted);
   }
-  // The worker fills a separate page, because a cancelled caller may use its own page meanwhile.
+  // The worker fills a temporary page. If the request is cancelled, the caller may reuse its own
+  // page while the worker is still running.
   auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
   const ClusterVersion version = core_.log().membership_at(read.from).membership->version;
   context_.ports.worker.run(

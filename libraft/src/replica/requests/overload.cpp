@@ -5,10 +5,12 @@
 namespace raft::replica {
 namespace {
 
-/// A command is admitted if the backlog is shorter than this, whatever its estimated cost. The
-/// estimate can only be corrected by jobs of several commands.
+/// With fewer unapplied entries than this, no command is rejected for its estimated cost. This lets
+/// small batches form even if the estimate is too high. Measuring those batches then corrects it.
 constexpr std::uint64_t backlog_always_admitted = 4;
-/// A wait is predicted only from jobs that took at least an eighth of that wait.
+/// Limits extrapolation from a short sample. The cost per command is estimated from the last two
+/// long apply jobs. If they took time T in total, the estimate is ignored for a command whose
+/// deadline is more than `extrapolation_max * T` away.
 constexpr int extrapolation_max = 8;
 
 }  // namespace
@@ -32,7 +34,8 @@ bool Overload::is_too_late(std::uint64_t backlog, Duration waited, Duration time
   if (each == Duration{0} || backlog < backlog_always_admitted) return false;
   if (was_idle_before(now - waited)) return false;
   if (last_[0].took + last_[1].took < time_left / extrapolation_max) return false;
-  // The rest of the time is for the replication, and for commands that cost more than the mean.
+  // The backlog may use three quarters of the time left. The rest is a margin for replication, and
+  // for commands that cost more than the mean.
   return static_cast<Duration::rep>(backlog) >= time_left / 4 * 3 / each;
 }
 

@@ -1,5 +1,5 @@
-// The requests of a replica, from their start to their result. A leader starts them at once. Other
-// nodes forward them to the leader at the end of the turn, or keep them until there is one.
+// Tracks a replica's requests from start to result. A leader starts them at once. Other nodes
+// forward them at the end of the event loop iteration, or hold them until a leader is known.
 #pragma once
 
 #include <cstdint>
@@ -19,18 +19,19 @@ namespace raft::replica {
 
 class Requests {
  public:
-  /// Returns the error for requests that need the state machine, if its state is lost.
+  /// A callback that returns the error with which to refuse requests while the state machine's data
+  /// is unusable. It returns nullopt if the data is usable.
   using Refusal = std::function<std::optional<Error>()>;
 
   Requests(Context& context, Sleep& sleep, Refusal without_state);
 
-  /// Refuses the request, begins it, or lets it wait for its event.
+  /// Rejects the request, starts it, or queues it until it can proceed.
   Ticket start(Caller&& caller);
   Ticket await(Event event, AnyDone done, Wait wait = {});
   Ticket read(ReadLevel level, Instant deadline, Read::Function function, Done done);
   Ticket await_applied(Index index, Done done);
   Ticket read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page, Done done);
-  /// Starts a request that has the default deadline. `from`: the node that has forwarded it.
+  /// Starts a request with the default deadline. `from` is the node that forwarded it, if any.
   Ticket ask(Request request, AnyDone done, NodeId from = {});
   void cancel(Ticket ticket);
   void answer(Ticket ticket, Result<Applied>&& result);
@@ -38,14 +39,16 @@ class Requests {
   void complete(AnyDone done, Result<Applied>&& result);
   /// Returns the error for a forwarded request if this node cannot act as the leader.
   Error not_leading() const;
-  /// Returns `busy` if this node leads, and its state machine is too far behind for a new command.
+  /// Returns Errc::busy if this node is the leader, and its state machine is too far behind to
+  /// apply a new command by `deadline`.
   std::optional<Error> overload(Instant deadline);
 
   // --- the machine ---
   void applied(const Entry& entry, Outcome& outcome);
   void job_took(const std::vector<EntryPtr>& entries, Duration took);
   void membership_applied();
-  /// Serves the requests that wait for an index which the state machine has now applied.
+  /// Serves the requests that were waiting for the state machine to reach its current applied
+  /// index.
   void machine_advanced();
   void snapshot_replaces(Index upto);
   void state_lost();
@@ -54,7 +57,8 @@ class Requests {
 
   // --- the leader ---
   void granted(const core::ReadGrant& grant);
-  /// Starts the requests that wait for a leader, or forwards them to it.
+  /// Dispatches the requests that are waiting for a leader: starts them if this node is the leader,
+  /// and otherwise forwards them to the leader.
   void ask_leader();
   void received(NodeId from, ProposeReply reply);
   void received(NodeId from, const ReadReply& reply);
@@ -63,7 +67,7 @@ class Requests {
   bool awaits_answer_of(NodeId node) const;
   /// Whether a caller has asked the leader to remove this node, and waits for the answer.
   bool awaits_own_removal() const;
-  /// Whether a write waits for this node's machine.
+  /// Whether a write request is waiting to be applied by the local state machine.
   bool awaits_apply() const;
   void leader_changed();
   /// Resends or ends the requests that were forwarded to a former leader. Each tick calls this.
@@ -75,7 +79,8 @@ class Requests {
   // --- time, and the end ---
   /// Ends the requests whose deadline has passed.
   void expire();
-  /// Completes the waits for a membership or a change of leadership, at the end of a turn.
+  /// Completes the requests that wait for a membership or leadership change. Called at the end of
+  /// an event loop iteration.
   void tell_waiting();
   void answer_all(std::initializer_list<Awaited> events, const Error& error);
   void give_up_all(const Error& error);
@@ -84,7 +89,7 @@ class Requests {
   Results& results() { return results_; }
 
  private:
-  // requests.cpp
+  // Defined in requests.cpp.
   bool may_begin_at_once(const Caller& caller);
   void follow_term();
   bool may_send_proposals();
@@ -106,7 +111,7 @@ class Requests {
   Error no_leader(const Request& request) const;
   void give_up(Ticket ticket, Error error);
 
-  // forwarding.cpp
+  // Defined in forwarding.cpp.
   void pass_on(Ticket ticket, NodeId leader);
   void wait_for_answer(Ticket ticket, NodeId leader);
   template <class... Kinds>
@@ -115,7 +120,7 @@ class Requests {
   void wait_for_leader(Ticket ticket);
   void lost(Ticket ticket, const char* why);
 
-  // log_reading.cpp
+  // Defined in log_reading.cpp.
   static util::UniqueFunction<void(const Machine&)> find_skipped(const LogRead& read);
   void read_entries(Ticket ticket);
 
@@ -125,17 +130,20 @@ class Requests {
   const Refusal refusal_without_state_;
   const Index committed_at_start_ = core_.commit();
 
-  /// The number of the last request to another node. It begins at random, because a new data
-  /// directory counts its boots from the start again, and a late answer to the old directory must
-  /// match no request.
+  /// The id of the last request sent to another node. It starts at a random value, so that a late
+  /// reply from before a disk replacement matches no new request. The boot counter cannot ensure
+  /// that, because it restarts with a new data directory.
   std::uint64_t last_question_;
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
   Overload overload_{context_.options.timing.election_timeout};
-  Term chain_term_;         ///< The term of the present chain of proposals; see Callers.
-  Instant refusals_due_{};  ///< When a former leader's refusals should have arrived.
-  Term committed_term_;     ///< The term of the last committed entry.
-  Instant ask_again_at_{};  ///< When to forward again after a refusal.
+  /// The term in which the current ordered sequence (chain) of proposals is sent; see Callers.
+  Term chain_term_;
+  /// The time by which a former leader is expected to have rejected the requests forwarded to it.
+  Instant refusals_due_{};
+  Term committed_term_;  ///< The term of the last committed entry.
+  /// The earliest time to forward requests again after the leader has refused one.
+  Instant ask_again_at_{};
 };
 
 }  // namespace raft::replica

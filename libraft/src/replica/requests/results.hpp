@@ -1,4 +1,4 @@
-// The results of a replica's requests, which their callers get at the end of a turn.
+// Queues the results of requests, for delivery at the end of the event loop iteration.
 #pragma once
 
 #include <cstddef>
@@ -13,10 +13,10 @@ class Results {
   /// Reserves memory, so that the next add() does not allocate.
   void reserve_one();
   void add(AnyDone done, Result<Applied>&& result);
-  /// Hands results to their callers until the replies exceed `bytes_max` in all. Returns whether
-  /// some are left. A caller may make new requests meanwhile.
+  /// Delivers queued results until the total size of the delivered replies exceeds `bytes_max`.
+  /// Returns whether any results remain queued. The callbacks may start new requests.
   bool deliver(std::size_t bytes_max);
-  /// Returns the size of the replies that wait.
+  /// Returns the total size of the undelivered replies.
   std::size_t bytes() const { return bytes_; }
 
  private:

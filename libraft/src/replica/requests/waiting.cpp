@@ -1,4 +1,5 @@
-// Requests that only wait: for leadership and its end, for an index, for a membership.
+// Implements the requests that wait for an event: gaining or losing leadership, applying a log
+// index, or a membership change.
 #include <utility>
 
 #include "replica/requests/requests.hpp"
@@ -22,12 +23,12 @@ void Requests::tell_waiting() {
     while (const auto ticket = callers_.waiting_up_to(upto)) answer(*ticket, Applied{{}, what});
   };
 
-  // Memberships from before this replica was added are not reported. They may list an erased
-  // replica, or an earlier node with the same id.
+  // Do not report memberships from before this replica was added. If they list this node's id, they
+  // refer to a replica that was since erased, or to an earlier node with the same id.
   if (const auto named = core_.named_by(); named && context_.applied_membership.index >= *named) {
     tell({Awaited::membership, context_.applied_membership.index.value}, {});
   }
-  // Leadership counts once all entries of earlier terms are applied.
+  // Leadership is reported only once all entries of earlier terms are applied.
   const bool leads = context_.leads() && context_.applied >= core_.leader_state()->term_start;
   const Term term = leads ? core_.term() : Term{};
   if (term != Term{}) tell({Awaited::leadership}, {term, context_.applied});

@@ -54,8 +54,8 @@ bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
   return has_fallen;
 }
 
-/// A suspension of this process does not count as silence, because what the peers sent meanwhile is
-/// still unread.
+/// Excludes time during which this process was suspended from each peer's silence. The peers may
+/// have sent heartbeats in that time that have not been read yet.
 void NodeHeartbeats::discount_suspension(Instant now) {
   const Duration gap = now - std::exchange(looked_, now).value_or(now);
   if (gap / 2 <= period_) return;

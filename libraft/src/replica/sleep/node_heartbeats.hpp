@@ -30,7 +30,8 @@ class NodeHeartbeats {
   bool is_due(Instant now);
   /// Whether it is time to tell the groups about recent incoming traffic from their peers.
   bool is_inflow_due(Instant now);
-  /// Whether a peer has been silent for an election timeout. Each silence is reported once.
+  /// Whether a peer has been silent for an election timeout. Returns true only once for each period
+  /// of silence.
   bool has_peer_fallen_silent(Instant now);
 
  private:

@@ -8,8 +8,9 @@
 
 namespace raft::replica {
 
-/// This is called at least once a tick, so a longer gap means that the process was suspended. The
-/// core is told of the gap first, or it would conclude that its peers have been silent.
+/// Returns the current time, and detects whether the process was suspended. An awake group calls
+/// this at least once per tick, so a longer gap indicates a suspension. The gap is reported to the
+/// core, which would otherwise conclude that its peers have been silent.
 Instant Sleep::now() {
   if (asleep_since_) return context_.ports.driver.now();
   const Duration usual = context_.options.timing.tick + context_.options.timing.heartbeat;
@@ -19,15 +20,19 @@ Instant Sleep::now() {
   return now;
 }
 
-/// Whether each peer either has the whole log and sends node heartbeats, or is unresponsive and
-/// will wake the group when it returns.
+/// Whether the leader may put the group to sleep. Each responsive peer must have the whole log and
+/// send node-level heartbeats.
+///
+/// An unresponsive peer normally does not prevent sleep, because it wakes the group when it
+/// returns. It does prevent sleep in three cases: it is connected but lacks committed entries; it
+/// is no longer a member; or it is needed for a majority.
 bool Sleep::may_peers_sleep(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || !has(membership.version, Feature::sleep))
     return false;
-  // The leader stays awake while heartbeats confirm a read index. Asleep it would drop the replies,
-  // and the first read after waking would have to wait for the next heartbeat.
+  // The leader stays awake while heartbeats confirm a read index. A sleeping leader would drop the
+  // replies, and the first read after waking would have to wait for the next heartbeat.
   if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
   for (const auto& [id, peer] : leader.peers) {
@@ -37,8 +42,8 @@ bool Sleep::may_peers_sleep(Instant now) const {
       if (context_.reaches(id) && peer.match < core_.commit()) return false;
       continue;
     }
-    // The leader stays awake for a peer whose reply is overdue. Asleep it would drop the reply, and
-    // would still count the peer as silent after waking.
+    // The leader stays awake for a peer whose reply is overdue. A sleeping leader would drop the
+    // reply, and would still count the peer as silent after waking.
     if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
     const std::optional<LastHeartbeat> heard = context_.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
@@ -75,7 +80,8 @@ bool Sleep::has_outdated_health(Instant now) const {
 
 void Sleep::received(NodeId from, const SleepRequest& request) {
   if (from == core_.leader()) sleep_asked_ = request;
-  // A failed replica wakes the leader, which would otherwise take it for a healthy follower.
+  // If this replica has failed, wake the leader. A sleeping leader would keep treating it as a
+  // healthy follower.
   if (context_.has_failed()) to_wake_.push_back(from);
 }
 
@@ -95,8 +101,9 @@ void Sleep::sleep_if_idle() {
     }
     return;
   }
-  // The leader stays awake for two election timeouts after a peer last applied an entry. The peer
-  // reports a backlog for that long, and its last report would stay in force during the sleep.
+  // The leader stays awake for two election timeouts after a peer last applied an entry, because
+  // the peer reports an apply backlog for that long. A leader that slept sooner would keep the
+  // stale report until it woke up.
   std::uint64_t work = core_.log().last_index().value;
   for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
   if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;
@@ -112,8 +119,8 @@ void Sleep::sleep_if_idle() {
   }
 }
 
-/// The timers continue from where they stopped. A follower's timer counts from the last heartbeat
-/// of the leader's node.
+/// Wakes the replica, and resumes its timers where they stopped. A follower's election timer counts
+/// from the last node-level heartbeat of the leader.
 void Sleep::wake_up(NodeId by) {
   const std::optional<Instant> since = std::exchange(asleep_since_, std::nullopt);
   if (!since) return;
@@ -134,7 +141,8 @@ void Sleep::wake_up(NodeId by) {
   context_.wake();
 }
 
-/// A failed replica wakes its peers too, or they would never learn of the failure.
+/// Sends a WakeRequest to each peer in `to_wake_`. A failed replica does this too, because sleeping
+/// peers would never notice its failure.
 void Sleep::wake_peers() {
   for (const NodeId peer : std::exchange(to_wake_, {})) {
     if (!has(context_.ports.transport.version_with(peer), Feature::sleep)) continue;

@@ -22,7 +22,7 @@ class Sleep {
 
   /// Returns the current time. Every timestamp that is passed to the core comes from here.
   Instant now();
-  /// Returns the last result of now() from while the replica was awake.
+  /// Returns the most recent time that now() returned while the replica was awake.
   Instant last_look() const { return looked_at_clock_; }
   /// Returns when the replica fell asleep, or nothing if it is awake.
   const std::optional<Instant>& since() const { return asleep_since_; }
@@ -35,12 +35,13 @@ class Sleep {
   /// expired. Members report their health only while the group is awake.
   bool has_outdated_health(Instant now) const;
 
-  /// `by` is a peer that is awake already, and so needs no waking.
+  /// Wakes this replica. A leader then wakes its peers, and a follower its leader. The peer `by` is
+  /// left out, because it is already awake.
   void wake_up(NodeId by = {});
   /// Notes a request, which keeps the group awake for a while. Returns now().
   Instant request_arrived() { return busy_at_ = now(); }
   void received(NodeId from, const SleepRequest& request);
-  /// Cancels the leader's request to sleep, because another message has followed it.
+  /// Discards the leader's pending SleepRequest. Called when a later message makes it obsolete.
   void forget_request() { sleep_asked_.reset(); }
 
   /// Sends the pending WakeRequests. The replica calls this first in each event loop iteration.

@@ -9,7 +9,8 @@
 
 namespace raft::replica {
 
-// Estimates the size of the applied entries only. The others are counted when they are applied.
+// Counts only the applied entries' share of `bytes`. Unapplied entries are counted later, when they
+// are applied.
 void Compaction::recovered(std::uint64_t bytes) {
   const Index base = core_.log().base().last.index;
   const std::uint64_t entries =
@@ -42,8 +43,8 @@ void Compaction::request_durable_if_due() {
   }
 }
 
-// The request runs as a job between the machine's other calls, because it may block while the
-// database writes.
+// Asks the state machine to flush its store up to `upto`. The flush is queued as a state machine
+// job, because it may block while the database writes.
 void Compaction::request_durable(Index upto) {
   durable_requested_ = upto;
   context_.machine.handle(lifecycle::FlushAsked{upto});
@@ -54,7 +55,8 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
   const bool is_corrupt = error.code == Errc::corrupt;
   if (is_corrupt) {
     unreadable_ = core_.applied_index();
-    // Appends an entry, because a restart with an empty log would read the erased, corrupt records.
+    // Append an entry, so that the log is not empty after compaction. With an empty log, a restart
+    // would read the corrupt records even though they are deleted.
     core_.record_time(now);
   } else if (now < no_read_error_before_) {
     return;
@@ -76,8 +78,9 @@ void Compaction::drop_unreadable_entries(Index kept) {
   }
 }
 
-/// Compacts the log up to `upto`, except for a tail, so that followers slightly behind need no
-/// snapshot. Once per snapshot or flush: erasing a range costs about the same however long it is.
+/// Compacts the log up to `upto`, but keeps a tail, so that followers slightly behind need no
+/// snapshot. This runs only once per snapshot or flush, because deleting a short range costs about
+/// as much as deleting a long one.
 void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
   const core::Log& log = core_.log();
   const std::uint64_t trailing = retention_.trailing_entries;
@@ -85,8 +88,9 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
   base = std::min(upto, std::max(base, sizes_.reaching_back(retention_.snapshot_log_bytes)));
   const Index limit = core_.compaction_limit();
   if (limit < base) {
-    // While a large snapshot is sent, the log may grow by as much. Those entries must stay, or the
-    // transfer was in vain.
+    // Retain the entries that follow a snapshot being sent; without them, the receiver would need
+    // another snapshot. Allow them to grow to the configured limit or the snapshot's size,
+    // whichever is larger.
     const std::uint64_t hold_bytes_max =
         std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
     if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
@@ -98,16 +102,17 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
         core_.snapshot_failed(holder, now);
       }
     }
-    base = limit;  // The rest is erased once these peers have caught up.
+    base = limit;  // The rest is compacted once the snapshot receivers have caught up.
   } else {
     shortened_for_ = upto;
   }
   if (base > log.base().last.index) compact_log(base);
 }
 
-/// Keeps the log within its share of the disk, whatever Retention allows.
+/// Keeps the log within its share of the disk, even if the Retention options allow a longer log.
 void Compaction::make_room(Index kept, Instant now) {
-  // The head and the sessions of a snapshot may grow by more than the entries suggest.
+  // A margin for the snapshot's header and client sessions, which may grow by more than the size of
+  // the applied entries.
   constexpr std::uint64_t block_bytes = 4096;
   const std::optional<std::uint64_t> target = share_.log_target();
   if (target && !compacting_) drop_tail(std::min(kept, sizes_.reaching_back(*target)), now);
@@ -117,8 +122,8 @@ void Compaction::make_room(Index kept, Instant now) {
     if (frees_log && share_.begin_write(0, unkept, now)) request_durable(core_.applied_index());
     return;
   }
-  // On a short disk the state may have shrunk by deletions. Otherwise a snapshot must free more
-  // than it writes.
+  // Normally a snapshot is taken only if it frees more log bytes than it writes. If the disk is low
+  // on space, try even without that gain, because deletions may have shrunk the state.
   const std::uint64_t last = snapshots_.newest_bytes();
   const bool is_short = share_.is_disk_short();
   const bool helps =
@@ -130,9 +135,10 @@ void Compaction::make_room(Index kept, Instant now) {
     snapshots_.start(*bytes_max);
 }
 
-/// Compacts the log up to `upto`, but keeps the entries that a member lacks if that member is
-/// connected or may soon be back. Its disk is probably short of space too, and then it could not
-/// receive a snapshot. Only a leader knows which entries a member lacks.
+/// Frees disk space by compacting the log up to `upto`. Keeps the entries that a connected or
+/// recently seen member still needs: that member is probably low on disk space too, and may have no
+/// room for a snapshot. A follower cannot tell which entries a member needs, so it skips compaction
+/// if a member has recently disconnected.
 void Compaction::drop_tail(Index upto, Instant now) {
   constexpr int absence_max = 600;  // In election timeouts.
   const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;

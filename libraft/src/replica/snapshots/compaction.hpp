@@ -14,21 +14,22 @@ class Compaction {
   struct Needs {
     bool snapshot = false;  ///< A caller has asked for a snapshot.
     bool space = false;
-    /// Compaction should wait. An absent member may have the only correct state, and a snapshot
-    /// would overwrite that state.
+    /// Whether to postpone compaction. An absent member may hold the only correct state. After
+    /// compaction it would need a snapshot, which would overwrite that state.
     bool whole_log = false;
   };
 
   Compaction(Context& context, Snapshots& snapshots) : context_(context), snapshots_(snapshots) {}
 
-  /// `bytes` is the size of the whole log at the start.
+  /// Initializes the log size estimate at startup. `bytes` is the size of the whole recovered log.
   void recovered(std::uint64_t bytes);
   void applied(const Entry& entry) { sizes_.applied(entry.index, size_of(entry)); }
   /// Asks for a snapshot or a flush if the log is long or exceeds its share of the disk. Compacts
   /// the entries that the last snapshot or flush covers.
   void maintain(const Needs& needs, Instant now);
   void request_durable(Index upto);
-  /// Old entries cannot be read for a peer. If they are corrupt, a snapshot replaces them.
+  /// Called when reading log entries for a peer has failed. If they are corrupt, they will be
+  /// compacted, and the peer gets a snapshot instead.
   void no_entries_to_send(NodeId peer, const Error& error, Instant now);
 
   /// Returns the size of the applied entries after `from`.
@@ -54,8 +55,9 @@ class Compaction {
   LogSizes sizes_{retention_.snapshot_log_bytes};
   DiskShare share_{context_.ports.storage, context_.ports.driver};
   bool compacting_ = false;
-  Index shortened_for_;  ///< The last snapshot or flush that the log was shortened for.
-  Index unreadable_;     ///< The log up to here has a corrupt entry, and is to be compacted.
+  Index shortened_for_;  ///< The index of the last snapshot or flush that led to a log compaction.
+  /// The index up to which the log must be compacted to remove a corrupt entry.
+  Index unreadable_;
   /// Throttles the logging of read errors, since each heartbeat reply makes the leader read again.
   Instant no_read_error_before_{};
   Index durable_requested_;

@@ -23,8 +23,9 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   const storage::Space space = storage_.space();
   std::uint64_t room = 0;
   if (space.is_short()) {
-    // If other data fills the disk, the logs stay: they let a follower catch up that has no space
-    // for a snapshot. On disk a log may take twice the bytes of its entries.
+    // Do not compact if even deleting the logs of all groups would free too little space. The
+    // entries are still useful to a follower that has no space for a snapshot. The factor 2 is
+    // there because a log may occupy twice the size of its entries on disk.
     const std::uint64_t missing = space.needed - space.free;
     if (2 * logs.bytes() < missing) return std::nullopt;
     room = logs.bytes() - std::min(logs.bytes(), missing);
@@ -37,9 +38,12 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   return log_.bytes() > share ? std::optional(share / 2) : std::nullopt;
 }
 
-/// Early writes together never make the disk short of space. On a disk that is short already, they
-/// leave half of the free space to the log. A single write may try with less than `most`, which is
-/// only an upper bound.
+/// Reserves disk space for a snapshot or flush that runs early to free log space. The reservations
+/// of all groups together must not make disk space run low. If space is already low, they may use
+/// half of the free space, leaving the rest for the log.
+///
+/// If `most` bytes do not fit and no other group has a reservation, grants the bytes that do fit,
+/// because the write may need fewer than `most`.
 std::optional<std::uint64_t> DiskShare::begin_write(std::uint64_t least, std::uint64_t most,
                                                     Instant now) {
   if (write_.bytes() > 0 || now < written_at_ + pause_) return std::nullopt;

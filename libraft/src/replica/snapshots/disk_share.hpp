@@ -1,4 +1,5 @@
-// A group's share of its node's disk: how long its log may be, and what it may write to shorten it.
+// Limits a group's disk use: the size of its log, and of the snapshots and flushes that are written
+// early to compact the log.
 #pragma once
 
 #include <cstdint>
@@ -8,15 +9,15 @@
 
 namespace raft::replica {
 
-/// The room for a node's logs is their present size plus the bytes that can be written before the
-/// disk is short of space. Once the logs exceed half of that room, each log is limited to an equal
-/// share of that half.
+/// Divides disk space among the logs of a node's groups. The available space is the logs' current
+/// size plus the bytes that can be written before the disk runs low. Once the logs use more than
+/// half of it, each log is limited to an equal share of that half.
 class DiskShare {
  public:
   DiskShare(const Storage& storage, Driver& driver) : storage_(storage), driver_(driver) {}
 
-  /// Must be called periodically. `is_writing` says that the write which begin_write() last allowed
-  /// is still running.
+  /// Must be called periodically. `is_writing` is true while the snapshot or flush for which
+  /// begin_write() last reserved space is still running.
   void update(std::uint64_t log_bytes, bool is_writing, Instant now);
   /// Returns the size to which this log should be compacted, if it exceeds its share.
   std::optional<std::uint64_t> log_target() const;
@@ -25,7 +26,7 @@ class DiskShare {
   /// Reserves space for an early snapshot or flush of `least` to `most` bytes. Returns the reserved
   /// size, or nothing if the write must wait.
   std::optional<std::uint64_t> begin_write(std::uint64_t least, std::uint64_t most, Instant now);
-  /// Shrinks the reservation to the size that the finished write has.
+  /// Shrinks the disk space reservation to the number of bytes actually written.
   void wrote(std::uint64_t bytes);
 
   /// Whether no space is reserved and the log is within its share.
@@ -38,9 +39,12 @@ class DiskShare {
   Driver& driver_;
 
   Budget::Claim log_;
-  Budget::Claim write_;  ///< The reservation. It lasts until Storage::space() shows the write.
+  /// The disk space reserved for a snapshot or flush. It is held until Storage::space() reflects
+  /// the written bytes.
+  Budget::Claim write_;
   Instant written_at_{};
-  Duration pause_{};  ///< The pause after a write. It grows while writes do not help.
+  /// The pause between early snapshots or flushes. It grows while they free too little space.
+  Duration pause_{};
   bool was_short_ = false;
 };
 

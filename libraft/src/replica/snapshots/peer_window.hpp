@@ -8,19 +8,20 @@
 
 namespace raft::replica {
 
-/// Adapts the window to the latency from a chunk's request until it is written, as TCP Vegas does.
-/// While the latency is at most 1.5 times the lowest one seen, the window doubles in each round
-/// trip. Above 3 times the lowest, chunks are queueing on the link or at a disk, and the window
-/// halves.
+/// Adapts the window size to chunk latency, as TCP Vegas does. The latency is the time from
+/// requesting a chunk to having written it. While it is at most 1.5 times the lowest latency seen,
+/// the window doubles in each round trip. Above 3 times the lowest, chunks are queueing on the link
+/// or at a disk, and the window halves.
 class PeerWindow {
  public:
-  /// The limits of the transfer that a chunk belongs to.
+  /// The minimum and maximum window size for one transfer.
   struct Range {
     std::uint64_t bytes_min;
     std::uint64_t bytes_max;
   };
 
-  /// The size of the window. A transfer may always use its `bytes_min`, even if that is larger.
+  /// Returns the window size. A transfer may always have Range::bytes_min bytes in flight, even if
+  /// the window is smaller.
   std::uint64_t bytes() const { return bytes_; }
 
   void written(std::uint64_t chunk_bytes, Duration took, const Range& range) {
@@ -28,13 +29,14 @@ class PeerWindow {
     if (2 * took <= 3 * quickest_) {
       bytes_ = std::min(std::max(bytes_, range.bytes_min) + chunk_bytes, range.bytes_max);
     } else if (took > 3 * quickest_) {
-      // The window shrinks only by half a chunk, because the sender gives the transfer up if the
-      // requests stop.
+      // Shrink the window by only half a chunk per chunk received, so that this node keeps
+      // requesting chunks. The snapshot's sender aborts the transfer if the requests stop.
       bytes_ -= std::min(bytes_, chunk_bytes / 2);
     }
   }
 
-  /// Closes the window before requests are repeated, since the peer may still answer the old ones.
+  /// Resets the window to zero when a transfer stalls. The peer may still answer the outstanding
+  /// requests, so resending a whole window of them could double the data in flight.
   void stalled() { bytes_ = 0; }
 
  private:

@@ -11,29 +11,32 @@
 
 namespace raft::replica {
 
-/// The core repeats a failed offer every few seconds, which costs nothing while the file exists.
-/// But a durable machine copies its whole store for each offer, so those copies need longer pauses.
+/// Limits how often the leader writes a new snapshot for a peer whose transfers keep failing. The
+/// core retries every few seconds, which is cheap if the snapshot file can be reused. A durable
+/// state machine must copy its whole store for each retry, so it needs a longer backoff.
 class RetryPace {
  public:
-  /// This node has written a part of a snapshot, or all. That work began at `begun`, and takes
-  /// `least` at the highest rate at which files grow.
+  /// Records the cost of writing a snapshot, even a partial one. Writing began at `begun`. `least`
+  /// is how long it would have taken at the maximum write rate.
   void wrote(Duration least, Instant begun, Instant now) {
     least_cost_ = least;
     cost_ = std::max(least, now - begun);
     written_at_ = now;
   }
 
-  /// Whether a snapshot may be written for this peer of the leader now. If so, counts the attempt.
-  /// `free_bytes` is the space on the leader's own disk.
+  /// Whether the leader may write a snapshot for this peer now. If so, counts the attempt.
+  /// `free_bytes` is the free space on the leader's disk.
   bool admit(const core::Core& core, NodeId id, const core::Progress& peer,
              std::uint64_t free_bytes, Instant now) {
-    // A new term or membership begins the count again, and so does any progress of the peer.
+    // The count of attempts is reset when the term or membership changes, or the peer makes
+    // progress.
     const std::pair era(core.term(), core.membership().index);
     if (std::exchange(era_, era) != era) attempts_.clear();
     Attempts& attempts = attempts_[id];
     if (attempts.match != peer.match) attempts = {peer.match};
     const bool has_got_space = std::exchange(attempts.was_full, peer.is_full) && !peer.is_full;
-    // The earlier copies may have failed for lack of space on the leader's own disk.
+    // Skip the backoff if the leader now has much more free disk space, because the earlier
+    // snapshots may have failed for lack of it.
     const bool has_more_room = free_bytes - free_bytes / 8 > attempts.most_free_bytes;
     const bool is_newly_needed = peer.is_needed && !attempts.was_needed;
     const bool is_due = attempts.count == 0 || now >= written_at_ + pause(attempts) ||
@@ -54,29 +57,33 @@ class RetryPace {
     int count = 0;
     bool was_full = false;
     bool was_needed = false;
-    Instant begun{};  ///< When the last copy for this peer began.
+    Instant begun{};  ///< When the last snapshot for this peer was started.
     std::uint64_t most_free_bytes = 0;
   };
 
-  /// A full peer reports when it has space, so it is tried only in case the state has shrunk.
+  /// Returns the backoff before the next snapshot. The backoff is long if the peer's disk was full:
+  /// a retry then helps only if the state has shrunk. admit() skips the backoff once the peer
+  /// reports free space.
   Duration pause(const Attempts& attempts) const {
     const Duration least = std::chrono::minutes(attempts.was_full ? 1 : 0);
     return std::min<Duration>(std::max(least_cost_, least) * (1 << (2 * attempts.count)),
                               std::chrono::hours(1));
   }
 
-  /// Whether the core's next request would come after the longest pause. That pause follows the
-  /// peer's own last copy, so that copies for another peer cannot postpone it for ever.
+  /// Whether a snapshot for this peer must be written now, because waiting for the core's next
+  /// retry would exceed the maximum backoff (`longest`). The backoff is measured from this peer's
+  /// last snapshot, so that snapshots for other peers cannot delay this peer for ever.
   bool is_last_chance(const Attempts& attempts, const core::Progress& peer, Instant now) const {
     using namespace std::chrono_literals;
     if (peer.is_full && !peer.is_needed) return false;
     const Duration longest = peer.is_needed ? 30s : std::max<Duration>(2min, 20 * cost_);
-    const Instant next_request = now + core::snapshot_pause_max + 2s;  // It awaits a heartbeat.
+    // Add 2 s, because the core delays its retry until the next heartbeat.
+    const Instant next_request = now + core::snapshot_pause_max + 2s;
     return next_request >= std::min(attempts.begun + cost_, written_at_) + longest;
   }
 
   Duration least_cost_{0};
-  Duration cost_{0};  ///< How long the last copy took.
+  Duration cost_{0};  ///< How long writing the last snapshot took.
   Instant written_at_{};
   std::pair<Term, Index> era_;
   std::map<NodeId, Attempts> attempts_;

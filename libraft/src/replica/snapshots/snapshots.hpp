@@ -15,10 +15,12 @@
 
 namespace raft::replica {
 
-/// The pause between two checks of a snapshot file that no peer has read to its end meanwhile.
+/// The minimum interval between corruption checks of a snapshot file. A failed transfer triggers an
+/// earlier check if, since the last check, peers have read at least the file's size in bytes.
 inline constexpr Duration verify_pause = std::chrono::minutes(1);
 
-/// The number of entries after a snapshot of `snapshot_bytes` at which the next one is due.
+/// Returns how many entries may follow a snapshot of size `snapshot_bytes` before the next snapshot
+/// is due.
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes);
 
 class Snapshots {
@@ -26,53 +28,60 @@ class Snapshots {
   Snapshots(Context& context, Requests& requests, const lifecycle::FirstState& first,
             SnapshotReceiver::Ended received);
 
-  /// Completes once a snapshot, or a durable machine's store, has all that is applied now.
+  /// Calls `done` once all entries applied so far are in a snapshot, or flushed to a durable state
+  /// machine's store.
   Ticket take(Done done);
   /// Advances the transfers in both directions.
   void tick(Instant now);
-  /// Must be called periodically. For `keeps_log`, see Compaction::Needs::whole_log.
+  /// Must be called periodically. `keeps_log` asks to postpone log compaction; see
+  /// Compaction::Needs::whole_log.
   void maintain(bool keeps_log, Instant now);
-  /// Asks for a capture, unless a snapshot is being written. The snapshot is given up if it exceeds
-  /// the `bytes_max` of the last call.
+  /// Starts a snapshot, unless one is being written. The snapshot is aborted if it grows beyond the
+  /// `bytes_max` of the most recent call.
   void start(std::uint64_t bytes_max = storage::plenty_bytes);
-  /// `took` is how long the machine needed for the capture.
+  /// Called when the state machine has captured its state for a snapshot. `took` is the duration of
+  /// the capture.
   void captured(Capture capture, Duration took);
   /// Offers a peer the newest snapshot, or takes one for it.
   void send(const core::SnapshotSend& request);
-  /// Names the peers that need a snapshot and did not get the last one. Empty: there are none.
+  /// Lists the peers that need a snapshot and whose last transfer failed. Empty if there are none.
   std::string stuck_peers() const;
   /// Stops writing and offering snapshots, because the state machine's state is lost.
   void abandon();
-  /// Takes a snapshot if one is due, and removes old files. Returns the index that the machine
-  /// would reach at a restart without the log.
+  /// Takes a snapshot if one is due, and removes old files. Returns the index up to which the state
+  /// can be recovered without the log.
   Index take_if_due(const LogSizes& sizes, bool is_asked_for);
 
-  /// Keeps a peer's file until the core has it installed.
+  /// Remembers a snapshot received from a peer until the core asks to install it.
   void received(const SnapshotInfo& file) { received_[file.meta.last.index] = file; }
   SnapshotInfo take_received(Index last);
-  /// The transfer of the leader's file has failed. If the file did not fit, the replica has a
-  /// shortage until it does, so that the leader knows when to try again.
+  /// Called when receiving the leader's snapshot has failed. If the snapshot did not fit on disk,
+  /// the replica reports a full disk until there is room for it. The leader uses that report to
+  /// decide when to retry.
   void declined(const SnapshotInfo& file, const Error& why);
-  /// Registers a finished file. A file that this node has written may be older than a snapshot that
-  /// was installed meanwhile.
+  /// Registers a complete snapshot file. It is not necessarily the newest one: a peer's snapshot
+  /// may have been installed while this node was writing `file`.
   void file_is_there(const SnapshotInfo& file);
   void remove_old_files();
-  /// Replaces the newest file if it is corrupt. Reads it at most once a minute.
+  /// Checks the newest snapshot file, at most once a minute, and replaces it if it is corrupt.
   void verify_newest();
-  /// Calls verify_newest(). Skips its pause if peers have read a whole file since the last check.
+  /// Checks the newest snapshot for corruption after a failed transfer. The check normally runs at
+  /// most once a minute, but runs sooner if peers have read as many bytes as the file holds since
+  /// the last check.
   void transfer_failed();
 
-  /// No file is being written, sent or received, and maintain() has none to remove.
+  /// Whether no snapshot is being written, sent or received, and none is waiting to be removed.
   bool is_idle() const;
-  /// False during the pause after a failed attempt.
+  /// Whether a snapshot may start. False during the backoff after failing to write one.
   bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
-  /// True from start() until the file is finished or given up.
+  /// True from start() until the snapshot is complete or aborted.
   bool is_taking() const { return bytes_max_.has_value(); }
-  /// Whether a snapshot may be taken early to free space. It must not delay a required snapshot.
-  /// During a transfer it would free nothing, because the file that is being sent must stay.
+  /// Whether a snapshot may be taken early to free disk space. An early snapshot must not delay a
+  /// required one. It is also useless during a transfer, because the old snapshot file cannot be
+  /// deleted while it is being sent.
   bool may_start_early() const { return !is_taking() && may_start() && sender_.is_idle(); }
-  /// Returns a size that a snapshot of the present state is known to exceed, because an attempt was
-  /// given up at that size.
+  /// If a snapshot of the current state was aborted as too large, returns the size that it had
+  /// reached. Otherwise returns 0.
   std::uint64_t bytes_exceeded() const {
     return given_up_.index == core_.applied_index() ? given_up_.bytes : 0;
   }
@@ -88,10 +97,11 @@ class Snapshots {
   struct OwnSnapshot;
   struct GivenUp {
     Index index;
-    std::uint64_t bytes = 0;  ///< The size of the file when it was given up.
+    std::uint64_t bytes = 0;  ///< The size of the file when writing was aborted.
   };
 
-  /// Gives the result to the callers of take() that asked when at most `upto` was applied.
+  /// Passes `result` to the pending take() callbacks. Covers only the calls that were made at an
+  /// applied index of `upto` or lower.
   void tell_callers(const Result<void>& result, Index upto);
   void tell_durable_callers();
   void write_on();
@@ -113,18 +123,20 @@ class Snapshots {
   Compaction compaction_{context_, *this};
   RetryPace retries_;
 
-  std::optional<SnapshotInfo> newest_;      ///< The newest complete file, written or received.
-  std::map<Index, SnapshotInfo> received_;  ///< Received and not yet restored from.
+  std::optional<SnapshotInfo> newest_;  ///< The newest complete file, written or received.
+  /// Snapshots received from peers and not yet restored, by their last log index.
+  std::map<Index, SnapshotInfo> received_;
   std::shared_ptr<OwnSnapshot> writing_;
   std::optional<std::uint64_t> bytes_max_;  ///< The size limit of the snapshot that is being taken.
   GivenUp given_up_;                        ///< The last snapshot that exceeded its limit.
-  Duration pause_{};                        ///< Grows while own snapshots fail.
+  Duration pause_{};  ///< The retry backoff after failing to write a snapshot.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
   Instant look_for_room_at_{};
   std::uint64_t read_when_verified_ = 0;
-  std::optional<Duration> capture_took_;  ///< How long the last capture since the start took.
-  Instant started_at_{};                  ///< When this node began its latest snapshot.
+  /// How long the last capture of the state took, if there was one.
+  std::optional<Duration> capture_took_;
+  Instant started_at_{};  ///< When this node began its latest snapshot.
 };
 
 }  // namespace raft::replica

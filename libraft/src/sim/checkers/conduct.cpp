@@ -67,7 +67,8 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
 void Conduct::gets(GroupId group, const ServiceMessage& message,
                    const std::function<void()>& deliver) {
   const replica::Replica* const replica = world_.replica(node_.id, group);
-  // These are never ignored: they carry the sender's instance id, or concern the whole node.
+  // The node must handle these message types even if must_ignore() is true for their sender. They
+  // either carry the sender's instance id or concern the whole node.
   const bool is_for_all =
       is_any<JoinRequest, FoundingRequest, AdmissionRequest, NodeHeartbeat>(message.body);
   if (!is_for_all && must_ignore(group, message.from)) {
@@ -110,8 +111,8 @@ void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()
               to_string(members));
 }
 
-// A restarted group must announce its versions: its options may have changed, and peers ask only
-// once per connection.
+// Checks that a restarted group announces its supported versions. They may have changed with its
+// options, and peers query them only once per connection.
 void Conduct::restarts(GroupId group, const std::function<void()>& start) {
   answers_.emplace();
   start();
@@ -137,8 +138,9 @@ bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   return core.is_leader() && member != nullptr && member->instance != directory->second;
 }
 
-// Times are relative to the election deadline, because a replica shifts all its timestamps after a
-// process pause or a sleep.
+// Returns the leader's replication state for `peer`. Times are stored relative to the election
+// deadline, so that they stay comparable when the replica shifts all its timestamps after a process
+// pause or a sleep.
 Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
   const core::Progress& progress = leader.leader_state()->peers.at(peer);
   return {leader.term(),
@@ -168,9 +170,10 @@ void Conduct::ignores(GroupId group, NodeId peer, const std::string& what,
   require(is_unmoved, group, "M11", "leads, and heeds another directory's " + what);
 }
 
-/// Checks that the leader's record of each ignored peer stays the same between event loop
-/// iterations. ignores() is not enough, since node heartbeats and arriving bytes take effect at a
-/// later tick.
+/// Checks that a peer with a member's node id but the wrong instance id cannot change the leader's
+/// replication state for that member. The state is compared across event loop iterations, because
+/// node heartbeats and incoming bytes take effect only at a later tick. The per-message check in
+/// ignores() would miss them.
 void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
   const core::Core& core = leader.core();
   const std::map<NodeId, Credit> earlier = std::exchange(groups_[group].credits, {});
@@ -182,7 +185,9 @@ void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
                               last->second.session == credit.session;
     require(!is_same_link || last->second == credit, group, "M11",
             "leads, and counts another directory of " + node_name(member.id));
-    if (core.log().has_unstaged()) continue;  // A new entry has not been acted on yet.
+    // In a single-group cluster, the leader must disconnect a peer with the wrong instance id. Skip
+    // this check while the leader has yet to process a newly appended entry.
+    if (core.log().has_unstaged()) continue;
     const bool is_connected = node_.process->host().driver().transport().is_connected(member.id);
     require(!is_connected || world_.groups().size() > 1, group, "refusal",
             "leads, and stays connected to another directory of " + node_name(member.id));
@@ -191,7 +196,8 @@ void Conduct::check_directories(GroupId group, const replica::Replica& leader) {
 
 void Conduct::lets_in(const Hello& hello) {
   if (hello.purpose == Purpose::introduce) return;
-  // Only a leader knows for certain that a data directory is not a member of its group.
+  // Whether the peer's node id and instance id may belong to a member of `group`. Only the leader
+  // can rule that out, since a follower's membership may be stale.
   const auto may_name_it = [&](GroupId group) {
     if (!world_.works(node_.id, group)) return false;
     const core::Core& core = world_.replica(node_.id, group)->core();
@@ -243,8 +249,9 @@ void Conduct::sets_peers(const PeerAddresses& peers) {
   }
 }
 
-// The node must dial exactly the peers that its groups know. It may also dial a leader outside its
-// memberships, and a removed leader that still owes it answers.
+// Checks that the node dials every peer known to one of its groups, and no others. Two extra kinds
+// of peer are tolerated: a leader that is not in the node's memberships, and a removed leader from
+// which the node still awaits replies.
 void Conduct::check_peers() {
   std::set<NodeId> known;
   std::set<NodeId> tolerated = leaders_;
@@ -296,7 +303,8 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
       return id == node_.id ||
              now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
     };
-    // Use the core's clock, so that a recent process pause does not count as the peers' silence.
+    // Like `is_heard`, but uses the core's clock, so that a recent pause of this process does not
+    // make the peers look unresponsive.
     const auto was_heard = [&](NodeId id) {
       return id == node_.id ||
              core.now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;

@@ -23,22 +23,23 @@ class Conduct {
   /// Checks that a failed replica no longer takes part in its group (D5), and that a read is
   /// forwarded only to the leader of the present term (R9).
   void sends(GroupId group, const ServiceMessage& message);
-  /// Calls `deliver` to hand over the message, and checks that the node replies at once if it has
-  /// nothing to wait for (V30).
+  /// Delivers the message by calling `deliver`. If the message is a request that can be answered
+  /// without waiting, checks that the node replies immediately (V30).
   void gets(GroupId group, const ServiceMessage& message, const std::function<void()>& deliver);
   void restarts(GroupId group, const std::function<void()>& start);
 
   void lets_in(const Hello& hello);
   void connected(const Hello& hello) { directories_[hello.node] = hello.instance; }
   void lost(NodeId peer) { directories_.erase(peer); }
-  /// Whether this node leads, and the peer runs on a different data directory than the membership
-  /// records for its id.
+  /// Whether this node is the leader and the peer's instance id differs from the one in the
+  /// membership.
   bool must_ignore(GroupId group, NodeId peer) const;
   /// Delivers a message from a peer that must be ignored, and checks that nothing changes (M11).
   void ignores(GroupId group, NodeId peer, const std::string& what,
                const std::function<void()>& deliver);
 
-  /// These three check that the node reports its state, its peers and its leader correctly (A12).
+  /// The next three hooks check that the node reports correct information (A12) in its handshake,
+  /// its list of peers, and each group's leader id.
   void greets(const Hello& hello);
   void sets_peers(const PeerAddresses& peers);
   void names_leader(GroupId group, NodeId leader) { groups_[group].leader = leader; }
@@ -61,7 +62,9 @@ class Conduct {
   struct Group {
     NodeId leader;
     bool is_asleep = false;
-    std::map<NodeId, Credit> credits;  ///< For each ignored peer, as of the last turn_ended().
+    /// The leader's replication state for each peer that must_ignore() selects, as of the last
+    /// turn_ended().
+    std::map<NodeId, Credit> credits;
   };
 
   static Credit credit_of(const core::Core& leader, NodeId peer);
@@ -78,7 +81,8 @@ class Conduct {
   std::map<NodeId, InstanceId> directories_;  ///< The instance id of each connected peer.
   std::set<NodeId> peers_;
   std::set<NodeId> leaders_;  ///< The leaders that were known when `peers_` was set.
-  /// The kinds of message that the node has sent during the present delivery. Absent otherwise.
+  /// The kinds of message that the node has sent while handling the current incoming message or
+  /// group restart. Nullopt at other times.
   std::optional<std::set<std::size_t>> answers_;
   std::uint64_t turns_ = 0;
 };

@@ -243,7 +243,9 @@ void Inquiries::await_membership(NodeId node) {
       require(told.index > after && committed.index == told.index &&
                   *committed.membership == *told.membership,
               "A6", node, "reports a membership that is not new or not committed");
-      // The membership is outdated only if the node was removed before its replica was erased.
+      // A node that was removed and erased must not report a membership from before its removal.
+      // Search the log backwards, from the erasure to `told.index`, for a membership without the
+      // node.
       bool is_former = false;
       for (Index at = world_.node(node).erased_under[group_]; at > told.index && !is_former;) {
         const LoggedMembership later = checkers_.log().membership_at(at);
@@ -277,7 +279,7 @@ void Inquiries::await_leadership(NodeId node) {
   });
 }
 
-/// Acts as a program that does a leader's work until its leadership ends.
+/// Simulates an application that does leader-only work until the node loses leadership.
 void Inquiries::lead(NodeId node, EntryId leadership) {
   const Term term = leadership.term;
   const CommittedEntry* const applied = checkers_.log().at(leadership.index);
@@ -371,7 +373,8 @@ void Inquiries::propose_invalid(NodeId node) {
   });
 }
 
-// The first request of a session must be answered before the second is sent.
+// Proposes several commands without waiting for replies. The exception is the first request of a
+// session, which must be answered before the second is sent.
 void Inquiries::pipeline(NodeId node) {
   const auto line = std::make_shared<Pipeline>();
   line->gap_micros_max = std::uint64_t{1} << random_.between(6, 18);
@@ -388,7 +391,8 @@ void Inquiries::pipeline(NodeId node) {
   });
 }
 
-/// Schedules the next command only when this one is submitted, so that they cannot be reordered.
+/// Submits the pipeline's commands one at a time. Each command is scheduled only when the previous
+/// one reaches the replica, so commands cannot be reordered.
 void Inquiries::send_next(NodeId node, const std::shared_ptr<Pipeline>& line) {
   if (has_stopped_ || line->sent == line->commands.size()) return;
   const Command& command = line->commands[line->sent++];

@@ -1,5 +1,5 @@
-// Makes a group's other API calls, beyond the clients' writes and reads, and checks their results.
-// Codes such as A3 name the invariants in docs/internals/invariants.md.
+// Exercises and checks a group's API calls other than ordinary client writes and reads. Codes such
+// as A3 refer to the invariants in docs/internals/invariants.md.
 #pragma once
 
 #include <chrono>
@@ -15,7 +15,8 @@
 
 namespace raft::sim {
 
-/// A call is cancelled after this time, because the calls that only wait have no deadline.
+/// The time after which a pending call is cancelled. Needed because the await calls have no
+/// deadline of their own.
 inline constexpr Duration inquiry_patience = std::chrono::seconds(3);
 
 class Inquiries {
@@ -28,18 +29,20 @@ class Inquiries {
   void start();
   void stop() { has_stopped_ = true; }
 
-  void read_stale(NodeId node);  ///< R8: it sees what was committed before a restart.
+  void read_stale(NodeId node);  ///< R8: a stale read sees entries committed before a restart.
   void back_up(NodeId node);     ///< A3: the backup is intact and recent enough.
-  void compare(NodeId node);     ///< A4: the reported comparison began after the call.
-  /// A1: only a leader is told that it leads, and a proposal bound to its term is logged in no
-  /// other.
+  /// A4: the reported comparison of the replicas' states began after it was requested.
+  void compare(NodeId node);
+  /// A1: a wait for leadership succeeds only on a leader, and a proposal restricted to that
+  /// leader's term is never appended in another term.
   void await_leadership(NodeId node);
   void await_membership(NodeId node);  ///< A2: an erased replica reports no outdated membership.
-  void await_applied(NodeId node);     ///< A11: the entry is applied when the call completes.
-  void read_log(NodeId node);          ///< A11: the page holds exactly the executed commands.
+  void await_applied(NodeId node);     ///< A11: returns only after the entry has been applied.
+  void read_log(NodeId node);          ///< A11: read_log() returns exactly the executed commands.
   void pipeline(NodeId node);          ///< D12: pipelined commands are applied in order.
   void propose_invalid(NodeId node);   ///< A5: an invalid command is never accepted.
-  /// Proposes a command of at least `bytes`, and checks that the size limit is exact (A5).
+  /// Proposes a command of at least `bytes`. Checks A5: the command may succeed only if it is
+  /// within `command_bytes_max`, and may fail with too_large only if it exceeds that limit.
   void propose_sized(NodeId node, std::size_t bytes, const Answer& answer = {});
   /// Returns a unique command.
   Command fresh_command(std::size_t bytes = 0);

@@ -8,7 +8,8 @@
 namespace raft::sim {
 namespace {
 
-/// Texts up to this size are shown whole, and longer ones from shortly before they differ.
+/// When two texts differ, they are printed in full up to this size. Longer ones are printed from
+/// shortly before the first difference.
 constexpr std::size_t whole_bytes_max = 120;
 constexpr std::size_t context_bytes = 40;
 
@@ -172,7 +173,8 @@ class ExampleText {
     return is_hidden ? both("A", "B") : "";
   }
 
-  /// The reducer has removed what the failure does not need, so whatever is left is a clue.
+  /// Describes the likely cause. The reducer has removed the steps that the failure does not need,
+  /// so each remaining step is a clue.
   std::string cause() const {
     if (result_.kind == Kind::read_changes_state) {
       return "the read calls something that changes the machine, such as operator[] of a map.";
@@ -291,7 +293,7 @@ class ExampleText {
     return first == second;
   }
 
-  /// The snapshots of a store often differ although its contents are equal.
+  /// Suggests Subject::digest, since stores with equal contents often write different snapshots.
   std::string digest_hint() const {
     if (!subject_.durable_machine || subject_.digest || result_.kind != Kind::states_differ) {
       return {};

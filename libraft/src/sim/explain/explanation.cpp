@@ -17,11 +17,12 @@
 namespace raft::sim {
 namespace {
 
-/// With two lines of headline and three for the replay command, a report has at most 30 lines.
+/// Keeps a report within 30 lines, including two for the headline and three for the replay command.
 constexpr std::size_t detail_lines_max = 25;
 constexpr std::size_t lines_before_gap = 10;
 constexpr std::size_t what_bytes_max = 400;
-/// More faults than this are not listed, since such a list was not shrunk and gives no clue.
+/// The report omits the fault list if it is longer than this. A long list was not minimised, so it
+/// does not help to find the bug.
 constexpr std::size_t listed_faults_max = 6;
 
 /// An invariant that a state machine can violate.
@@ -69,7 +70,8 @@ std::string line_at(const Transcript::Place& place, const std::string& text) {
   return "  " + who + ", index " + to_string(place.index) + ": " + text + '\n';
 }
 
-/// Describes the command at which the check failed or the replies differed, for each node involved.
+/// Describes the command at which Subject::check failed or the replicas' replies differed, for each
+/// node involved.
 std::string place_in_cluster(const Transcript& transcript, const Subject& subject) {
   if (const auto& other = transcript.other_replier) {
     const RecordedCommand& command = transcript.commands.at(other->index);

@@ -9,13 +9,14 @@
 
 namespace raft::sim {
 
-/// The seed, the rule that is violated, and what has violated it.
+/// Returns the report's headline: the seed, the violated rule, and a description of the violation.
 std::string headline_of(const Summary::Violation& violation);
 
 /// Sets the violation's explanation: the node and log index, and a minimal example if one is found.
 void explain(Summary::Violation& violation, const Transcript& transcript, const Subject& subject);
 
-/// Whether the explanation is enough to find the bug, so that the faults need not be shrunk.
+/// Whether the explanation is enough to find the bug, so that the fault schedule need not be
+/// minimised.
 bool is_explained(const Summary::Violation& violation);
 /// Lists the faults that remain in the shrunk script. Used if is_explained() is false.
 std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,

@@ -13,18 +13,18 @@
 namespace raft::sim {
 namespace {
 
-/// How often the final example is rerun, and how often each candidate is tried if the failure is
-/// flaky.
+/// The number of times the final example is rerun. If the failure is flaky, each candidate example
+/// is also tried up to this many times.
 constexpr std::size_t reruns_max = 20;
-/// These limit the search for a still smaller example.
+/// Limits on the rounds and the work spent on minimising an example.
 constexpr std::size_t rounds_max = 24;
 constexpr std::size_t work_max = 30'000;
 /// The units of work charged for creating a durable machine's folder. A command costs one unit.
 constexpr std::size_t work_of_store = 300;
 
-/// Clients send some commands only in response to a certain reply. Maps each such command to its
-/// parent, the earlier command that got that reply in this trial, or to 0 if there is none. A
-/// command is the parent of at most one other.
+/// Finds dependencies between commands. Clients send some commands only after receiving a certain
+/// reply. Maps the index of each such command to the index of its parent: the earlier command that
+/// produced the reply in this trial, or 0 if none did. A parent has at most one child.
 std::map<Index, Index> parents_in(const TrialResult& result, const Transcript& transcript) {
   std::map<Index, Index> parents;
   if (transcript.parents.empty()) return parents;
@@ -63,8 +63,8 @@ class Reducer {
     reduced.is_simplified = !is_out_of_time_;
     minimise(reduced, *start);
     if (reduced.failed_reruns < reduced.reruns && attempts_ == 1) {
-      // The failure is flaky, so a needless command may have stayed because a trial without it
-      // passed by chance. Minimise again with more attempts.
+      // The failure is flaky. A trial may have passed by chance and made an irrelevant command look
+      // necessary, so minimise again with more attempts per candidate.
       attempts_ = reruns_max;
       work_ = 0;
       minimise(reduced, *start);
@@ -79,8 +79,9 @@ class Reducer {
   using Route = Example::Route;
   using Commands = std::vector<const RecordedCommand*>;
 
-  /// Looks for an example that fails with all commands. Tries the routes without a restore first,
-  /// and then each restore of the run, newest first.
+  /// Finds a failing example that still contains every command, as the starting point for
+  /// reduction. First tries the routes on which machine B applies all commands. Then tries each
+  /// snapshot load or store reopening recorded in the run, newest first.
   std::optional<Example> first_failing() {
     std::vector<Example> routes{{.route = Route::applies}};
     if (subject_.durable_machine) routes.push_back({.route = Route::commits_once});
@@ -112,8 +113,8 @@ class Reducer {
     return std::nullopt;
   }
 
-  /// Shrinking finds only a local minimum. So further rounds vary the example a little, or begin
-  /// again at `start` and remove commands in a different order.
+  /// Minimises the example. One shrink() finds only a local minimum, so later rounds either mutate
+  /// the example slightly, or restart from `start` and remove commands in a different order.
   void minimise(Reduced& reduced, const Example& start) {
     failure_ = reduced.result;
     shrink(reduced.example, false);
@@ -146,8 +147,11 @@ class Reducer {
     }
   }
 
-  /// Drops each of these if the example still fails without it: machine B, B's load or reopening,
-  /// the commands that B applies before it loads, and one of the two releases.
+  /// Tries these simplifications, and keeps each one if the example still fails:
+  /// - run only one release;
+  /// - run without machine B;
+  /// - let B apply all commands, instead of loading a snapshot or reopening its store;
+  /// - let B apply no commands before it loads the snapshot.
   void simplify(Example& example) {
     const auto try_with = [&](const auto& change) {
       Example simpler = example;
@@ -189,7 +193,8 @@ class Reducer {
     }
   }
 
-  /// Tries to remove a command while moving the point at which machine B loads or reopens.
+  /// Tries to remove one command in combination with a different `step_at`, the index at which
+  /// machine B loads A's snapshot or reopens its store.
   bool move_step(Example& example) {
     if (example.route != Route::loads && example.route != Route::reopens) return false;
     const std::size_t work_end = work_ + work_max / 3;
@@ -234,8 +239,9 @@ class Reducer {
     return false;
   }
 
-  /// Whether the example still fails without the commands that no client would send, because the
-  /// reply that triggers them is missing. If so, removes those commands from `example`.
+  /// Returns whether the example fails. A command that a client built from an earlier reply is
+  /// dropped if that reply no longer occurs (see parents_in()), and the example is rerun. If the
+  /// example still fails, `example` is updated to omit the dropped commands.
   bool fails(Example& example) {
     Example rest = example;
     while (std::optional<TrialResult> result = failure_of(rest)) {
@@ -266,7 +272,7 @@ class Reducer {
     return std::nullopt;
   }
 
-  /// Reruns the example to count how often it fails: at least once, even past the time limit.
+  /// Reruns the example and counts the failures. Runs it at least once, even past the time limit.
   void rerun(Reduced& reduced) const {
     const sandbox::TimeLimit limit(std::chrono::seconds(1));
     reduced.reruns = reduced.failed_reruns = 0;
@@ -281,7 +287,7 @@ class Reducer {
     } while (reduced.reruns < reruns_max && !limit.is_over());
   }
 
-  /// Changes one circumstance at a time, to learn whether the failure needs it.
+  /// Finds out what the failure depends on, by rerunning the example with one change at a time.
   void diagnose(Reduced& reduced) const {
     if (reduced.failed_reruns < reduced.reruns) return;
     const auto passes = [&](const Example& example) {
@@ -312,8 +318,8 @@ class Reducer {
   TrialResult failure_;       ///< The result of the last trial that failed.
   std::size_t attempts_ = 1;  ///< An example passes only if this many runs of it pass.
   std::size_t work_ = 0;
-  /// Commands that have no parent (see parents_in()) even in the full example, because fresh
-  /// machines reply differently than the cluster did.
+  /// Commands that have no parent (see parents_in()) even in the unreduced example. This happens if
+  /// the fresh machines' replies differ from those in the cluster run.
   std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };

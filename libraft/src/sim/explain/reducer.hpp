@@ -1,4 +1,4 @@
-// Finds the smallest example of a failure among the commands of a run.
+// Finds a small example of a failure among the commands of a run.
 #pragma once
 
 #include <chrono>
@@ -13,22 +13,26 @@ namespace raft::sim {
 inline constexpr std::chrono::seconds reducing_time_max{3};
 
 struct Reduced {
-  Example example;     ///< No single command can be removed, unless the search was cut short.
+  /// The reduced example. Unless `is_cut_short` is set, removing any one command makes it pass.
+  Example example;
   TrialResult result;  ///< The result of a failing run of `example`.
   std::size_t reruns = 0;
   std::size_t failed_reruns = 0;
   bool is_cut_short = false;
-  /// There was enough time to try simpler setups, such as one without machine B.
+  /// Whether the reducer finished trying simpler setups, such as one without machine B, before its
+  /// time limit.
   bool is_simplified = false;
-  /// For each command that a client derived from a reply: the index of the command that produced
-  /// the reply.
+  /// Dependencies between commands. If a client built a command from the reply to an earlier
+  /// command, maps the later command's log index to the earlier one's.
   std::map<Index, Index> parents{};
-  bool needs_two_dates = false;        ///< It passes if A and B read the same wall clock.
-  bool needs_earlier_version = false;  ///< It passes if all commands have the newest version.
+  /// The example passes if machines A and B read the same wall clock.
+  bool needs_two_dates = false;
+  /// The example passes if all commands have the newest version.
+  bool needs_earlier_version = false;
 };
 
-/// Returns nothing if the failure does not occur without a cluster. The result points into
-/// `transcript`.
+/// Reduces the transcript to a minimal failing example. Returns nullopt if the failure does not
+/// occur without a cluster. The result points into `transcript`.
 std::optional<Reduced> reduce(const Transcript& transcript, Symptom symptom,
                               const Subject& subject);
 

@@ -55,7 +55,7 @@ class FreshMachine {
     open();
   }
 
-  /// Returns what a session would remember of the reply.
+  /// Applies the command, and returns the reply that a session would cache for retries.
   Bytes apply(const RecordedCommand& command, NodeId date_of) {
     result_.steps.push_back({name_, &command});
     applied_ = command.index;

@@ -17,7 +17,7 @@ enum class Symptom : std::uint8_t { failed_check, exception, difference };
 /// Machine A applies all commands. Machine B reaches the same state in the way that `route` says.
 struct Example {
   enum class Route : std::uint8_t {
-    absent,   ///< There is no B.
+    absent,   ///< Only machine A runs; there is no machine B.
     applies,  ///< B applies all commands too.
     /// B applies the commands up to `b_stops_at`, and then loads A's snapshot taken at `step_at`.
     loads,
@@ -47,13 +47,13 @@ struct TrialResult {
     reads_differ,
     read_changes_state,
   };
-  /// One thing that a machine has done.
+  /// One action of machine A or B during the trial, such as applying a command.
   struct Step {
     char machine = 'A';
-    const RecordedCommand* command = nullptr;  ///< Null if the step is no command; see `note`.
+    const RecordedCommand* command = nullptr;  ///< Null for other steps, which `note` describes.
     std::optional<Bytes> reply{};              ///< Absent: apply() has thrown.
     std::string note{};
-    Bytes remembered{};  ///< The reply that a repeated request gets.
+    Bytes remembered{};  ///< The reply that a session would cache for retries.
   };
 
   Kind kind = Kind::passed;
@@ -73,12 +73,13 @@ struct TrialResult {
 
 TrialResult run_trial(const Example& example, Symptom symptom, const Subject& subject);
 
-/// All commands of the transcript on machine A alone.
+/// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command, since in
-/// the cluster a durable machine may commit several at once. Returns the message of the first
-/// failed check, and records its index in `transcript`.
+/// Replays the transcript on a fresh machine and runs Subject::check after every command. The
+/// cluster run can miss intermediate states, because a durable machine may commit several commands
+/// at once. Returns the message of the first failed check, and records its log index in
+/// `transcript`.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
 /// A running machine, and the metadata that would accompany its snapshot.
@@ -89,7 +90,7 @@ struct SavedState {
   std::vector<MetaRecord> meta{};  ///< Empty unless the machine is durable.
 };
 
-/// Loads the state into a fresh machine of the same release. Returns what has gone wrong, if the
+/// Loads the state into a fresh machine of the same release. Returns an error description if the
 /// load fails or the two machines then differ.
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject);
 

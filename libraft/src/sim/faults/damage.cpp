@@ -21,7 +21,8 @@ NodeId sound_member(const World& world, GroupId group) {
     const Node& node = world.node(id);
     if (!world.works(id, group) || node.is_lost || !members.names(id, node.instance)) continue;
     if (!node.damage_of(group).is_sound() || node.ledger.view(group).hard_state().erased) continue;
-    // Whether the incoming state is wrong shows only once the snapshot is restored.
+    // Skip a replica that is restoring a snapshot: we cannot tell yet whether its new state is
+    // correct.
     if (world.replica(id, group)->core().is_restoring()) continue;
     const std::string replaced = storage::mark_name(group, storage::StateMark::replaced);
     if (node.disk->files().look_at(replaced) != nullptr) continue;

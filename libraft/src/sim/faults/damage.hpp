@@ -1,4 +1,4 @@
-// Corrupts the state of replicas, and tracks whether they heal.
+// Corrupts the state machine data of replicas, and tracks whether the replicas are repaired.
 #pragma once
 
 #include <cstdint>
@@ -11,26 +11,26 @@ namespace raft::sim {
 
 class World;
 
-/// What is wrong with the state of one replica, as of its last step.
+/// Tracks corruption of one replica's state machine data, as of the replica's last step.
 struct Damage {
-  /// Reading the state fails, both in digests and in the machine's damage(). It lasts until the
-  /// running process restores the state.
+  /// Whether the state is unreadable: computing a digest fails, and the machine's damage() returns
+  /// an error. Cleared when the running process restores the state.
   bool is_unreadable = false;
-  /// Nonzero if the state is silently wrong. The flaw is part of the state: reads see it, and
-  /// snapshots and stores carry it. See ObservedMachine::flaw().
+  /// Nonzero if the state machine's data is silently corrupt. The value is treated as part of that
+  /// data: it affects reads, and is saved in snapshots and stores. See ObservedMachine::flaw().
   std::uint64_t flaw = 0;
-  /// The flaw for which the replica was taken out of service. Set only once the replica has had
-  /// time to persist that verdict.
+  /// The value that `flaw` had when the replica was taken out of service as corrupt. Set only after
+  /// the replica has had time to persist its corrupt status.
   std::uint64_t known_flaw = 0;
   bool is_healing = false;
-  /// The replica has set its disputed state aside for the leader's snapshot. Stays set until the
-  /// healing ends, even across restarts.
+  /// Whether the replica has discarded its diverged state in order to install the leader's
+  /// snapshot. Stays set, even across restarts, until that repair ends.
   bool is_set_aside = false;
-  bool has_peers_store = false;  ///< A restore has succeeded, and the healing has not ended yet.
+  bool has_peers_store = false;  ///< A snapshot was restored as part of the ongoing repair.
   Index received{};  ///< The last index of a received snapshot that is not restored yet.
-  bool is_healed_wrongly = false;  ///< The last healing has ended with a wrong state.
+  bool is_healed_wrongly = false;  ///< The replica was still corrupt after its last repair.
   bool has_struck = false;         ///< The state was damaged at some time in this data directory.
-  /// The operator has trusted this state, so the simulator must not damage it afterwards.
+  /// The operator has declared this state correct, so the simulator must not damage it.
   bool is_trusted = false;
 
   bool is_sound() const { return !is_unreadable && flaw == 0 && !is_healing; }
@@ -40,21 +40,24 @@ struct Damage {
   }
 };
 
-/// Whether no replica of the group is damaged or healing.
+/// Returns false if any replica of the group is damaged or being repaired.
 bool is_sound(const World& world, GroupId group);
-/// Returns a running member whose state is correct and was not replaced while the replicas
-/// disagreed. Prefers a voter, and returns 0 if there is no such member.
+/// Returns a running member whose state machine data is correct, or 0 if there is none. Prefers a
+/// voter. Skips members whose data was replaced by a snapshot while the replicas disagreed.
 NodeId sound_member(const World& world, GroupId group);
-/// Whether the replica is running, and its group can detect damage: that takes a cluster version
-/// with comparisons, and at least three voters. False if the operator has trusted its state.
+/// Whether the simulator may corrupt this replica's state. The replica must be running, and the
+/// operator must not have declared its state correct. The group must be able to detect corruption,
+/// which requires at least three voters and a cluster version that supports state comparisons.
 bool can_be_damaged(const World& world, NodeId id, GroupId group);
 void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
 /// Removes the store and the snapshots of a node that is down; its log stays.
 void lose_state(World& world, NodeId id, GroupId group);
 /// Whether even a correct implementation could not repair the damage. There are two cases:
-/// - A wrong state was copied before any replica could detect it, and the rest cannot outvote it.
-/// - Healing is off, so damage in one group costs a node its whole data directory. Before that was
-///   known, another group came to need that node for its quorum.
+/// - A corrupt state was copied to a peer before any replica could detect it, and the correct
+///   replicas cannot outvote it.
+/// - Healing is off, so damage in one group has cost a node its whole data directory, and another
+///   group has no quorum without that node. That group may have come to need the node before the
+///   loss was known.
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim

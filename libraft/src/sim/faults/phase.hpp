@@ -11,7 +11,8 @@
 
 namespace raft::sim {
 
-/// Each phase is observable from outside the replica, which may be in several at once.
+/// Transient states of a replica that are observable from outside. A replica may be in several
+/// phases at once.
 enum class Phase : std::uint8_t {
   replaying,     ///< It has not yet applied up to the commit index that it read at startup.
   joining,       ///< No membership in its log includes it, or it is rejoining after being erased.
@@ -19,10 +20,10 @@ enum class Phase : std::uint8_t {
   elected,       ///< It leads, and has committed nothing in its term.
   joint,         ///< Its membership is joint.
   transferring,  ///< It hands its leadership over.
-  receiving,     ///< It gets the chunks of a snapshot.
-  restoring,     ///< Its log begins after a snapshot that its machine does not have yet.
+  receiving,     ///< It is receiving the chunks of a snapshot.
+  restoring,     ///< Its state machine has not yet loaded the snapshot that precedes its log.
   healing,
-  blocked,  ///< Its machine has answered storage_full.
+  blocked,  ///< Its state machine has returned storage_full.
   asleep,
   stopping,
   count_  ///< Not a phase.

@@ -13,8 +13,9 @@ std::uint32_t priority_of(const Profile& profile, NodeId id) {
   return static_cast<std::uint32_t>(core::Random(profile.seed * 100 + id.value).between(0, 3));
 }
 
-// With `spread_leaders`, leadership also moves between nodes of equal priority. So the check waits
-// until no leader has changed for longer than a node backs off after a few attempts.
+// Waits until each group has a stable leader of the highest priority. With `spread_leaders`, nodes
+// of equal priority also transfer leadership, and back off between attempts. A backoff can look
+// like stability, so the leaders must stay unchanged for longer than any of the first few backoffs.
 void check_priorities(World& world) {
   const Profile& profile = world.profile();
   if (!profile.has(Fault::priorities) || world.checkers().violation()) return;

@@ -11,7 +11,7 @@ class World;
 
 /// Returns a priority from 0 to 2 with Fault::priorities, and otherwise the profile's priority.
 std::uint32_t priority_of(const Profile& profile, NodeId id);
-/// V13: without faults, a voter of the highest priority comes to lead.
+/// V13: without faults, a voter with the highest priority must eventually become leader.
 void check_priorities(World& world);
 
 }  // namespace raft::sim

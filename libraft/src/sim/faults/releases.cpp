@@ -14,7 +14,7 @@ ClusterVersion newer_release(const Subject& subject) {
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile) {
   const std::uint32_t machine = subject.machine_version - 1;
   if (machine == 0) return {};
-  // Library version 1 has only machine version 1.
+  // A state machine version above 1 requires at least library version 2.
   return {std::max(profile.earlier_library, machine == 1 ? 1U : 2U), machine};
 }
 

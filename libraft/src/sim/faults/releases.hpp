@@ -9,7 +9,7 @@ namespace raft::sim {
 
 /// The newest version that the newer release can run.
 ClusterVersion newer_release(const Subject& subject);
-/// The newest version that the earlier release can run.
+/// Returns the highest cluster version supported by the older release in a simulated upgrade.
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile);
 
 /// Schedules an upgrade of each initial node before `end`. Some nodes are downgraded and upgraded

@@ -20,7 +20,8 @@ constexpr Duration time_between_actions = milliseconds(120);
 /// may then be cut off for many election timeouts.
 constexpr std::uint64_t slow_pace = 6;
 
-/// A kind of action, the fault that it brings, how often it is drawn, and its amount.
+/// One option for a random action: its kind, the fault it injects, its relative probability, and
+/// the range of its amount.
 struct Choice {
   ActionKind kind;
   Fault fault;
@@ -91,7 +92,7 @@ constexpr Choice choices[] = {
     {ActionKind::fail_start, Fault::read_error, 3, 0, 40},
 };
 
-/// Whether the action affects a node, so that it can target one that enters a certain Phase.
+/// Whether this kind of action can be applied to a node at the moment the node enters a Phase.
 bool can_be_aimed(ActionKind kind) {
   switch (kind) {
     case ActionKind::set_rate:
@@ -135,7 +136,8 @@ class WeightedChoices {
 };
 
 std::uint64_t draw_rate(Fault fault, core::Random& random) {
-  // Often switch the fault off, since the cluster needs calm periods to get far enough for bugs.
+  // Often switch the fault off: without calm periods, the cluster makes too little progress to
+  // expose bugs.
   if (random.between(0, 2) == 0) return 0;
   switch (fault) {
     case Fault::reset:
@@ -164,7 +166,7 @@ std::uint64_t draw_amount(const Choice& choice, core::Random& random) {
 Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& random) {
   Action action;
   action.kind = choice.kind;
-  // 0 stands for the leader, whose loss matters most.
+  // One time in three, leave `action.node` at 0, which targets the current leader.
   if (random.between(0, 3) != 0) action.node = NodeId{random.between(1, nodes + 3)};
   if (choice.kind == ActionKind::restart) action.node = NodeId{};
   action.other = NodeId{random.between(1, nodes + 2)};
@@ -178,9 +180,9 @@ Action draw_action(const Choice& choice, std::uint64_t nodes, core::Random& rand
   return action;
 }
 
-/// Adds actions that fire when a replica enters a Phase. They have their own generator, so that
-/// they do not change a seed's other actions. Several may wait for the same phase, and one may
-/// cause the phase that triggers the next.
+/// Adds actions that fire when a replica enters a Phase. Uses a separate random generator, so that
+/// the seed's other actions stay the same. Several actions may wait for the same phase, and one
+/// action may cause the phase that triggers another.
 void add_aimed(const Profile& profile, Schedule& schedule) {
   core::Random random(profile.seed * 16 + 15);
   const WeightedChoices weighted(profile, random, true);

@@ -1,4 +1,4 @@
-// Draws the faults of a run, before it begins.
+// Generates a run's random fault schedule before the run begins.
 #pragma once
 
 #include "sim/faults/action.hpp"

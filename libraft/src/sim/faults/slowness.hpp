@@ -1,4 +1,4 @@
-// Parts of a node that work, but slowly: steadily, or on and off.
+// Faults that slow down a component of a node, either constantly or intermittently.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ struct Slowness {
   enum class Kind : std::uint8_t {
     syncs,     ///< Most writes and syncs of the disk take `each`.
     commands,  ///< Applying a command takes `each`.
-    pauses,    ///< Only some commands take `each`, the same ones on all nodes.
+    pauses,    ///< Applying every n-th log entry takes `each`; the same entries on all nodes.
     captures,
     reads,
     hang,   ///< No call of the state machine returns.

@@ -18,7 +18,7 @@ std::string name_of_call(MachineCall call) {
   return names.at(static_cast<std::size_t>(call));
 }
 
-/// Gives the first bytes of a capture, and then an error or an exception.
+/// Returns the first bytes of a snapshot, and then fails with an error or an exception.
 class BreakingReader final : public SnapshotReader {
  public:
   BreakingReader(std::unique_ptr<SnapshotReader> reader, bool throws)
@@ -200,7 +200,8 @@ FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, Grou
 
 // --- checks of libraft's calls ---
 
-// A read that was queued before the machine failed may still run; its caller gets the failure.
+// State::failed is allowed because a read that was queued before the failure may still run. The
+// read's caller then receives the error.
 void FaultyMachine::is_read() {
   begin("a read function", {State::whole, State::staged, State::failed});
   spent_ += node_.machine_faults.costs.read;

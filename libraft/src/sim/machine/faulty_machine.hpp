@@ -24,13 +24,13 @@ class FaultyMachine {
   StateMachine& port() { return *port_; }
   /// Called when a read function runs, to check that reading is allowed now.
   void is_read();
-  /// Counts the calls that may block. A worker's job that makes one is delayed while the machine
-  /// hangs.
+  /// Returns the number of potentially blocking calls so far. While the state machine hangs, the
+  /// simulator delays any worker job that makes such a call.
   std::uint64_t calls() const { return calls_; }
-  /// The total simulated time that these calls cost while the machine is slow.
+  /// The total simulated time charged for slow commands, reads and snapshot captures.
   Duration spent() const { return spent_; }
   std::uint64_t restores() const { return restores_; }
-  /// Its last commit, restore or quarantine found no space.
+  /// Whether the last commit, restore or quarantine failed for lack of space.
   bool is_blocked() const { return is_blocked_; }
   bool has_failed() const { return state_ == State::failed; }
 
@@ -42,7 +42,7 @@ class FaultyMachine {
 
   enum class State : std::uint8_t {
     whole,
-    staged,       ///< A commit has found no space.
+    staged,       ///< A commit failed for lack of space, so its changes are still pending.
     torn,         ///< A restore has failed halfway.
     quarantined,  ///< The next call is restore().
     restored,     ///< The next call is on_restored().

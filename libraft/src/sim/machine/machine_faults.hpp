@@ -1,4 +1,4 @@
-// The faults of one node's state machines, as the nemesis has set them.
+// The faults currently injected into one node's state machines.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ enum class MachineCall : std::uint8_t {
   apply,
   commit,
   capture,
-  capture_read,  ///< SnapshotReader::read() of a capture.
+  capture_read,  ///< SnapshotReader::read() on the reader that capture() returned.
   restore,
   load_meta,
   request_durable,
@@ -21,26 +21,28 @@ enum class MachineCall : std::uint8_t {
   count_  ///< Not a call.
 };
 
-/// The detail of the error that a full store gives.
+/// The Error::detail that a simulated store returns when it is full.
 inline constexpr const char* full_store_text = "the simulated store is full";
 
 /// How long a machine's work takes on a worker.
 struct MachineCosts {
   Duration job{0};
   Duration command{0};
-  std::uint64_t of_every = 1;  ///< Only commands whose index is a multiple of this take time.
+  /// The `command` cost applies only if the log index is a multiple of this value.
+  std::uint64_t of_every = 1;
   Duration capture{0};
   Duration read{0};
 };
 
 struct MachineFaults {
   Duration full_until{0};  ///< Until then, the store returns storage_full.
-  Duration hung_until{0};  ///< Until then, no call on a worker returns.
+  Duration hung_until{0};  ///< Until then, state machine calls on worker threads hang.
   Duration slow_until{0};  ///< Until then, `costs` apply.
   MachineCosts costs{};
   std::optional<MachineCall> failing;  ///< The next call of this kind fails.
-  bool throws = false;                 ///< That call throws, even if it could return an error.
-  bool has_failed = false;  ///< A call has failed in the present process, so a replica may stop.
+  /// Whether the `failing` call throws, even if it could return an error instead.
+  bool throws = false;
+  bool has_failed = false;  ///< A call failed since the last restart, so a replica may stop.
 
   bool is_calm(Duration now) const {
     return now >= full_until && now >= hung_until && now >= slow_until && !has_failed;

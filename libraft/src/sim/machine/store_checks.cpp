@@ -79,7 +79,8 @@ Breach loss_of(Index applied, const Crash& crash) {
               advice_on_loss(crash, applied)};
 }
 
-/// `records` says what load_meta() has returned.
+/// Builds the violation for a store whose load_meta() returned wrong records. `records` describes
+/// what it returned.
 Breach wrong_records(const std::string& records, const Crash& crash) {
   return {"S1", "has other meta records than it was given",
           start_of_loading(crash) + records +

@@ -1,4 +1,4 @@
-// Checks what a user's store holds after a crash, and says what may be wrong with the store.
+// Checks the contents of a user's store after a crash, and suggests likely causes of a violation.
 #pragma once
 
 #include <functional>
@@ -27,17 +27,18 @@ struct Breach {
   std::string explanation{};  ///< Further details, as lines that each end in a newline.
 };
 
-/// What has happened to a store before it is opened.
+/// Describes the crash or restart that preceded the opening of a store.
 struct Crash {
   std::string when;   ///< Describes the event for the report, such as "a restart".
   Index promised{};   ///< The highest durable_index() before the crash.
-  Index inherited{};  ///< The applied index that the store found when it last opened.
+  Index inherited{};  ///< The store's applied index when it was last opened.
   bool is_in_restore = false;
   bool is_disk_full = false;
   std::vector<std::string> losses{};
 };
 
-/// Adds the meta record by which the checks recognise a commit.
+/// Returns `meta` plus a record that stores `applied`. The checks use that record to identify which
+/// commit a store contains.
 std::vector<MetaRecord> with_index(std::span<const MetaRecord> meta, Index applied);
 bool is_index_record(BytesView key);
 
@@ -54,9 +55,9 @@ class StoreChecks {
   Result<std::unique_ptr<StateMachine>> open(const std::string& folder) const {
     return open_(folder);
   }
-  /// Errors: those of load_meta().
+  /// Checks a store that was just opened after `crash`. Returns an error if load_meta() fails.
   Result<Opened> check_opened(DurableStateMachine& machine, const Crash& crash) const;
-  /// Opens a second machine on the image, and checks that one.
+  /// Opens a second state machine on `image` and checks its contents.
   std::optional<Breach> check_image(const sandbox::Image& image, Crash crash) const;
 
  private:

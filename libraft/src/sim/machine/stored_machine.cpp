@@ -155,7 +155,8 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
   return result;
 }
 
-/// Waits for the flush in real time: simulated time would run out long before a thread wakes up.
+/// Waits for the flush in real time, because the store may flush on a real background thread. A
+/// timeout in simulated time would expire before that thread runs.
 void StoredMachine::request_durable(Index upto) {
   store_.shown_max = std::max(store_.shown_max, upto);
   const Result<void> flushed = with_power_cut("request_durable()", 4, [&]() -> Result<void> {
@@ -194,7 +195,8 @@ void StoredMachine::follow_durable_index() {
 
 // --- the checks ---
 
-/// Makes the call, and one time in `one_in` checks what a power cut during or after it would leave.
+/// Runs `call`. With probability 1/`one_in`, also checks the files that a power cut during or after
+/// the call would leave.
 Result<void> StoredMachine::with_power_cut(const std::string& name, std::uint64_t one_in,
                                            const Call& call) {
   const bool cuts = store_.random.between(0, one_in) == 0;
@@ -233,8 +235,9 @@ std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   return store_.folder->after_kill();
 }
 
-/// Besides the full disk, a trial involves a kill, a reopening and a power cut, and any of them may
-/// expose a bug. So the report blames the full disk only if the trial passes with free space.
+/// Runs the trial on a full disk. If it fails, reruns it with unlimited space, and blames the full
+/// disk only if the reruns pass. The trial also simulates a kill and a power cut, and either could
+/// be the real cause.
 void StoredMachine::try_on_full_disk(const Trial& trial) {
   core::Random random(store_.random.next());
   const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));
@@ -279,7 +282,8 @@ std::optional<Breach> StoredMachine::call_on_full_disk(const Trial& trial, Secon
   }
   const auto waits = [&] { return !result && result.code() == Errc::storage_full; };
   if (waits()) {
-    // libraft asks for a sync to free space, also while changes are staged.
+    // Imitate libraft, which requests a sync to free disk space even while a failed commit awaits
+    // its retry.
     machine.request_durable(second.found);
     if (auto breach = cut_power(trial, second, true)) return breach;
     const auto has_ended = [&] {
@@ -304,7 +308,9 @@ std::optional<Breach> StoredMachine::call_on_full_disk(const Trial& trial, Secon
   return cut_power(trial, second, true);
 }
 
-/// A full disk may stop the call anywhere, so this cuts the power before, within and after it.
+/// Runs the trial's call without a disk space limit, and checks that the store survives a power cut
+/// before, during and after the call. These cuts cover the points at which a full disk could
+/// interrupt the call.
 std::optional<Breach> StoredMachine::call_with_space(const Trial& trial, Second& second) {
   Crash crash{cut_after_kill, second.promised, second.found};
   if (auto breach = checks_.check_image(second.folder.after_power_cut(), crash)) return breach;

@@ -1,4 +1,4 @@
-// Runs a user's DurableStateMachine on real files, and checks what it keeps through power cuts.
+// Runs a user's DurableStateMachine on real files, and checks which data survives power cuts.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 
 namespace raft::sim {
 
-/// The files of one node's machine, and what they must hold. Survives the node's processes.
+/// The files of one node's durable state machine, and their expected contents. Survives restarts.
 struct Store {
   using Meta = std::map<Bytes, Bytes>;
   /// The result of a commit() or restore().
@@ -30,15 +30,15 @@ struct Store {
 
   Store(bool loses_unsynced, std::uint64_t seed, bool fills_disk = false,
         bool tears_appends = false);
-  /// Decides at random which data survives a crash. Call it before the machine's destructor, which
-  /// may write more. Some crashes only kill the process, and leave unsynced data for the next power
-  /// cut.
+  /// Simulates a crash, and picks at random which data survives. Call it before destroying the
+  /// machine, whose destructor may write more. Some crashes only kill the process; unsynced data
+  /// then survives, but the next power cut may lose it.
   void power_off();
-  /// Moves what has survived to a new folder. True if something was lost.
+  /// Moves the files that survived the crash to a new folder. Returns true if any data was lost.
   bool power_on();
 
   const bool loses;
-  const bool fills;  ///< Some calls are also tried on a full disk.
+  const bool fills;  ///< Whether some state machine calls are also tested on a full disk.
   const bool tears;
   core::Random random;
   std::unique_ptr<sandbox::Folder> folder;
@@ -46,19 +46,21 @@ struct Store {
   std::vector<std::string> losses;  ///< Describes the data lost in the last crash.
   /// The last crash only killed the process, and the store has not been opened since.
   bool was_killed = false;
-  /// All commits by applied index; 0 is the empty store. Commits lost in a power cut stay here,
-  /// because a store that overwrites its log in place may find one again after the next power cut.
+  /// All commits by applied index; index 0 is the empty store. Commits lost in a power cut are kept
+  /// too. If a store overwrites its log in place, a lost commit may reappear after the next power
+  /// cut.
   std::map<Index, Commit> commits;
-  Index inherited;  ///< The applied index that the store found when it last opened.
+  Index inherited;  ///< The store's applied index when it was last opened.
   Index promised;   ///< The highest durable_index() so far.
-  /// Caps the durable_index() that libraft sees, and thus how far it compacts the log. Each
-  /// restore() and request_durable() raises the cap.
+  /// An upper bound on the durable_index() reported to libraft, which limits log compaction.
+  /// restore() and request_durable() raise the bound.
   Index shown_max{~std::uint64_t{0}};
 };
 
-/// The simulation cuts the power only between calls. To cover power cuts during a call, this class
-/// opens a second machine on the files that such a cut would leave, and checks it in the same way.
-/// Full disks are also tested on a second machine, since they may stop a store for good.
+/// Checks a user's store after simulated crashes. The simulation itself cuts the power only between
+/// calls. To test a power cut during a call, this class opens a second machine on the files that
+/// the cut would leave. It also tests a full disk on a second machine, since a full disk may stop a
+/// store permanently.
 class StoredMachine final : public DurableStateMachine {
  public:
   /// `observed` wraps a DurableStateMachine in the store's folder.
@@ -83,7 +85,8 @@ class StoredMachine final : public DurableStateMachine {
   bool may_block() const override { return observed_.may_block(); }
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
-  /// Returns a value cached at the last call, so that the machine's threads cannot affect the run.
+  /// Returns a cached value, so that the timing of the state machine's background threads cannot
+  /// make the run nondeterministic.
   Index durable_index() const override { return std::min(store_.promised, store_.shown_max); }
   void request_durable(Index upto) override;
   std::optional<Error> damage() const override { return machine_.damage(); }
@@ -93,20 +96,21 @@ class StoredMachine final : public DurableStateMachine {
  private:
   class Capture;
   using Call = std::function<Result<void>()>;
-  /// A call that the machine has completed, to be made again on a full disk.
+  /// Describes how to repeat a commit() or restore() on a full disk. The repeat runs on a second
+  /// state machine, opened on a copy of the files from before the original call.
   struct Trial {
     std::string name;
     sandbox::Image before;
-    std::optional<Index> needs;  ///< The commit that the call builds on.
+    std::optional<Index> needs;  ///< The applied index that the store must have before the call.
     std::function<void(DurableStateMachine&)> prepare;
     std::function<Result<void>(DurableStateMachine&)> call;
   };
-  /// The machine of a trial, on a copy of the files.
+  /// A second instance of the state machine, opened on a copy of the files for a full-disk trial.
   struct Second {
     DurableStateMachine& machine;
     sandbox::Folder& folder;
-    Index found;     ///< The applied index that it found when it opened.
-    Index promised;  ///< Its durable_index() when that was last read.
+    Index found;     ///< The machine's applied index when it was opened.
+    Index promised;  ///< The most recently read value of the machine's durable_index().
   };
 
   Result<void> with_power_cut(const std::string& name, std::uint64_t one_in, const Call& call);
@@ -125,13 +129,13 @@ class StoredMachine final : public DurableStateMachine {
   DurableStateMachine& machine_;
   Store& store_;
   const StoreChecks checks_;
-  Index committed_;  ///< `applied` of the last commit() or restore().
+  Index committed_;  ///< The applied index passed to the last commit() or restore().
   Index reported_;   ///< The last result of the machine's durable_index() in this process.
   /// The entries applied since the last commit, with copies of their commands. Kept only if
   /// Store::fills is set.
   std::vector<std::pair<AppliedEntry, Bytes>> staged_;
-  /// Owns the open captures, so that they are destroyed with the simulated process even if pending
-  /// events still refer to them.
+  /// Owns the open snapshot readers from capture(), so that they are destroyed with the simulated
+  /// process even if pending events still refer to them.
   std::vector<std::shared_ptr<std::unique_ptr<SnapshotReader>>> captures_;
 };
 

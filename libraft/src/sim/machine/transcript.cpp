@@ -59,7 +59,7 @@ void Recorder::applies(const AppliedEntry& entry) {
         one_line(described(world_.subject(), entry.command)));
 }
 
-/// The trace shows only the first reply to a command, and one that differs from it.
+/// Records and traces a reply, unless an equal reply is already recorded as the command's first.
 void Recorder::replied(const AppliedEntry& entry, const Bytes& reply) {
   if (has_ended()) return;
   const Subject& subject = world_.subject();

@@ -1,5 +1,5 @@
-// What the user's machines of one group were given in a run, and what they replied. It is recorded
-// in every run, because the run of a machine that is not deterministic cannot be repeated.
+// Records the inputs and replies of one group's state machines. Recording is always on, because a
+// run with a nondeterministic state machine cannot be reproduced later.
 #pragma once
 
 #include <map>
@@ -22,7 +22,7 @@ struct RecordedCommand {
   LogTime time;
   ClusterVersion version;
   Bytes bytes;
-  NodeId replier{};  ///< The first node that has replied; 0: apply() has never returned.
+  NodeId replier{};  ///< The first node on which apply() returned, or 0 if there is none.
   Bytes reply{};     ///< The reply of `replier`.
   Duration at{};     ///< The simulation time of the first apply().
 
@@ -30,11 +30,11 @@ struct RecordedCommand {
 };
 
 struct Transcript {
-  /// A command, and the reply that its client has got.
+  /// A command, and the reply that its client received.
   using Exchange = std::pair<Bytes, Bytes>;
   struct Restore {
-    Index before;  ///< The last command that the machine had applied.
-    Index after;   ///< The last command in the snapshot, or in the store that was opened.
+    Index before;  ///< The index of the last command applied before the restore.
+    Index after;   ///< The index of the last command in the loaded snapshot or the reopened store.
     bool is_reopening = false;
 
     bool operator==(const Restore&) const = default;
@@ -46,14 +46,16 @@ struct Transcript {
 
   std::map<Index, RecordedCommand> commands;
   std::vector<Restore> restores;  ///< In the order of the run.
-  /// Whether each node ran the earlier release at the end. Empty: the run has no upgrade.
+  /// Whether each node was on the earlier release when the run ended. Empty if the run simulates no
+  /// upgrade.
   std::map<NodeId, bool> runs_earlier;
   /// Where Subject::check failed. Node 0 stands for the replay on a fresh machine after the run.
   std::optional<Place> failed_check;
-  /// The first reply that differs from RecordedCommand::reply.
+  /// Where a replica first returned a reply that differs from RecordedCommand::reply.
   std::optional<Place> other_replier;
   Bytes other_reply;
-  /// For each command that a client derived from a reply: the exchanges that it was derived from.
+  /// Maps each command that a client built from an earlier reply to the (command, reply) pairs that
+  /// led to it.
   std::map<Bytes, std::set<Exchange>> parents;
   /// The commands from Subject::command. Recorded only if the subject also derives commands from
   /// replies.

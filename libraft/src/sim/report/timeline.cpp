@@ -155,7 +155,8 @@ class Canvas {
     }
   }
 
-  /// Each command gets a tick with a tooltip, and the last `listed` ones a line of text below.
+  /// Draws a tick mark with a tooltip for each command. Also prints the last `listed` commands
+  /// below.
   void commands(Pixels top, const std::vector<Timeline::Mark>& all, std::size_t listed) {
     text(8, top + 10, "commands");
     for (const Timeline::Mark& one : all) {

@@ -44,7 +44,7 @@ class Timeline {
   void saw(Duration now, NodeId node, GroupId group, const Look& look);
   /// Adds a labelled event to a node's lane. Node 0 stands for the whole cluster.
   void mark(Duration now, NodeId node, std::string text);
-  /// Records a command and its reply. Called when the first node has applied it.
+  /// Records a command and its reply. Called the first time that any node applies the command.
   void command(Duration now, GroupId group, std::string text);
   /// Writes the picture as SVG. If the run has a violation, only its last seconds are shown.
   void draw(std::ostream& out, const Picture& picture) const;

@@ -53,7 +53,7 @@ void print_event(std::ostream& out, const World& world, NodeId node, const std::
         << std::to_string(core.applied_index().value) << std::right;
   }
   out << ' ' << text << '\n';
-  // Flush, because the user's code runs next and may crash the process.
+  // Flush after a state machine event, because the user's code runs next and may crash the process.
   if (text.starts_with("machine ")) out.flush();
 }
 

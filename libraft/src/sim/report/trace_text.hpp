@@ -10,7 +10,8 @@ namespace raft::sim {
 
 class World;
 
-/// Prints: time node role term commit/applied event. `shows_packets`: as in Options.
+/// Prints one trace line in the format "time node role term commit/applied event". Low-level
+/// events, such as packets, are skipped unless `shows_packets` is set.
 void print_event(std::ostream& out, const World& world, NodeId node, const std::string& text,
                  bool shows_packets);
 

@@ -9,7 +9,7 @@
 
 namespace raft::sim {
 
-/// Call Operator::set_up() to bootstrap the cluster. `subject` must outlive it.
+/// A simulated cluster. `subject` must outlive it. Call Operator::set_up() to bootstrap the nodes.
 struct Cluster {
   Cluster(const Profile& profile, const Subject& subject, Trace::Sink sink = {},
           Comparison* comparison = nullptr)
@@ -25,8 +25,8 @@ struct Cluster {
   Liveness liveness{{world, its_operator, clients, calls, nemesis}};
 };
 
-/// Called at the end of a run, once all nodes have recovered. Only raft-sim sets one, to play its
-/// scenarios.
+/// A hook called at the end of a run, once all nodes have recovered. Only raft-sim uses it, to run
+/// its scenarios.
 using Epilogue = std::function<void(Cluster&)>;
 
 }  // namespace raft::sim

@@ -1,4 +1,4 @@
-// The steps of run() and report_of() one by one, so that simulate() can print between them.
+// Exposes the individual steps of run() and report_of(), so that simulate() can print between them.
 #pragma once
 
 #include <cstdint>
@@ -14,9 +14,9 @@ using OnViolation = std::function<void(const Summary::Violation&)>;
 
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject,
             const OnViolation& on_violation);
-/// For a run that is repeated only for its trace or its timeline.
+/// Runs the seed without explaining its violation. Used to repeat a run for its trace or timeline.
 Summary run_unexplained(std::uint64_t seed, const Options& options, const Subject& subject);
-/// The lines of report_of() after the headline, however many they are.
+/// Returns the lines of report_of() that follow the headline, without shortening them.
 std::string details_of(const Summary::Violation& violation, const Options& options,
                        const Subject& subject);
 

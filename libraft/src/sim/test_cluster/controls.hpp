@@ -1,4 +1,5 @@
-// The state of each node and link of a test's cluster, and what has caused it.
+// Tracks the faults on each node and link of a TestCluster, and whether the test or the random
+// fault injector caused them.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,7 @@
 
 namespace raft::sim {
 
-/// The number of a random fault, or `by_test`.
+/// Identifies what caused a fault: the sequence number of a random fault, or `by_test`.
 using Cause = std::uint64_t;
 inline constexpr Cause by_test = 0;
 
@@ -27,7 +28,7 @@ class Controls {
     std::set<NodeId> side;
     std::set<NodeId> other_side{};  ///< Empty: all other nodes, also those that are added later.
     bool is_one_way = false;
-    std::set<Link> healed{};  ///< These links work again.
+    std::set<Link> healed{};  ///< Links that are exempt from this cut, because they were healed.
   };
 
   /// `started` is called after each start of a node.
@@ -43,7 +44,7 @@ class Controls {
   void pause(NodeId id, Cause cause);
   /// Begins a clean shutdown of a running node, as the destructor of a Server does.
   void shut_down(NodeId id);
-  /// Resumes or starts the node, unless it runs.
+  /// Resumes the node if it is paused, or starts it if it is down.
   void revive(NodeId id);
   /// Makes the node take a snapshot and compact its log. Its replica must be running.
   void take_snapshot(NodeId id, std::function<void(const Result<void>&)> done);
@@ -57,23 +58,24 @@ class Controls {
   // --- links ---
   void cut(Cut cut, Cause cause);
   void heal(Cause cause);
-  /// Ends the test's cuts and delays between two nodes.
+  /// Removes the link cuts and packet delays that the test has set between two nodes.
   void heal_link(NodeId one, NodeId other);
   void delay(NodeId from, NodeId to, Duration by);
   const std::map<Link, Duration>& delays() const { return delays_; }
   bool is_cut(NodeId from, NodeId to) const { return blocked_.contains({from, to}); }
 
-  /// Heals a random fault's cuts and revives its nodes, except those that the test has since killed
-  /// or paused itself.
+  /// Reverts the random fault `cause`: restores the links it cut, and restarts or resumes the nodes
+  /// it stopped. Skips nodes that the test has since killed or paused itself.
   void undo(Cause cause);
-  /// Records an action in the trace, the timeline and the story. `id` is 0 for several nodes.
+  /// Records an action on node `id` in the trace, the timeline and the failure report. Pass 0 if
+  /// the action affects several nodes.
   void tell(NodeId id, Cause cause, const std::string& what);
 
  private:
   struct Control {
     Founding founding;
     State state = State::down;
-    Cause cause = by_test;  ///< What has paused the node or brought it down.
+    Cause cause = by_test;  ///< The cause of the node's pause or downtime.
   };
 
   void enter(NodeId id, State state, Cause cause);
@@ -86,10 +88,10 @@ class Controls {
   std::map<NodeId, Control> nodes_;
   std::multimap<Cause, Cut> cuts_;
   std::set<Link> blocked_;           ///< The links that the network currently blocks.
-  std::map<Link, Duration> delays_;  ///< Only the test delays links.
+  std::map<Link, Duration> delays_;  ///< Packet delays set by the test.
 };
 
-/// "1 2 3"
+/// Formats the ids as in "1 2 3".
 std::string names_of(const std::set<NodeId>& nodes);
 
 }  // namespace raft::sim

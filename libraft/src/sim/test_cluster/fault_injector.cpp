@@ -16,11 +16,12 @@ void FaultInjector::start(const RandomFaults& kinds) {
   if (kinds.pauses) strikes_.insert(strikes_.end(), 2, &FaultInjector::pause);
   if (kinds.slow_disks) strikes_.push_back(&FaultInjector::slow_disk);
   world_.jobs().are_prompt = !kinds.slow_disks;
-  // A test without sleeps may be over after some tens of milliseconds.
+  // Inject the first fault early, since a test without sleeps may end within tens of milliseconds.
   const Duration soon = std::chrono::milliseconds(1 << random_.between(0, 7));
   if (!strikes_.empty()) repeat(&FaultInjector::strike, soon);
-  // Half of the seeds keep the whole log. After a compaction, a reader of the log copies the state,
-  // and that copy hides the commands that the reader has lost.
+  // If other faults are enabled, force snapshots for only half of the seeds, because compaction can
+  // hide bugs. An application that follows the log falls back to copying the whole state after a
+  // compaction, which masks any commands that it skipped.
   core::Random coin(world_.profile().seed * 16 + 13);
   const bool takes_snapshots = kinds.snapshots && (strikes_.empty() || is_heads(coin));
   if (takes_snapshots) repeat(&FaultInjector::take_snapshots, 8 * soon);
@@ -99,7 +100,7 @@ FaultInjector::Ending FaultInjector::cut_links(NodeId id, Cause cause) {
 FaultInjector::Ending FaultInjector::spoil_packets(NodeId, Cause cause) {
   controls_.tell({}, cause, "bad network");
   NetworkWeather weather;
-  // TCP turns lost, doubled and reordered packets into delays.
+  // Packet loss, duplication and reordering are not injected, because TCP turns them into delays.
   weather.delay = random_.between(0, 300);
   weather.reset = random_.between(0, 20);
   weather.half_open = random_.between(0, 500);

@@ -1,4 +1,4 @@
-// Random faults for a test's cluster, for as long as the test wants them.
+// Injects random faults into a TestCluster between start() and stop().
 #pragma once
 
 #include <cstdint>
@@ -20,12 +20,13 @@ class FaultInjector {
         story_(story),
         random_(world.profile().seed * 16 + 15) {}
 
-  /// Ends the faults of an earlier call, and begins to inject faults of these kinds.
+  /// Starts injecting faults of the given kinds. First ends any faults from a previous start().
   void start(const RandomFaults& kinds);
   void stop();
 
  private:
-  /// A Strike begins a fault at a node. Its Ending, if any, reverts what Controls::undo() does not.
+  /// A Strike injects a fault at a node. It may return an Ending, which reverts the effects that
+  /// Controls::undo() does not cover.
   using Ending = std::function<void()>;
   using Strike = Ending (FaultInjector::*)(NodeId, Cause);
 
@@ -45,10 +46,12 @@ class FaultInjector {
   Controls& controls_;
   Story& story_;
   core::Random random_;
-  std::vector<Strike> strikes_;  ///< Each new fault is a random one of these.
+  std::vector<Strike> strikes_;  ///< The enabled kinds of fault. Each injection picks one.
   std::map<Cause, Ending> active_;
   Cause last_cause_ = by_test;
-  std::uint64_t stops_ = 0;  ///< A strike that was scheduled before the last stop does nothing.
+  /// The number of stop() calls so far. A scheduled fault is skipped if this has changed since it
+  /// was scheduled.
+  std::uint64_t stops_ = 0;
 };
 
 }  // namespace raft::sim

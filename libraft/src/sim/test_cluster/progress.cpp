@@ -8,7 +8,8 @@
 namespace raft::sim {
 namespace {
 
-// A node that the test has just cut off still names its leader, so the links count too.
+// Whether the node follows `leader` and can reach it. The links are checked because a node that has
+// just been cut off still reports its old leader.
 bool follows(const World& world, const Controls& controls, NodeId id, const core::Core& leader) {
   if (!world.works(id) || controls.state(id) != Controls::State::running) return false;
   const core::Core& core = world.replica(id)->core();

@@ -1,4 +1,5 @@
-// The conditions of TestCluster's waits, and the nodes' states for the report of a timeout.
+// The conditions that TestCluster waits for, and the description of the nodes that it reports when
+// a wait times out.
 #pragma once
 
 #include <string>
@@ -9,9 +10,10 @@ namespace raft::sim {
 
 /// Returns the leader that TestCluster::await_leader() waits for, or 0 if there is none.
 NodeId followed_leader(const World& world, const Controls& controls);
-/// The condition of TestCluster::await_agreement().
+/// Whether there is a leader whose whole log the other nodes have applied.
+/// TestCluster::await_agreement() waits for this, and documents which nodes count.
 bool all_agree(const World& world, const Controls& controls);
-/// One indented line for each node.
+/// Describes the state of all nodes, with one indented line per node.
 std::string state_of_nodes(World& world, const Controls& controls);
 
 }  // namespace raft::sim

@@ -14,7 +14,8 @@
 namespace raft::sim {
 namespace {
 
-/// A refused call takes this long, or a retry loop would make thousands of calls a second.
+/// The simulated duration of a refused call. Without this delay, a retry loop would make thousands
+/// of calls a second.
 constexpr Duration refusal_time = std::chrono::milliseconds(10);
 /// A Server may stop retrying a call that is this close to its deadline.
 constexpr Duration last_attempts = std::chrono::milliseconds(50);
@@ -51,15 +52,17 @@ class SimulatedPort final : public detail::ServerPort {
   raft::Node& node() override { throw not_simulated("node()"); }
 
  private:
-  /// Whether a request may change something, although its caller gets no answer.
+  /// Unlike a read, a write may have changed something even if its caller gets no answer.
   enum class Kind : std::uint8_t { read, write };
   template <class Value>
   using Answer = std::function<void(const Result<Value>&)>;
-  /// Makes a request on the node's loop. It may run after its caller has given up.
+  /// A function that submits a request on the node's event loop. It may run after the requester has
+  /// stopped waiting.
   template <class Value>
   using Start = std::function<void(GroupLife&, const Answer<Value>&)>;
 
-  /// `details` returns text to append to the call's line in the trace and the story.
+  /// Runs a request and waits for its result. `details` returns extra text for the call's line in
+  /// the trace and the failure report.
   template <class Value>
   Result<Value> call(const char* what, Kind kind, Time until, const Start<Value>& start,
                      const std::function<std::string()>& details = {});
@@ -67,8 +70,8 @@ class SimulatedPort final : public detail::ServerPort {
   Result<Value> answer_of(const char* what, Kind kind, Time until, const Start<Value>& start);
   /// Runs a function on the node's loop, once the node's clock shows `until`.
   void at(Time until, GroupLife& life, std::function<void()> function);
-  /// Makes a request for which the replica takes no deadline. `start` returns the request's ticket,
-  /// which is cancelled at `until`.
+  /// Adds a deadline to a replica request that has no deadline parameter. `start` submits the
+  /// request and returns its ticket. The request is cancelled if it is still pending at `until`.
   template <class Value, class Request>
   Result<Value> cancellable(const char* what, Kind kind, Time until, const Request& start,
                             const std::function<std::string()>& details = {});
@@ -111,7 +114,7 @@ Result<Value> SimulatedPort::call(const char* what, Kind kind, Time until,
     Result<Value> result = answer_of(what, kind, until, start);
     const char* const outcome = result ? "ok" : to_string(result.code());
     trace(outcome);
-    // The caller does not see the errors after which its Server tries again.
+    // Record only the errors that may reach the caller. The Server retries after the others.
     const bool is_seen =
         !result && (!may_retry(result.code()) || result.code() == Errc::not_leader ||
                     time_until(until) <= last_attempts);
@@ -140,7 +143,8 @@ Result<Value> SimulatedPort::answer_of(const char* what, Kind kind, Time until,
             if (calls_.answered(number)) *answer = result;
           });
   });
-  // A paused node cannot enforce the deadline, so a caller outside it times out by itself.
+  // Normally the node enforces the deadline. A paused node cannot, so time the call out here
+  // instead.
   if (!tasks_.wait_for([&] { return answer->has_value(); }, time_until(until), id_)) {
     tasks_.wait([&] { return *answer || world_.is_paused(id_); });
   }
@@ -166,7 +170,8 @@ Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until
   return call<Value>(what, kind, until, begin, details);
 }
 
-/// An initial member has no replica until the other nodes have agreed to create the cluster.
+/// Waits until the node has a replica. An initial member has none until the other nodes have agreed
+/// to create the cluster.
 std::optional<Error> SimulatedPort::await_replica(Time until) {
   const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
   if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until), id_)) {
@@ -205,12 +210,14 @@ Result<Applied> SimulatedPort::propose(const Bytes& command, const ProposeOption
 Result<void> SimulatedPort::read(ReadLevel level, Time until,
                                  const std::function<void(Index)>& function) {
   if (!tasks_.may_act()) {
-    // Server::read() must return a value, even to a destructor.
+    // The caller is a destructor in an unwinding task. Server::read() must still return a value, so
+    // read the local state directly, or suspend the task for ever if there is no replica.
     if (world_.replica(id_) == nullptr) tasks_.abandon_caller();
     if (function) function(world_.replica(id_)->core().applied_index());
     return {};
   }
-  // The function uses its caller's objects, so it must not run once the caller has left.
+  // `function` refers to the caller's objects, so it must not run after this call has returned. The
+  // request therefore holds only a weak pointer to it.
   const auto wanted = std::make_shared<std::function<void(Index)>>(function);
   const auto start = [this, level, until, wanted = std::weak_ptr(wanted)](
                          GroupLife& life, const Answer<void>& answer) {
@@ -260,7 +267,9 @@ Result<Term> SimulatedPort::await_leadership(Time until) {
 }
 
 Result<LoggedMembership> SimulatedPort::await_membership(Index after, Time until) {
-  if (!tasks_.may_act()) tasks_.abandon_caller();  // The Server would retry for ever.
+  // An unwinding task is not allowed to wait, and returning an error would make the Server retry
+  // forever. Suspend the task permanently instead.
+  if (!tasks_.may_act()) tasks_.abandon_caller();
   const auto start = [=](replica::Replica& replica, const Answer<LoggedMembership>& answer) {
     return replica.await_membership(after, [&replica, answer](const Result<void>& result) {
       answer(result ? Result<LoggedMembership>(replica.applied_membership()) : result.error());
@@ -311,7 +320,8 @@ Result<void> SimulatedPort::transfer_leadership(NodeId target, Time until) {
 // --- the state ---
 
 Status SimulatedPort::status(Duration) {
-  // Let some time pass, or a task that polls the status would stop the clock.
+  // Simulated time advances only during waits. Sleep here, so that a task that polls the status in
+  // a loop does not freeze the clock.
   if (tasks_.caller() != 0 && tasks_.may_act()) tasks_.sleep({});
   tasks_.count(Tasks::Cost::status);
   if (world_.is_up(id_)) return world_.node(id_).process->group({})->hosted().status();

@@ -10,7 +10,7 @@
 
 namespace raft::sim {
 
-/// The port stays valid across restarts of the node.
+/// Creates the port through which a Server calls `node`. The port stays valid across node restarts.
 std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
                                                    Story& story, NodeId node);
 

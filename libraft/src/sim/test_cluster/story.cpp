@@ -86,8 +86,8 @@ std::string Story::text(std::size_t lines_max) const {
   std::array lists = {List{"The last faults and elections:", faults_},
                       List{"The last failed calls:", failed_calls_},
                       List{"The last applied commands:", commands()}};
-  // Share the lines among the lists in turn. The faults get a double share, since most of them have
-  // a second line for their end.
+  // Distribute the available lines among the lists round-robin. The fault list gets two turns per
+  // round, since most faults need one line for their start and one for their end.
   std::size_t left = lines_max - lists.size();
   for (std::size_t turn = 0; left > 0 && turn < 4 * kept_lines_max; ++turn) {
     List& list = lists.at(turn % 4 % 3);

@@ -12,20 +12,20 @@
 
 namespace raft::sim {
 
-/// Records nothing after the first violation.
+/// Collects a test's recent events for its failure report. Stops at the first violation.
 class Story {
  public:
   explicit Story(World& world);
 
-  /// `id` is 0 if the fault concerns several nodes.
+  /// Records a fault on node `id`. Pass 0 if the fault affects several nodes.
   void fault(NodeId id, const std::string& what);
-  /// Replaces the node's earlier failed call of the same `kind`, so that a loop of retries does not
-  /// push all else out.
+  /// Records a failed call, replacing any earlier record with the same node and `kind`. This keeps
+  /// a retry loop from pushing other calls out of the report.
   void failed_call(NodeId id, const std::string& kind, const std::string& what);
   /// Remembers who has sent a command, to name the sender when the command is applied.
   void sent(const Session& session, NodeId via, const std::string& caller);
 
-  /// Three lists with a heading each.
+  /// Lists the latest faults, failed calls and applied commands, each under a heading.
   std::string text(std::size_t lines_max) const;
 
  private:
@@ -33,7 +33,8 @@ class Story {
     Duration at;
     std::string text;
     std::string kind{};
-    std::uint64_t earlier = 0;  ///< The lines that this one has replaced.
+    /// How many earlier lines of the same `kind` were dropped in favour of this one.
+    std::uint64_t earlier = 0;
   };
   using Lines = std::deque<Line>;
 
@@ -43,14 +44,16 @@ class Story {
   World& world_;
   Lines faults_;
   Lines failed_calls_;
-  std::map<std::uint64_t, std::string> senders_;  ///< By CommittedEntry::session.
+  /// The sender of each command, keyed by CommittedEntry::session.
+  std::map<std::uint64_t, std::string> senders_;
 };
 
-/// "1.250"
+/// Formats `count` / 1000 with three decimals, as in "1.250".
 std::string thousandths(std::int64_t count);
-/// "1.250 s"
+/// Formats a duration as in "1.250 s".
 std::string seconds_of(Duration duration);
-/// "session till #3", or "no session" for one that the Server has chosen itself.
+/// Returns the client and request number, as in "session alice #3". Returns "no session" if the
+/// Server chose the session itself.
 std::string text_of(const Session& session);
 
 }  // namespace raft::sim

@@ -15,15 +15,17 @@ constexpr const char* catching_advice =
     "TestCluster ends a task with an exception, and an assertion or a catch (...) has caught it. "
     "In a task, make the call first, and assert on its result afterwards. Rethrow in catch (...).";
 
-/// Unwinds a task. It is no std::exception, so that the application's handlers let it pass. Catch2
-/// prints the text of a std::string that an assertion has caught.
+/// Thrown to unwind a task. It does not derive from std::exception, so that the application's catch
+/// blocks ignore it. It derives from std::string, so that Catch2 prints `catching_advice` if an
+/// assertion catches it.
 struct TaskEnded : std::string {
   TaskEnded() : std::string(catching_advice) {}
 };
 
-/// An ending task that makes more calls than this is assumed to be in an endless loop.
+/// If a task calls the cluster more often than this after it has received TaskEnded, it is assumed
+/// to be in an endless loop and is abandoned.
 constexpr std::size_t calls_while_ending_max = 100;
-/// So is a test that has caught a violation this many times.
+/// A test that has caught a violation this many times is assumed to be in an endless loop.
 constexpr std::uint64_t violations_thrown_max = 10'000;
 constexpr std::uint64_t cost_of_an_instant_max = 20'000'000;
 
@@ -33,7 +35,7 @@ Duration time_on(const World& world, NodeId node) {
   return node ? world.node(node).clock.at(world.now()).time_since_epoch() : world.now();
 }
 
-// A node's clock advances in steps of a microsecond.
+// Adds a microsecond, the resolution of a node's clock, so that rounding cannot shorten a wait.
 Duration in_truth(const World& world, NodeId node, Duration own) {
   own = std::min<Duration>(own, std::chrono::hours(24));
   return node ? world.node(node).clock.in_truth(own) + std::chrono::microseconds(1) : own;
@@ -53,8 +55,8 @@ void Tasks::spawn(NodeId node, bool is_awaited, std::function<void()> function) 
                       [this, function = std::move(function)]() mutable { run(function); });
 }
 
-// The task itself destroys its function, even if it ends before it has begun, because the
-// destructors of captured objects may make calls.
+// The body of a task. It destroys `function` on the task's own thread, even if the task is ended
+// before `function` starts, because the destructors of captured objects may call the cluster.
 void Tasks::run(std::function<void()>& function) {
   const Entry& task = *current_;
   const auto tell = [&](const std::string& what) {
@@ -87,7 +89,7 @@ void Tasks::run(std::function<void()>& function) {
   }
 }
 
-/// GoogleTest does not print what its assertions have caught.
+/// Warns once that a task has caught TaskEnded. GoogleTest would not print that exception's text.
 void Tasks::warn_of_catching() {
   if (std::exchange(has_warned_, true)) return;
   std::cerr << "seed " << world_.profile().seed << ", " << current_->name() << ": "
@@ -144,8 +146,11 @@ bool Tasks::may_act() {
   if (current_ == nullptr || !current_->is_ending) return true;
   if (++current_->calls_while_ending > calls_while_ending_max) abandon_caller();
   if (std::uncaught_exceptions() > 0) return false;
-  if (std::current_exception()) throw TaskEnded{};  // A handler makes a call before it rethrows.
-  // The task has swallowed TaskEnded. Throwing it again could fail a further assertion.
+  // The task is being ended, and made this call inside a catch block. Throw again to keep
+  // unwinding.
+  if (std::current_exception()) throw TaskEnded{};
+  // The task has swallowed TaskEnded, perhaps in a test assertion. Abandon the task, since throwing
+  // again could fail another assertion.
   warn_of_catching();
   abandon_caller();
 }
@@ -180,14 +185,15 @@ void Tasks::wait(const std::function<bool()>& is_over) {
   for (throw_violation(); !is_over(); throw_violation()) step();
 }
 
-// The clock may change its rate during the wait.
+// Waits in a loop, because the node's clock may change its rate during the wait.
 bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock) {
   const Duration end = time_on(world_, clock) + std::min(at_most, Duration::max() / 2);
   const auto left = [&] { return end - time_on(world_, clock); };
   bool has_held = false;
   do {
     const Duration wakes = world_.now() + in_truth(world_, clock, std::max(left(), Duration{0}));
-    // Conditions are checked only after events, so schedule one in case all nodes are down.
+    // Wait conditions are evaluated only after an event. Schedule an empty event at the wake-up
+    // time, because no other event may occur if all nodes are down.
     world_.later(wakes - world_.now(), [] {});
     wait([&] {
       has_held = is_over();
@@ -198,7 +204,8 @@ bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, Nod
 }
 
 void Tasks::sleep(Duration duration) {
-  // Tests do not sleep within assertions, so a task that has swallowed TaskEnded gets it again.
+  // Throw TaskEnded again if the task caught it and kept running. sleep() is a safe place to throw,
+  // because tests do not call it inside assertions, which would report the exception as a failure.
   if (current_ != nullptr && current_->is_ending && std::uncaught_exceptions() == 0 &&
       ++current_->calls_while_ending <= calls_while_ending_max) {
     if (!std::current_exception()) warn_of_catching();
@@ -216,7 +223,7 @@ void Tasks::after_action() {
   if (current_->is_ending || is_paused) wait([] { return true; });
 }
 
-/// Runs one of the tasks that can go on, or else the next event.
+/// Resumes one ready task. If no task is ready, runs the next simulation event.
 void Tasks::step() {
   last_number_at_step_ = last_number_;
   std::vector<Entry*> ready;
@@ -244,7 +251,8 @@ void Tasks::throw_violation() {
   const std::string* const report = verdict_();
   if (report == nullptr) return;
   if (++violations_thrown_ != violations_thrown_max) throw TestFailure(*report);
-  // The test is in a loop that retries after each std::exception.
+  // The test seems to catch every std::exception and retry. Throw a std::string to escape that
+  // loop.
   std::cerr << *report;
   throw std::string(*report);
 }

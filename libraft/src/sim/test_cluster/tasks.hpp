@@ -17,15 +17,17 @@ namespace raft::sim {
 /// A task's exception is reported as a violation with this name.
 inline constexpr const char* task_failure = "task";
 
-/// Schedules the tasks. "The caller" below is the test or the task that is running. A waiting task
-/// passes control to the test, and the waiting test runs events and tasks.
+/// Schedules the test's tasks cooperatively. When a task blocks, control returns to the test. While
+/// the test blocks, it runs simulation events and resumes tasks. Below, "the caller" means
+/// whichever is running: the test or a task.
 class Tasks {
  public:
-  /// The relative real time of each kind of call. count() adds these up, so that it detects any
-  /// endless loop within about a second.
+  /// The relative wall-clock cost of each kind of call. count() sums the costs while simulated time
+  /// stands still, to detect an endless loop within about one real second.
   enum class Cost : std::uint16_t { look = 4, status = 100, action = 200, wait = 1000 };
 
-  /// `verdict` is asked after each step. It returns the report of a violation, or null.
+  /// `verdict` is called after each simulation step. It returns a violation report, or null if
+  /// there is no violation.
   Tasks(World& world, std::function<const std::string*()> verdict);
   ~Tasks() { end_all(); }
   Tasks(const Tasks&) = delete;
@@ -36,41 +38,47 @@ class Tasks {
   /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
   void end_on(NodeId node);
   void end_all();
-  /// From now on, each action or wait throws.
+  /// Makes every later action on the cluster, and every later wait, throw.
   void close() { is_closed_ = true; }
   bool is_closed() const { return is_closed_; }
-  /// Lists the tasks that await_tasks() waits for, without the caller.
+  /// Lists the tasks that await_tasks() waits for, excluding the calling task.
   std::string awaited() const;
-  /// Whether an awaited task other than `caller` is left. The number is a parameter because
-  /// caller() returns 0 within a wait's condition.
+  /// Whether any task with `is_awaited` is still running, other than task number `caller`. The
+  /// number is passed in because caller() returns 0 while a wait condition is evaluated.
   bool has_awaited_but(std::uint64_t caller) const;
 
-  /// Whether the test has spawned an awaited task since time last passed.
+  /// Whether a task with `is_awaited` was spawned after the last simulation step, and so has not
+  /// run.
   bool has_unrun() const;
 
   // --- for the caller ---
-  /// Returns false within a destructor of an unwinding task, whose calls must do nothing.
+  /// Whether the caller may act on the cluster. False in a destructor that runs while its task
+  /// unwinds; calls made there must do nothing.
   bool may_act();
-  /// Counts a call that takes no simulated time, and ends a caller whose loop has made too many.
+  /// Detects endless loops of calls that take no simulated time. Adds `cost` to a total that resets
+  /// when the time advances, and stops the caller if the total exceeds a limit.
   void count(Cost cost);
-  /// Blocks until the condition holds. If the caller is the test, throws any violation.
+  /// Blocks until `is_over` returns true. When called by the test itself rather than a task, throws
+  /// if an invariant has been violated.
   void wait(const std::function<bool()>& is_over);
-  /// Returns false on a timeout. `at_most` is measured on the clock of the node `clock`, or in
-  /// simulated time if that is 0.
+  /// Blocks until `is_over` returns true, or returns false after the timeout `at_most`. The timeout
+  /// is measured on the clock of node `clock`, or in simulation time if `clock` is 0.
   bool wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock = {});
-  /// Sleeps by the caller's clock, and a little longer than asked, as a real thread does.
+  /// Sleeps for `duration` on the caller's clock. Oversleeps slightly, as a real thread does.
   void sleep(Duration duration);
-  /// Ends each action. Throws any violation if the caller is the test, and halts a task that has
-  /// killed or paused its own node.
+  /// Called after each action on the cluster. When called by the test itself, throws if an
+  /// invariant has been violated. When called by a task that has killed or paused its own node,
+  /// halts the task.
   void after_action();
-  /// Suspends the calling task for ever, without unwinding it. This is for a call of an ending task
-  /// that can neither return nor throw.
+  /// Suspends the calling task for ever, without unwinding it. Used when a task that is being ended
+  /// makes a call that can neither return nor throw.
   [[noreturn]] void abandon_caller() { current_->coroutine.abandon(); }
   /// The number of the running task, or 0 for the test.
   std::uint64_t caller() const { return current_ == nullptr ? 0 : current_->number; }
   std::string name_of_caller() const { return current_ == nullptr ? "the test" : current_->name(); }
   NodeId node_of_caller() const { return current_ == nullptr ? NodeId{} : current_->node; }
-  /// Whether the caller is an event or a condition, and so cannot wait.
+  /// Whether the current code runs inside a simulation event or a wait condition, and so must not
+  /// block.
   bool is_within_step() const { return current_ == nullptr && is_stepping_; }
 
  private:
@@ -79,7 +87,8 @@ class Tasks {
     NodeId node;
     bool is_awaited;
     sandbox::Coroutine coroutine;
-    const std::function<bool()>* is_over = nullptr;  ///< Null until its first wait.
+    /// The condition that the task waits for. Null before its first wait.
+    const std::function<bool()>* is_over = nullptr;
     bool is_ending = false;
     std::size_t calls_while_ending = 0;
 
@@ -99,7 +108,7 @@ class Tasks {
   const std::function<const std::string*()> verdict_;
   core::Random random_;
   std::list<Entry> tasks_;
-  Entry* current_ = nullptr;  ///< Null: the test runs.
+  Entry* current_ = nullptr;  ///< The running task, or null while the test itself runs.
   bool is_stepping_ = false;
   std::uint64_t last_number_ = 0;
   std::uint64_t last_number_at_step_ = 0;
@@ -110,9 +119,9 @@ class Tasks {
   std::uint64_t violations_thrown_ = 0;
 };
 
-/// What the node's monotonic clock shows; for node 0, the true time.
+/// Returns the time on the node's monotonic clock, or the simulation time if `node` is 0.
 Duration time_on(const World& world, NodeId node);
-/// How much true time passes until that clock has advanced by `own`; at most about a day.
+/// Converts `own`, a duration on the node's clock, to simulation time. Caps `own` at one day.
 Duration in_truth(const World& world, NodeId node, Duration own);
 
 }  // namespace raft::sim

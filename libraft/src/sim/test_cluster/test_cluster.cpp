@@ -24,8 +24,8 @@ Subject with_version(Subject subject, const TestOptions& options) {
   return subject;
 }
 
-/// Whether a node takes no snapshot by itself in a test of ordinary length, and would keep the
-/// whole log of such a test after a snapshot.
+/// Whether these settings keep the whole log in a test of ordinary length: no automatic snapshot is
+/// taken, and a requested snapshot discards no entries.
 bool never_compacts(const Retention& retention) {
   return retention.trailing_entries == Retention{}.trailing_entries &&
          retention.snapshot_log_entries > retention.trailing_entries &&
@@ -83,7 +83,7 @@ class TestCluster::Impl {
   Trace trace;
   Effects effects;
   Timeline timeline;
-  Comparison comparison{bool{subject.digest}};  ///< Explains the violations of a store.
+  Comparison comparison{bool{subject.digest}};  ///< Shows how durable state machines differ.
   World world;
   Calls calls{world};
   std::map<NodeId, Server> servers;
@@ -103,7 +103,7 @@ class TestCluster::Impl {
   void end_tasks();
 
   const int exceptions_before_ = std::uncaught_exceptions();
-  bool is_reported_ = false;  ///< A function of the cluster has thrown the violation.
+  bool is_reported_ = false;  ///< Whether a TestCluster function has already thrown the violation.
 };
 
 class TestCluster::Impl::RunningTask final : public Task {
@@ -152,7 +152,7 @@ TestCluster::Impl::Impl(Subject given, std::uint64_t seed, const TestOptions& ch
   if (options.timeline != nullptr) world.timeline = &timeline;
 }
 
-// The tasks use all other members while they unwind.
+// End the tasks first, since they may use any member of this object while they unwind.
 TestCluster::Impl::~Impl() {
   end_tasks();
   if (options.timeline == nullptr || world.ids().empty()) return;
@@ -184,8 +184,8 @@ NodeId TestCluster::Impl::add_server(bool is_earlier) {
 }
 
 void TestCluster::Impl::started(NodeId id) {
-  // Hide the store's durable index until libraft asks for a flush. Otherwise a store that syncs by
-  // itself would have its log compacted after each command.
+  // Hide the store's durable index until libraft requests a flush. Otherwise, if the store syncs on
+  // its own, libraft would compact the Raft log after every command.
   if (world.node(id).lives == 1 && never_compacts(options.group.retention)) {
     for (auto& [group, store] : world.node(id).stores) store.shown_max = {};
   }
@@ -201,8 +201,9 @@ void TestCluster::Impl::spawn(NodeId id, bool is_awaited, Function function) {
 }
 
 void TestCluster::Impl::end_tasks() {
-  // The destructors of captured objects may call the cluster. So a task that is ended before it
-  // begins destroys these functions, since an unwinding task's calls do nothing.
+  // Destroy the `at_each_start` functions inside a new task, which end_all() unwinds. The
+  // destructors of their captures may call the cluster, and such calls are harmless no-ops in an
+  // unwinding task.
   if (!at_each_start.empty()) tasks.spawn({}, false, [last = std::exchange(at_each_start, {})] {});
   tasks.end_all();
   tasks.close();
@@ -523,7 +524,8 @@ void TestCluster::spawn_at_each_start(Function function) {
 
 void TestCluster::run_for(Duration duration) {
   impl_->require(duration >= Duration{0}, "time cannot run backwards");
-  // A task's sleep always takes some time, so a loop of run_for(0) cannot stop the clock.
+  // In a task, use sleep(), which always advances simulated time. Otherwise a task that calls
+  // run_for(0) in a loop would freeze the clock.
   if (impl_->tasks.caller() != 0) return impl_->tasks.sleep(duration);
   impl_->act([&] { impl_->tasks.wait_for([] { return false; }, duration); });
 }

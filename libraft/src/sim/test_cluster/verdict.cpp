@@ -9,8 +9,9 @@
 namespace raft::sim {
 namespace {
 
-/// Renames the invariants that a test's application can violate, so that the report does not blame
-/// libraft. With the simulator's own clients, only libraft can violate them.
+/// Returns the name under which to report a violated invariant. In a TestCluster, the application
+/// can cause some violations that otherwise indicate a libraft bug. Those are renamed, so that the
+/// report does not blame libraft.
 std::string as_rule_of_application(const std::string& invariant, const World& world) {
   if (invariant == "U2") return "upgrade";
   const auto is_corrupt = [&](NodeId id) {
@@ -54,7 +55,7 @@ void Verdict::check_loading() {
   const Node& node = world_.node(newest);
   SavedState saved{machine.inner(), node.old_since.has_value(),
                    world_.replica(newest)->core().applied_index()};
-  // The digest of a store may include its meta records, so the fresh one gets the same.
+  // Give the fresh store the same meta records as the original, since the digest may cover them.
   for (const auto& [group, store] : node.stores) {
     const Bytes state = machine.state();
     const auto commit = std::find_if(store.commits.rbegin(), store.commits.rend(),
@@ -70,8 +71,8 @@ void Verdict::check_loading() {
                   "a fresh machine that loads the state of " + node_name(newest) + " " + *wrong);
 }
 
-/// Reports a node of the earlier release that has failed on newer data. The world tolerates that,
-/// because a random search downgrades nodes too late on purpose.
+/// Reports a node of the earlier release that has failed on newer data. World does not report this
+/// itself, because random runs deliberately downgrade nodes after newer data was written.
 void Verdict::check_earlier_nodes() {
   if (!world_.profile().has(Fault::upgrade)) return;
   for (const NodeId id : world_.ids()) {
@@ -90,7 +91,8 @@ const std::string* Verdict::report() {
   const Violation& found = *world_.checkers().violation();
   Summary::Violation violation{world_.profile().seed,
                                as_rule_of_application(found.invariant, world_), found.what};
-  // Do not blame the machine for a failed task or check: the test may have sent a wrong command.
+  // Skip the analysis of the state machine if a task threw or Subject::check failed. The cause may
+  // be a wrong command from the test, not a bug in the state machine.
   if (found.invariant != task_failure && found.invariant != "check") {
     explain(violation, world_.transcript({}), world_.subject());
     const Comparison* const comparison = world_.comparison({});
@@ -105,7 +107,8 @@ const std::string* Verdict::report() {
   return &report_;
 }
 
-// The story is limited so that a report with a headline of two lines has at most 30 lines.
+// Limits the text to `lines_max` lines, so that the whole report, with a two-line headline, fits in
+// 30 lines.
 std::string Verdict::story() const {
   constexpr std::size_t lines_max = 27;
   constexpr std::size_t nodes_max = 15;

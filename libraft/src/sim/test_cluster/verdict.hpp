@@ -1,4 +1,4 @@
-// The checks that a TestCluster adds to those of its world, and the report of a violation.
+// TestCluster's checks beyond those of the simulated World, and the formatting of violations.
 #pragma once
 
 #include <string>
@@ -7,13 +7,14 @@
 
 namespace raft::sim {
 
-/// Each check records its finding as the world's violation.
+/// Runs a TestCluster's checks. A failed check is recorded as a violation in `world`.
 class Verdict {
  public:
   Verdict(World& world, const Controls& controls, const Story& story)
       : world_(world), controls_(controls), story_(story) {}
 
-  /// Compares the machines' states now. The world by itself compares them only at some log indexes.
+  /// Compares the state machines' states now. The World's automatic comparison runs only at some
+  /// log indexes.
   void compare_machines();
 
   // --- at the end of a test ---
@@ -23,7 +24,7 @@ class Verdict {
 
   /// Returns the report of the violation, or null if there is none.
   const std::string* report();
-  /// As TestCluster::story().
+  /// Describes the nodes and the test's recent events. Implements TestCluster::story().
   std::string story() const;
 
  private:

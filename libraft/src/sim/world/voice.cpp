@@ -17,7 +17,8 @@ bool Voice::has_warned(std::string_view beginning) const {
   return found != kinds_.end() && found->first.starts_with(beginning);
 }
 
-/// Also checks that no warning is repeated so often that it floods the log (V24).
+/// Writes a log line to the trace and counts warnings. Reports a violation of V24 if a warning
+/// repeats so often that it floods the log.
 void Voice::say(LogLevel level, std::string_view line) {
   constexpr Duration period = std::chrono::seconds(5);
   constexpr std::uint64_t repetitions_max = 40;

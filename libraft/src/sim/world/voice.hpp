@@ -1,4 +1,4 @@
-// The log lines of one process: printed with the trace, counted, and checked for floods.
+// Handles one process's log messages: prints them in the trace, counts them and detects flooding.
 #pragma once
 
 #include <cstdint>
@@ -17,11 +17,11 @@ class Voice {
  public:
   Voice(World& world, NodeId node) : world_(world), node_(node) {}
 
-  /// The returned log must not outlive this object.
+  /// Returns a logger that writes to this object, and must not outlive it.
   util::Log log();
   /// Returns the number of warnings and errors.
   std::uint64_t warnings() const { return warnings_; }
-  /// Whether a warning or an error has begun with these words.
+  /// Whether any logged warning or error starts with `beginning`.
   bool has_warned(std::string_view beginning) const;
 
  private:

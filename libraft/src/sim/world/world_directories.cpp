@@ -30,8 +30,9 @@ void World::wipe(NodeId id) {
   for (auto& [group, judged] : judged_) judged.checkers.forget(id);
 }
 
-// Takes no copy of a sole voter. After a rollback to it, the node would know no peer that could
-// detect the rollback, and would lead at once. See docs/internals/policies.md.
+// Copies the data directory, so that roll_back() can later restore the stale copy. Skips a sole
+// voter: after a rollback it would become leader at once, with no peer to detect the lost data. See
+// docs/internals/policies.md.
 void World::back_up(NodeId id) {
   Node& node = *nodes_.at(id);
   if (replica(id) == nullptr || node.process->is_interrupted() || profile_.is_durable) return;
@@ -44,8 +45,9 @@ void World::back_up(NodeId id) {
                                     node.ledger.views(), node.erased_under});
 }
 
-// Rolls back only if the node has started twice since the copy. Peers detect a rollback only if
-// they have seen a higher boot number than the next start uses; see decision 8 in docs/internals.
+// Replaces the node's data directory with the saved copy. Does so only if the node has started at
+// least twice since the copy was made, because peers detect a rollback only when the node starts
+// with a lower boot number than they have seen. See decision 8 in docs/internals.
 bool World::roll_back(NodeId id) {
   const auto copy = copies_.find(id);
   Node& node = *nodes_.at(id);
@@ -81,8 +83,8 @@ void World::rot(NodeId id) {
   for (const std::string& name : node.disk->files().names()) {
     if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
   }
-  // Skip the snapshots if there is a user's store: whether it needs one is known only once it is
-  // open.
+  // Do not corrupt snapshots on a node with a user's store. Whether the next start needs a snapshot
+  // cannot be predicted without opening the store.
   if (where < 6 && !snapshots.empty() && node.stores.empty()) {
     const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
     node.has_rotten_file = true;
@@ -145,9 +147,9 @@ void World::rot_record(Node& node) {
   node.is_lost = true;
 }
 
-/// Whether the next start restores the machine from `file`. A machine that is volatile, or older
-/// than the log's first entry, uses the newest complete snapshot that matches the log. Other files
-/// are deleted, or their transfer is completed.
+/// Whether the node's next start will restore its state machine from `file`. A restore is needed if
+/// the machine is volatile or lags behind the start of the log. The node then uses only the newest
+/// complete snapshot that matches its log.
 bool World::is_restored_from(const Node& node, GroupId group, const std::string& file) const {
   const DiskView& view = node.ledger.view(group);
   const auto points = node.points.find(group);

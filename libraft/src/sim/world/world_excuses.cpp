@@ -8,7 +8,8 @@
 
 namespace raft::sim {
 
-/// A replica may fail only for a reason that the simulation has caused.
+/// Checks that each new replica failure on the node is explained by something the simulator did,
+/// such as injecting a fault.
 void World::judge_failures(Node& node) {
   for (const GroupId group : std::exchange(node.new_failures, {})) judge_failure(node, group);
 }
@@ -17,12 +18,12 @@ void World::judge_failure(Node& node, GroupId group) {
   const Error& why = node.failures.at(group);
   Checkers& checkers = this->checkers(group);
   const bool is_out = checkers.was_removed(node.id, node.instance);
-  // A node may fail because its id is taken only if it was never a member.
+  // A failure with id_taken is acceptable only if this instance of the node was never a member.
   const bool has_other_id =
       why.code == Errc::id_taken && !checkers.was_member(node.id, node.instance);
   const std::optional<Fault> disk_error = node.process->disk_error();
-  // An initial member may first hear of the cluster after the cluster has removed it. It is then
-  // told that it is no member.
+  // A removed node may fail with either `removed` or `conflict`. `conflict` occurs when an initial
+  // member is removed before it first contacts the cluster, and is rejected as a non-member.
   const bool is_told_so = why.code == Errc::removed || why.code == Errc::conflict;
   const bool has_reason = (why.code == Errc::storage_failed && disk_error) ||
                           (is_out && is_told_so) || has_other_id || node.is_lost ||
@@ -43,7 +44,7 @@ void World::judge_failure(Node& node, GroupId group) {
   }
 }
 
-/// A start may fail only because of an injected fault, and its error must match that fault.
+/// Checks that a node fails to start only because of an injected fault, and with a matching error.
 void World::judge_start(Node& node, const Result<void>& started) {
   if (!started) {
     node.failures.emplace(GroupId{}, started.error());
@@ -58,7 +59,7 @@ void World::judge_start(Node& node, const Result<void>& started) {
     violated({}, "V19", node_name(node.id) + " does not start while a restore lacks space");
   }
   if (!started && node.machine_faults.has_failed) return;
-  // A replica that is known to be damaged and cannot heal stays out of service.
+  // A node may fail to start if it detects injected damage that it cannot repair.
   const auto has_struck = [](const auto& item) { return item.second.has_struck; };
   if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
       (!profile_.group.integrity.heal ||
@@ -103,10 +104,12 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   if (is_of_one_group && std::ranges::any_of(groups(), needs_guest)) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
-  // For other reasons, `guest` may not be in `nodes_`.
+  // Return before looking `guest` up in `nodes_`. A peer that is refused for a reason other than
+  // `rolled_back` may not be in that map.
   if (why.reason != Refusal::rolled_back) return;
   const Node& other = *nodes_.at(guest.node);
-  // A hello of an earlier process may arrive after one of a newer process.
+  // The refusal is valid if the peer has stopped or restarted since it sent this handshake: a
+  // handshake from an old process may arrive after one from a newer process.
   const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
                        other.instance != guest.instance;
   if (!other.is_lost && !is_late)

@@ -29,7 +29,8 @@ struct Page::Slot {
     return moved;
   }
 
-  std::uint32_t head;        // The first bytes of the suffix, which decide most comparisons.
+  // The first four bytes of the key's suffix. Most key comparisons need no further bytes.
+  std::uint32_t head;
   std::uint32_t begin : 24;  // The offset of the cell in the page.
   std::uint32_t payload_bytes : 7;
   std::uint32_t has_blob : 1;
@@ -37,11 +38,13 @@ struct Page::Slot {
 
 namespace {
 
-// With malloc's own header this is 1 KiB. Larger pages take longer to load, to change and to copy.
+// The page size, chosen so that a page plus malloc's header is 1 KiB. Larger pages are slower to
+// load, modify and copy.
 constexpr std::size_t page_bytes = 1016;
 // A page with few cells is smaller: its capacity is at most this many times its content.
 constexpr std::size_t growth_max = 3;
-// A page that shrinks below this level is merged with a sibling. A split leaves pages half full.
+// A page that becomes less full than this percentage is merged with a sibling. The value is below
+// 50, because pages are only half full after a split.
 constexpr std::size_t fill_percent_min = 37;
 
 constexpr std::size_t address_bytes = sizeof(void*);
@@ -58,8 +61,8 @@ void store(char* to, T value) {
   std::memcpy(to, &value, sizeof(T));  // NOLINT(bugprone-sizeof-expression): T may be a pointer.
 }
 
-// Returns the first four bytes of a suffix as a number. If the numbers of two suffixes differ, they
-// have the same order as the suffixes.
+// Packs the first four bytes of a key suffix into an integer for fast comparison. Unless two such
+// integers are equal, they sort in the same order as their suffixes.
 std::uint32_t head_of(BytesView suffix) {
   std::array<char, sizeof(std::uint32_t)> padded{};
   const bool is_short = suffix.size() < padded.size();

@@ -25,7 +25,8 @@ class Counted {
   /// Drops a reference, and returns true if it was the last. The memory order makes this thread's
   /// reads happen before another thread changes or deletes the object.
   bool release() const { return references_.fetch_sub(1, std::memory_order_acq_rel) == 1; }
-  /// If this returns false, all accesses by former holders of a reference happen before this call.
+  /// Whether more than one reference exists. If not, the acquire load ensures that all accesses
+  /// through released references happen before this call.
   bool is_shared() const { return references_.load(std::memory_order_acquire) > 1; }
 
  private:
@@ -40,7 +41,7 @@ inline void intrusive_ptr_add_ref(const Counted* object) { object->retain(); }
 void intrusive_ptr_release(Blob* blob);
 void intrusive_ptr_release(Page* page);
 
-/// Longer values are stored in a Blob, so that copying a page does not copy them.
+/// Values longer than this are stored in a Blob, so that copying a page does not copy them.
 constexpr std::size_t inline_value_bytes_max = 64;
 
 /// Holds the bytes of one long value. The length is stored in the cell that points to the blob.
@@ -74,12 +75,13 @@ struct Edit {
 /// its parent lists the page.
 class Page : public Counted {
  public:
-  /// An inner page has at least this many cells, however large. That bounds the tree's height.
+  /// The minimum number of cells in an inner page, even if the keys are very long. This bounds the
+  /// tree's height.
   static constexpr std::size_t cells_min = 2;
 
   struct Position {
     std::size_t at = 0;     ///< The first cell whose key is not less than the searched key.
-    bool is_equal = false;  ///< Whether that cell's key equals the searched key.
+    bool is_equal = false;  ///< Whether the key of cell `at` equals the searched key.
   };
   enum class Fit { fits, overflows, underflows };
 
@@ -113,12 +115,13 @@ class Page : public Counted {
 
   /// Whether the edit can be applied in place, or the page would be too full or too empty.
   Fit fit(const Edit& edit) const;
-  /// Whether the edit inserts right after the last insertion, as ascending keys do.
+  /// Whether `edit` inserts directly after the previous insertion, as happens when keys are
+  /// inserted in ascending order.
   bool continues_run(const Edit& edit) const;
 
   // The functions below change the page, so no other tree may share it. None of them allocates.
 
-  /// Requires that the edit fits.
+  /// Applies `edit` in place. The result must fit in the page.
   void apply(const Edit& edit);
   void set_child(std::size_t at, const PagePtr& page);
   /// Overwrites a value in place. Returns false if the sizes differ or the blob is shared. The new

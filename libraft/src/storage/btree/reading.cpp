@@ -61,7 +61,8 @@ std::optional<BytesView> lookup(const Page& root, BytesView key) {
 }
 
 void prefetch(const Page& root, std::span<const Bytes> keys) {
-  // A shallower tree fits in the CPU cache, so the extra search would cost more than it saves.
+  // Skip prefetching for a tree below this height. Such a tree fits in the CPU cache, so the extra
+  // traversal would cost more than it saves.
   constexpr std::size_t height_min = 3;
   if (root.height() < height_min || keys.size() < 2) return;
   std::array<const Page*, 8> pages{};

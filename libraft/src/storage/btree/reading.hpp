@@ -1,4 +1,4 @@
-// The readers' side of the B+ tree. The caller holds a reference to the root that it passes.
+// Read-only operations on the B+ tree. The caller must keep the root page alive during a call.
 #pragma once
 
 #include <cstddef>
@@ -22,8 +22,9 @@ void ascend(const Page& root, BytesView begin, const Visitor& visit);
 /// Visits the keys that are less than `end`, or all of them, in descending order.
 void descend(const Page& root, std::optional<BytesView> end, const Visitor& visit);
 
-/// Iterates over a tree once, and releases each page after reading it. So the writer no longer has
-/// to copy those pages on write, and pages that it has already replaced are freed gradually.
+/// Iterates over a tree once, and releases each page after reading it. Releasing pages early saves
+/// the writer from copying them on write. It also gradually frees the pages that the writer has
+/// already replaced.
 class View final : public OrderedMap::View {
  public:
   explicit View(const PagePtr& root) : unread_{root} {}

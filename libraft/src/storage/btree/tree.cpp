@@ -42,9 +42,9 @@ void Tree::erase() {
   apply(0, {.at = path_[0].at, .removed = 1});
 }
 
-// owns_path() and own_path() must check from the root down, for two reasons. A page with one
-// reference is still shared if its parent is. And a reader takes its references to the children
-// before it releases their parent.
+// owns_path() and own_path() must check the reference counts from the root down. First, a page with
+// one reference is still shared if its parent is shared. Second, a reader acquires the children
+// before it releases their parent, so a bottom-up check could miss the reader at both levels.
 
 bool Tree::owns_path() const {
   for (std::size_t height = root_->height() + 1; height-- > 0;) {

@@ -1,4 +1,4 @@
-// The writer's side of the B+ tree. It changes a page in place only if no reader can reach it.
+// Write operations on the B+ tree. A page is modified in place only if no reader can reach it.
 #pragma once
 
 #include <array>

@@ -38,8 +38,9 @@ enum Tag : std::uint64_t {
   deleted_wals = 8200,
 };
 
-// Returns the layout of a tag's value, or "" for an unknown tag. 'n' is a varint, and 's' a string
-// with a varint length. A digit is a list of tagged strings, terminated by the tag of that number.
+// Returns the layout of a tag's value, or "" for an unknown tag. In a layout, 'n' stands for a
+// varint, and 's' for a string with a varint length. A digit N stands for a list of tagged strings
+// that ends with tag N.
 std::string_view layout_of(std::uint64_t tag) {
   switch (tag) {
     case log_number:
@@ -50,11 +51,13 @@ std::string_view layout_of(std::uint64_t tag) {
     case last_column_family:
       return "n";
     case deleted_table:
-      return "nn";  // This field and added_table begin with the level and the file number.
+      return "nn";  // The value of this tag and added_table begin with the level and the file
+                    // number.
     case added_table:
       return "nnnssnn1";
     case added_blob_file:
-      return "nnnss0";  // This field and blob_garbage begin with the file number and a blob count.
+      return "nnnss0";  // The value of this tag and blob_garbage begin with the file number and a
+                        // blob count.
     case blob_garbage:
       return "nnn0";
     default:
@@ -64,7 +67,8 @@ std::string_view layout_of(std::uint64_t tag) {
 
 struct Field {
   std::uint64_t tag = 0;
-  /// The first two parts of the value. For a string, this holds the varint at its beginning.
+  /// The first two components of the field's value, such as a level and a file number. If a
+  /// component is a string, this holds the varint at the start of the string's content.
   std::array<std::uint64_t, 2> numbers{};
   Bytes bytes;  ///< The whole encoded field, including its tag.
 };
@@ -161,7 +165,8 @@ class LiveFields {
 
   Fields settings_;  ///< Keyed by tag. The maps below are keyed by file number.
   Fields tables_;
-  /// A blob file's `bytes` include its blob_garbage fields; `numbers[1]` counts its live blobs.
+  /// The manifest field that added each blob file. Each later blob_garbage field for the file is
+  /// appended to `bytes`, and lowers the number of live blobs in `numbers[1]`.
   Fields blob_files_;
   Fields wals_;
   std::uint64_t oldest_wal_ = 0;

@@ -1,12 +1,13 @@
-// Gives RocksDB a summary of a manifest that it could not use as it is, for one of three reasons:
+// Builds a summary of a RocksDB manifest, which RocksDB reads in place of the original. A summary
+// is needed in three cases:
 //
 // A power cut has torn the manifest's last record, and RocksDB would report a corruption.
 //
-// The manifest is long. RocksDB's replay keeps every file that the manifest ever named, and needs
-// up to three times its size in memory.
+// The manifest is long. While replaying it, RocksDB remembers every file ever listed, and needs up
+// to three times the manifest's size in memory.
 //
-// The manifest lists a write-ahead log that was flushed, and RocksDB would report it missing.
-// Before 7.10 this happens if a flush, a change of manifest and a write come in this order.
+// The manifest lists a write-ahead log that was flushed, and RocksDB would report that log missing.
+// Before RocksDB 7.10 this happens after a flush, a switch to a new manifest, and then a write.
 #pragma once
 
 #include <memory>
