@@ -24,6 +24,7 @@ set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_fo
 
 raft_layer(rocks TOGETHER
   SOURCES
+    compaction/rocks_splitter.cpp
     directory_lock.cpp
     disk_map.cpp
     disk_space.cpp
@@ -34,7 +35,6 @@ raft_layer(rocks TOGETHER
     rocks_common.cpp
     rocks_engine.cpp
     rocks_iterator.cpp
-    rocks_splitter.cpp
     storage_thread.cpp
     synced_ends.cpp
     wal_files.cpp

@@ -18,12 +18,12 @@
 #include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <libraft/bytes.hpp>
+#include "storage/compaction/rocks_splitter.hpp"
 #include "storage/disk_space.hpp"
 #include "storage/map_folder.hpp"
 #include "storage/posix.hpp"
 #include "storage/posix_files.hpp"
 #include "storage/rocks_iterator.hpp"
-#include "storage/rocks_splitter.hpp"
 #include "storage/wal_tail.hpp"
 
 namespace raft::storage {

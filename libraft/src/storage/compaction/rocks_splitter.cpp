@@ -1,4 +1,4 @@
-#include "storage/rocks_splitter.hpp"
+#include "storage/compaction/rocks_splitter.hpp"
 
 #include <algorithm>
 
