@@ -62,6 +62,7 @@ Result<std::optional<RecoveredLog>> Bootstrap::begin(const RecoveredLog& empty) 
 /// Founding::bootstrap is set, this node is the only initial member.
 std::vector<Member> Bootstrap::founders() const {
   std::vector<Member> members;
+  members.reserve(options_.founding.initial_members.size());
   for (const InitialMember& initial : options_.founding.initial_members) {
     members.push_back({initial.id, {}, initial.address, Role::voter, false, initial.attributes});
   }
