@@ -103,7 +103,10 @@ TEST_CASE("a replica that has missed its removal is erased before a new member a
   nodes.propose(4, 1, "second");
   nodes.open(3);
   nodes.start(3, 1);
-  CHECK_THAT(nodes.add(4, 1, 3), Contains("has missed its removal") && Contains("erase it first"));
+  const std::string refusal = nodes.add(4, 1, 3);
+  CHECK_THAT(refusal, Contains("has missed its removal") && Contains("erase it first"));
+  // A member that was only down while node 4 joined gives the same answer, and must keep its data.
+  CHECK_THAT(refusal, Contains("if node 3 is still a member, try again"));
   nodes.erase(3, 1);
   nodes.start(3, 1, raft::wait_to_be_added());
   CHECK(nodes.add(4, 1, 3) == "");

@@ -55,8 +55,9 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
   // this replica's state.
   return Error{Errc::conflict, own + " runs another group of this id, with the members " +
                                    to_string(*core.membership().membership) +
-                                   ", or has missed its removal: if the replica on " + own +
-                                   " is out of date, erase it first"};
+                                   ", or has missed its removal or other changes: if " + own +
+                                   " is still a member, try again; if its replica is out of date "
+                                   "and it is no member, erase it first"};
 }
 
 void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply,
