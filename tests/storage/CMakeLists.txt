@@ -35,6 +35,8 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       rocks_power_cut_test.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util libraft::rocksdb)
   target_include_directories(storage_disk_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
+  # It waits for a map's compactions. They have the lowest priority, and starve beside other tests.
+  set_property(TEST ${test_prefix}storage_disk_test PROPERTY RUN_SERIAL ON)
 endif()
 
 # Every place at which the disk can fail, one after the other: thousands of databases are opened. A
