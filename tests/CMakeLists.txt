@@ -66,8 +66,9 @@ endfunction()
 # The tests with these names get the label `release`, and CI leaves them out.
 set(release_tests
   "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
-  "^compat[.]converts[.]previous$"
-  "^package[.]parent$"
+  "^compat[.]converts[.](previous|crash)$"
+  "^package[.](parent|training)$"
+  "^(storage_crash_test|system[.]snapshot-crash|promises[.]damage[.]large|clients[.]npm)$"
   "^lint[.]analyser$"
   "^storage_memory_map_test[.]one_thread$")
 list(JOIN release_tests "|" release_tests)
