@@ -70,8 +70,8 @@ std::uint64_t SpareMemory::measure() const {
 }
 
 // Frees memory in two ways: repacking moves records to close small gaps in the heap, and trimming
-// releases whole free pages. Trimming locks the heap, so it is kept short by running after every
-// `margin_` repacked bytes.
+// releases whole free pages. A trim locks the heap. To keep each trim short, one is requested after
+// every `margin_` repacked bytes.
 SpareMemory::Next SpareMemory::step() {
   if (has_data_shrunk()) return Next::trim;
   const std::uint64_t spare = measure();
@@ -155,8 +155,9 @@ asio::awaitable<void> Housekeeper::tick() {
     const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    // In an upgraded cluster, limit_for() chooses the old or the new default limit based on the
-    // data size. A new leader therefore leaves the limit unchanged until its store has caught up.
+    // In an upgraded cluster, a new leader keeps the current data size limit until its store has
+    // caught up with the log. limit_for() chooses between the old and the new default limit by the
+    // store's data size, which is stale until then.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
     auto command = next_tick(state, store.now(), limit);
@@ -188,7 +189,7 @@ asio::awaitable<void> Housekeeper::propose_marks() {
     if (has_stopped_) co_return;
     if (!backend_.store().state().is_near_limit() ||
         backend_.status().version.machine < options.machine_version) {
-      if (marks.is_full()) marks.take();  // Make room for more recent reads.
+      if (marks.is_full()) marks.take();  // Discard the recorded reads to make room for new ones.
       commands.clear();
       continue;
     }
@@ -214,7 +215,8 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
   }
 }
 
-// Repacking takes at most a tenth of this thread's time. The heap is trimmed on a worker thread.
+// Returns unused heap memory to the OS. Repacking the store's records takes at most a tenth of this
+// thread's time. trim_heap() runs on a worker thread.
 asio::awaitable<void> Housekeeper::reclaim_memory() {
   // An on-disk store needs no repacking or trimming, because its memory caches have a fixed size.
   if (backend_.store().machine().may_block()) co_return;

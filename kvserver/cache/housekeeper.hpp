@@ -1,6 +1,7 @@
-// The cache's background tasks. Every node reports its clients' reads in the Raft log, frees the
-// disk space and memory of deleted keys, and detects when it is cut off from the cluster. The
-// leader also proposes the log entries that expire keys and set the data size limit.
+// The cache's background tasks. Every node reports its clients' reads to the eviction policy
+// through the Raft log, frees the disk space and memory of deleted keys, and detects when it is cut
+// off from the cluster. The leader also proposes the log entries that expire keys and set the data
+// size limit.
 #pragma once
 
 #include <algorithm>
@@ -65,8 +66,8 @@ class SpareMemory {
   std::optional<std::uint64_t> lowest_ = 0;
   std::optional<Bytes> cursor_;  // Where the current Store::repack() pass resumes.
   std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
-  // The baseline result of measure(). A new result replaces it if the two differ by `margin_` or
-  // more.
+  // The reference for detecting a change in spare memory. When measure() differs from it by
+  // `margin_` or more, it takes the new value and `passes_` is reset.
   std::uint64_t settled_ = 0;
   // The number of repacking passes started since `settled_` last changed.
   unsigned passes_ = 0;

@@ -51,7 +51,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
     /// A write with a small reply. Its reservation is granted even if unread replies have reached
     /// the memory limit.
     proposal,
-    scan,  ///< A read with a small reply. Its reservation limits work, not memory.
+    scan,  ///< A read with a small reply. It reserves the bytes that it scans, to limit the load.
   };
 
   /// `bytes_max` limits the total size of reservations and unread replies. At that limit, each lane

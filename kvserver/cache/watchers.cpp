@@ -66,10 +66,10 @@ bool Watchers::match_changes() {
 
 void Watchers::wake_watchers_of(BytesView key) {
   wake(by_key_, by_key_.equal_range(key));
-  // Wake the watchers of every prefix of `key`. Let `before` be the greatest watched prefix that
-  // sorts at or before `key`. Any watched prefix of `key` is also a prefix of `before`, so `key`
-  // can be cut to the part that the two share. wake() erases the entries that it wakes, so the loop
-  // advances.
+  // Wake the watchers of every prefix of `key`, longest first. `before` is the last watched prefix
+  // that sorts at or before `key`. If `key` is "abd" and `before` is "abc", no match can be longer
+  // than their common part "ab", so `key` is cut to that. wake() erases the entries that it wakes,
+  // so the loop advances.
   while (!by_prefix_.empty() && by_prefix_.begin()->first <= key) {
     const Bytes& before = std::prev(by_prefix_.upper_bound(key))->first;
     key = BytesView(key.begin(), std::ranges::mismatch(key, before).in1);

@@ -231,8 +231,8 @@ void Pipeline::beat() {
   if (!part.empty()) deliver_part(std::move(part), BodyStream::More::later);
 }
 
-// Passes a part of a streamed reply to the socket's thread. The pipeline then pauses until
-// resume(), unless the stream has ended and no request is waiting.
+// Passes a part of a streamed reply to the socket's thread. If more parts or more requests remain,
+// the pipeline pauses until resume().
 void Pipeline::deliver_part(std::string part, BodyStream::More more) {
   is_paused_ = stream_ || begun_ < size_;
   mailbox_->send([receiver = receiver_, part = std::move(part), more] {

@@ -49,10 +49,11 @@ class Dialog {
 enum class Pipelining : std::uint8_t {
   in_order,  ///< The request starts once all earlier requests are answered.
   write,     ///< The request may start while earlier writes are in flight.
-  waits,     ///< The request may wait for a change, so it is the last of its pipelined batch.
+  waits,     ///< A watch or long poll. It may block, so it is the last of its pipelined batch.
 };
 
-/// Used on the server's executor only, unless a function says otherwise.
+/// The application behind the HTTP server. Used on the server's executor only, unless a function
+/// says otherwise.
 class Responder {
  public:
   virtual ~Responder() = default;
@@ -62,7 +63,7 @@ class Responder {
   /// Whether `target` is a health check, which is answered even when there are too many
   /// connections. Any thread may call this.
   virtual bool is_health_check(std::string_view target) const = 0;
-  /// Any thread may call this.
+  /// Returns when `request` may start relative to earlier requests. Any thread may call this.
   virtual Pipelining pipelining_of(const Request& request) const = 0;
   /// Queues one step of long-running work, to run when it will not delay urgent work. `step` never
   /// runs within this call.

@@ -14,13 +14,13 @@ struct Tickets final : raft::MemoryMachine {
   long drawn = 0;
 };
 
-/// A change feed. The log stores no replies, so the feed recomputes them on its own machine.
+/// A change feed. The log stores no replies, so the feed recomputes them on a copy of Tickets.
 class Feed {
  public:
   Feed(raft::Server& server, const Tickets& replicated)
       : server_(server), replicated_(replicated) {}
 
-  /// Reports the commands up to `last`. An endless feed would instead retry on `timed_out`.
+  /// Reports the commands up to `last`. To follow the log forever, retry when read_log() times out.
   void report_up_to(raft::Index last) {
     while (next_ <= last) {
       try {

@@ -23,9 +23,9 @@ enum class AfterReading : std::uint8_t { keep, remove };
 /// it is not a regular file, and conflict if its size has changed.
 std::unique_ptr<SnapshotReader> snapshot_of_file(std::string path, AfterReading after);
 
-/// Like snapshot_of_file(), for a whole folder tree such as a checkpoint. Equal names and contents
-/// give equal bytes; times, owners and permissions are left out. A symbolic link or a special file
-/// in the folder causes invalid_argument.
+/// Like snapshot_of_file(), for a whole folder tree such as a checkpoint. The snapshot's bytes
+/// depend only on file names and contents; times, owners and permissions are left out. A symbolic
+/// link or a special file in the folder causes invalid_argument.
 std::unique_ptr<SnapshotReader> snapshot_of_folder(std::string path, AfterReading after);
 
 /// Returns a reader whose read() fails with `error`. Return it from a capture() that has failed,

@@ -27,8 +27,8 @@ void Directory::violated(GroupId group, const char* invariant, const std::string
                          "group " + to_string(group) + ": " + node_name(node.id) + " " + what);
 }
 
-/// Checks E2 for each granted vote. If several instances (data directories) share the candidate's
-/// node id, only one may receive the vote, and it must be an instance that requested the vote.
+/// Checks that a granted vote reaches only one candidate, which must have requested it (invariant
+/// E2). Data directories that share a node id count as different candidates.
 void Directory::receives(GroupId group, const Message& message) {
   const std::optional<InstanceId> sender = node.host().directory_of(message.from);
   fleet_.world_.trace().event(
@@ -261,9 +261,9 @@ bool Fleet::is_calm() const {
   });
 }
 
-/// Without pre-vote, even a candidate that cannot win resets the other voters' timers. So the node
-/// with the short election timeout can block elections if its log is stale. If it does, this
-/// restarts it with the normal timeout, as an operator would.
+/// Restarts host `eager_` with the normal election timeout if its short timeout blocks elections,
+/// as an operator would. That can happen without pre-vote: a candidate with a stale log cannot win,
+/// but each of its attempts resets the other voters' election timers.
 void Fleet::end_disruption() {
   if (options_.pre_vote || eager_timeout_ == options_.timing.election_timeout) return;
   Directory& own = directory(eager_);

@@ -34,8 +34,8 @@ class Directory final : private Outsider::Watch {
   struct Replica {
     Lineage* lineage;
     Founding founding;
-    /// Set when the operator requests this replica's removal or replaces its data directory. The
-    /// replica may then fail without violating O5.
+    /// Set when the operator requests this replica's removal or replaces its data directory. From
+    /// then on, turn_ended() does not report a failure of the replica as a violation.
     bool is_dismissed = false;
     std::size_t applied = 0;  ///< How many commands this process has applied.
     Term led{};
@@ -45,7 +45,7 @@ class Directory final : private Outsider::Watch {
 
   Directory(Fleet& fleet, NodeId id, std::string address);
 
-  /// Null unless the group runs and has not failed.
+  /// Returns this directory's replica of `group`, or null if it is not running or has failed.
   replica::Replica* working(GroupId group);
   Member as_member() const { return {node.id, node.instance(), node.address}; }
 

@@ -114,12 +114,12 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
                                            (down.empty() ? "; add them as learners first" : down)};
 }
 
-/// Refuses a membership change after which no majority could write. If no majority can write now
-/// either, the change is allowed, because it may fix that.
+/// Refuses a membership change that would cost the group its majority of voters that can append
+/// entries. If that majority is already lost, the change is allowed, because it may restore one.
 std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
-  // Check twice. The first pass counts only voters whose state machine is usable. The second also
-  // counts the other voters, because they still append to their logs and the current majority may
-  // depend on them.
+  // The first pass counts only voters with a usable state machine. If those are already a minority,
+  // that pass refuses nothing. But the group may still commit, because the other voters append to
+  // their logs too. The second pass therefore counts them as well.
   for (const bool needs_state : {true, false}) {
     const auto trouble_of = [&](NodeId id) {
       const char* trouble = why_absent(id);

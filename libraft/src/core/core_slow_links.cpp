@@ -2,9 +2,9 @@
 // with other groups, and may be queued behind them for seconds.
 //
 // While bytes keep arriving from a peer, timeouts therefore use the peer's send timestamps instead
-// of arrival times. The peer counts as silent from its last message for this group until its last
-// message for any group. So if this group stops on the peer while other groups keep sending, the
-// failure is still detected promptly.
+// of arrival times. For example, if its last message for this group was sent at 10 s, and its last
+// message for any group at 12 s, it has been silent in this group for 2 s. A replica that stops
+// while the peer's other groups keep sending is thus still detected promptly.
 //
 // Nothing in this file grants or extends a lease, or confirms a read.
 #include <algorithm>
@@ -25,10 +25,12 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
-  // `heard` (the timestamp of the peer's last message) and `clock` are both on the peer's clock.
-  // After this process was suspended, stood_still() may have advanced `heard` too far, so cap it at
-  // `clock`. Skip the cap soon after an idle group wakes up: a lower `clock` then more likely comes
-  // from data that a congested link has delayed.
+  // Caps `heard`, the send time of the peer's last message, at `clock`, the peer's latest
+  // timestamp. `heard` can be too high because stood_still() advances it after this process was
+  // suspended.
+  //
+  // The cap is skipped soon after an idle group wakes up. At that point, `clock < heard` more
+  // likely means that `clock` is old, because a congested link has delayed it.
   const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
     if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
       heard = std::min(heard, clock);
@@ -61,8 +63,8 @@ Instant Core::first_answer_due() const {
 
 // Gives peers a grace period to send their first message after an idle group wakes up.
 //
-// The period is shorter than at the start of a term (first_answer_due()). Followers also wake the
-// leader when they shut down, and in that case the leader waits in vain.
+// The period is shorter than at the start of a term (first_answer_due()), because the message may
+// never come: a follower that is shutting down also wakes the leader.
 void Core::await_first_answers(Instant now) {
   constexpr int queue_max = 5;
   now_ = std::max(now_, now);

@@ -43,19 +43,22 @@ class Strand {
     return other != nullptr && direct_ && *other == *direct_;
   }
 
-  /// Returns a work guard that keeps a thread pool running; it is empty if the node runs directly
-  /// on an io_context. A caller takes the guard before it checks that the node is alive, and holds
-  /// it until it has posted. Otherwise the node and the pool could stop between those two steps.
+  /// Returns a work guard that keeps the node's thread pool running. Hold the guard while checking
+  /// that the node is alive and then posting to it, or the pool could stop between the two steps.
+  /// The guard is empty if the node runs directly on an io_context.
   boost::asio::any_io_executor work() const;
   /// Returns the strand on which to fail calls that arrive after the node has stopped.
   ///
-  /// If the node runs directly on an io_context, or the caller is already on this strand, the
-  /// result is always this strand. Otherwise it is a strand on a helper thread, which lives as long
-  /// as the execution context, in two cases:
+  /// The result is this strand if the node runs directly on an io_context, or if the caller is
+  /// already on this strand. For all other calls:
   ///
-  /// 1. The node runs on a thread pool. Unlike an io_context, a joined pool cannot be run again.
+  /// 1. If the node runs on a thread pool, the result is a strand on a helper thread, because a
+  /// joined pool cannot be run again. That thread lives as long as the execution context.
   ///
-  /// 2. The call's handler has its own executor, and so should not wait for the node's executor.
+  /// 2. If the call's handler has its own executor, the helper thread is used too, so that the
+  /// handler does not wait for the node's executor.
+  ///
+  /// 3. If neither applies, the result is this strand.
   Strand for_late_calls(bool has_own_executor) const;
 
  private:

@@ -20,8 +20,8 @@ class Probe {
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
-  /// Calls `question` and returns its result. Returns nullopt if the call blocks or throws, since a
-  /// real concurrent thread could not obtain a result at this moment either.
+  /// Calls `question` on another thread and returns its result. Returns nullopt if the call blocks
+  /// or throws: outside the sandbox, a concurrent caller would get no result at this point either.
   std::optional<std::uint64_t> ask();
 
  private:

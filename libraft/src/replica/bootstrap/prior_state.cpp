@@ -21,8 +21,9 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
                      ", but the log ends at 0; put back the data directory, or empty the store "
                      "and join again, or found a new cluster on it with Founding::from_store"};
   }
-  // If the log begins at `origin`, the founder has crashed before it restored its own snapshot, and
-  // does that now.
+  // Accept existing data in the store if the log begins at `origin`. This node then founded the
+  // cluster from that data, but crashed before restoring the initial snapshot. This start will
+  // restore it.
   if (log.base.last == origin || !machine.has_prior_state()) return {};
   return Error{Errc::conflict,
                std::string("the state machine's store has data that no log has written, and that "
@@ -53,7 +54,8 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
                                           const std::vector<Member>& founders,
                                           storage::SnapshotFiles& files, Skip skip) {
   Machine own(machine);
-  // If the store comes from an earlier cluster, the new one inherits its log time and sessions.
+  // If an earlier cluster used this store, load that cluster's replicated clock and client
+  // sessions, so that the new cluster inherits them.
   const Result<Index> durable = own.durable_index();
   if (!durable) return durable.error();
   if (*durable > Index{}) {
@@ -70,7 +72,8 @@ Result<SnapshotMeta> snapshot_prior_state(StateMachine& machine,
   } else {
     last = skip != nullptr ? skip(last) : EntryId{last.term, last.index.next()};
   }
-  // Deletes the snapshot file that an interrupted attempt may have left under another name.
+  // Delete the existing snapshot files: recover() removes those that the predicate rejects. An
+  // interrupted bootstrap may have left one whose name differs from the new snapshot's.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   return files.write(with_founders(capture->meta, founders), capture->records,
                      [&](std::size_t max) { return capture->read(max); });

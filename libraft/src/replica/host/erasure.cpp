@@ -48,9 +48,9 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// Erases the group's log, in up to two passes. An erasure removes a corrupt table file only if a
-// read has already detected the corruption. If the corrupt records were deleted by log compaction,
-// nothing reads them until the check after the first pass, so a second pass is needed.
+// Erases the group's log, and tries once more if damage_left() still finds corruption. The engine
+// drops a corrupt table file only after a read has hit the corruption. For records that log
+// compaction has already deleted, damage_left() is the first such read.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;

@@ -22,8 +22,8 @@ bool is_out_of_service(StateStanding standing) {
 
 StateStanding next(StateStanding standing, StandingEvent event) {
   using enum StateStanding;
-  // While the state is out of service, it takes part in no comparison. Ignore every event except a
-  // snapshot restore.
+  // A state that is out of service is not compared with the other replicas' states. Only restoring
+  // a snapshot changes its standing.
   if (is_out_of_service(standing) && event != StandingEvent::restored) return standing;
   switch (event) {
     case StandingEvent::transfer_begun:
@@ -61,8 +61,9 @@ std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to) {
   using storage::StateMark;
   std::vector<MarkChange> changes;
   if (is_out_of_service(to)) return changes;
-  // When the replicas' states begin to disagree, clear StateMark::replaced. That marker may be left
-  // over from an earlier disagreement, if removing it failed.
+  // When the replicas' states begin to disagree, remove any StateMark::replaced file left over from
+  // an earlier disagreement. It would wrongly say that a peer's snapshot has already replaced the
+  // state that is now disputed.
   if (is_split(to) && !is_split(from)) changes.push_back({StateMark::replaced, false});
   if (is_split(from) != is_split(to)) changes.push_back({StateMark::split, is_split(to)});
   const bool is_replaced = to == StateStanding::replaced;

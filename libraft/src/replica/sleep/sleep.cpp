@@ -31,8 +31,8 @@ bool Sleep::may_peers_sleep(Instant now) const {
   const Membership& membership = *core_.membership().membership;
   if (leader.transfer || membership.is_joint() || !has(membership.version, Feature::sleep))
     return false;
-  // The leader stays awake while heartbeats confirm a read index. A sleeping leader would drop the
-  // replies, and the first read after waking would have to wait for the next heartbeat.
+  // Stay awake until the pending ReadIndex heartbeats are answered. A sleeping leader would drop
+  // the replies, and the first read after waking would have to wait for the next heartbeat.
   if (leader.reads.under_way()) return false;
   if (versions_.agreed(membership) != membership.version) return false;
   for (const auto& [id, peer] : leader.peers) {
@@ -47,7 +47,7 @@ bool Sleep::may_peers_sleep(Instant now) const {
     if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
     const std::optional<LastHeartbeat> heard = context_.last_heartbeat(id);
     if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
-    if (!versions_.priority_of(id)) return false;  // The peer has not reported its versions yet.
+    if (!versions_.priority_of(id)) return false;  // The peer's election priority is unknown.
     if (member->promote && member->role == Role::learner) return false;
   }
   return core::has_quorum(membership, [&](NodeId id) {

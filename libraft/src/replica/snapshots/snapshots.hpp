@@ -33,8 +33,8 @@ class Snapshots {
   Ticket take(Done done);
   /// Advances the transfers in both directions.
   void tick(Instant now);
-  /// Must be called periodically. `keeps_log` asks to postpone log compaction; see
-  /// Compaction::Needs::whole_log.
+  /// Offers the newest snapshot to waiting peers, and drives log compaction. Must be called
+  /// periodically. `keeps_log` asks to postpone compaction; see Compaction::Needs::whole_log.
   void maintain(bool keeps_log, Instant now);
   /// Starts a snapshot, unless one is being written. The snapshot is aborted if it grows beyond the
   /// `bytes_max` of the most recent call.
@@ -76,9 +76,9 @@ class Snapshots {
   bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
   /// True from start() until the snapshot is complete or aborted.
   bool is_taking() const { return bytes_max_.has_value(); }
-  /// Whether a snapshot may be taken early to free disk space. An early snapshot must not delay a
-  /// required one. It is also useless during a transfer, because the old snapshot file cannot be
-  /// deleted while it is being sent.
+  /// Whether a snapshot may be taken before it is due, to free disk space. False while another is
+  /// being taken, so as not to delay that one. Also false while the old snapshot is being sent: its
+  /// file cannot be deleted then, so a new snapshot would not help.
   bool may_start_early() const { return !is_taking() && may_start() && sender_.is_idle(); }
   /// If a snapshot of the current state was aborted as too large, returns the size that it had
   /// reached. Otherwise returns 0.

@@ -1,4 +1,5 @@
-// A picture of a run: one lane for each node, with its roles, its short phases and its faults.
+// Draws a simulation run as a timeline. Each node has a lane that shows its Raft roles, its faults,
+// and phases such as campaigning or receiving a snapshot.
 #pragma once
 
 #include <iosfwd>

@@ -24,8 +24,8 @@ char letter_of(RoleNow role) {
   }
 }
 
-/// Whether a line of the trace is about the state machine, a fault, a test, or a node's start or
-/// end.
+/// Whether a trace line is of interest to the author of a state machine: it is about the state
+/// machine, a fault, a test, or a node's start or end.
 bool is_for_author(std::string_view line) {
   constexpr std::array beginnings = {
       "machine ",     "nemesis ",    "starts ",         "crashes ",  "stops ",

@@ -45,9 +45,9 @@ void World::back_up(NodeId id) {
                                     node.ledger.views(), node.erased_under});
 }
 
-// Replaces the node's data directory with the saved copy. Does so only if the node has started at
-// least twice since the copy was made, because peers detect a rollback only when the node starts
-// with a lower boot number than they have seen. See decision 8 in docs/internals.
+// Replaces the node's data directory with the saved copy, but only if peers can detect the rollback
+// by a lower boot number than they have seen. A copy made at boot 5 restarts as boot 6, so the node
+// must have reached boot 7. See decision 8 in docs/internals.
 bool World::roll_back(NodeId id) {
   const auto copy = copies_.find(id);
   Node& node = *nodes_.at(id);
@@ -83,8 +83,8 @@ void World::rot(NodeId id) {
   for (const std::string& name : node.disk->files().names()) {
     if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
   }
-  // Do not corrupt snapshots on a node with a user's store. Whether the next start needs a snapshot
-  // cannot be predicted without opening the store.
+  // Do not corrupt snapshots on a node with a user-supplied store. strike() must be told whether
+  // the next start needs the snapshot, and finding that out would require opening the store.
   if (where < 6 && !snapshots.empty() && node.stores.empty()) {
     const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
     node.has_rotten_file = true;

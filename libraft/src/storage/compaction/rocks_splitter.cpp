@@ -38,7 +38,8 @@ rocksdb::Status TableSplitter::split_all(rocksdb::DB& db) {
   int deepest = db.NumberLevels() - 1;
   while (deepest > 0 && level_of(db, deepest).size == 0) --deepest;
   for (int level = deepest - 1; level > 0; --level) rewrite_level(level, level);
-  // RocksDB cannot cut tables within level 0, so they go to a small level 1, the oldest first.
+  // Split the level 0 tables by compacting them into level 1, oldest first, because RocksDB cannot
+  // split a table within level 0. Keep level 1 small by moving its tables on to level 2.
   for (auto flushed = level_of(db, 0).files;; flushed.pop_back()) {
     if (level_of(db, 1).size > db.GetOptions().target_file_size_base) rewrite_level(1, 2);
     if (flushed.empty() || !status.ok()) return status;

@@ -51,13 +51,11 @@ std::string_view layout_of(std::uint64_t tag) {
     case last_column_family:
       return "n";
     case deleted_table:
-      return "nn";  // The value of this tag and added_table begin with the level and the file
-                    // number.
+      return "nn";  // Level and file number. added_table begins with the same two.
     case added_table:
       return "nnnssnn1";
     case added_blob_file:
-      return "nnnss0";  // The value of this tag and blob_garbage begin with the file number and a
-                        // blob count.
+      return "nnnss0";  // Begins with the file number and a blob count, as does blob_garbage.
     case blob_garbage:
       return "nnn0";
     default:
