@@ -69,7 +69,8 @@ Facts Cache::facts() const {
   return facts;
 }
 
-// A node cannot tell by itself whether it lags, so this tries a linearizable read.
+// Returns facts(), with `is_current` set if a linearizable read succeeds. The read is needed
+// because a node cannot tell from its own state whether it lags behind the leader.
 Cache::Awaitable<Facts> Cache::confirmed_facts() {
   constexpr auto patience = std::chrono::seconds(1);
   Facts known = facts();

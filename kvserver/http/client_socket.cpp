@@ -171,8 +171,8 @@ void ClientSocket::append_body(std::string body, std::shared_ptr<const void> cha
   } else {
     out_.append(body);
   }
-  // Count a large body as unsent bytes now rather than in flush(), because the pipeline is about to
-  // stop counting it.
+  // Add a large body to the reply_bytes_unsent counter now. The caller is about to stop accounting
+  // for this response, so the body would otherwise go uncounted until flush().
   if (is_large) unsent_.set(unsent());
   if (unsent() != 0) body_charge_ = std::move(charge);
 }

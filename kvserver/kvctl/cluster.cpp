@@ -9,8 +9,8 @@ namespace {
 
 namespace json = boost::json;
 
-// Sends an administrative request. It first finds a node that is ready to serve, because a request
-// that may have been applied is not retried.
+// Sends an administrative request. The client first switches to a node that responds and has a
+// leader. It cannot rely on failover, because a request that may have been applied is not retried.
 Cache::Response administer(Cache& cache, const Arguments& arguments, Cache::Call call) {
   if (!call.timeout) call.timeout = std::chrono::seconds(30);
   if (const auto timeout = arguments.duration("timeout")) call.timeout = timeout;
@@ -29,9 +29,9 @@ Exit report(const Arguments& arguments, const std::string& sentence, const json:
   return Exit::success;
 }
 
-// Reports the removal and prints the commands that retire the node. The service must be disabled
-// first: only the node's data directory records the removal, so a node restarted without that
-// directory would rejoin.
+// Reports that node `id` was removed, and prints the commands that retire it. Its service must be
+// disabled before its data directory is deleted. Only that directory records the removal, so a node
+// restarted without it would rejoin.
 Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::string& sentence,
                     const json::object& object) {
   report(arguments, sentence, object);
@@ -125,7 +125,7 @@ Exit replace_member(Cache& cache, const Arguments& arguments) {
   voters.push_back(successor);
   Cache::Call call{Cache::Verb::put, "/v1/cluster/members", "", serialize(voters)};
   call.headers = {{"If-Match", '"' + field(cluster, "membership_index") + '"'}};
-  call.timeout = std::chrono::minutes(10);  // The new node catches up first.
+  call.timeout = std::chrono::minutes(10);  // Allows time for the new node to catch up.
   administer(cache, arguments, call);
   return report_removal(arguments, old_id,
                         "replaced node " + old_name + " with node " + field(successor, "id"),

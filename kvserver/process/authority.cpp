@@ -162,15 +162,15 @@ std::optional<CertificateTerms> terms_of(const std::string& certificate) {
   for (int at = 0; at < sk_GENERAL_NAME_num(names.get()); ++at) {
     terms.names.push_back(text_of_name(sk_GENERAL_NAME_value(names.get(), at)));
   }
-  // If a certificate has no subject alternative names, some clients use its common name as the host
-  // name.
+  // If there are no subject alternative names, use the common name as the host name, as some TLS
+  // clients do.
   const std::string common = common_name_of(own);
   if (terms.names.empty() && is_certifiable(common)) terms.names.push_back(common);
   int days = 0;
   int seconds = 0;
   require_openssl(::ASN1_TIME_diff(&days, &seconds, ::X509_get0_notBefore(own),
                                    ::X509_get0_notAfter(own)) == 1);
-  terms.days = std::max(days - 1, 1);  // certify() adds a day by backdating.
+  terms.days = std::max(days - 1, 1);  // Excludes the day that certify() adds by backdating.
   return terms;
 }
 

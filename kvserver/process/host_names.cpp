@@ -43,7 +43,8 @@ std::vector<std::string> loopback_warnings(const Options& options) {
                        named.host + " in /etc/hosts, or write --" + flag + "=:" + port +
                        " --advertise-" + flag + "=" + to_string(named));
   };
-  // Raft listens only on the first address that its name resolves to, and HTTP on all of them.
+  // Warn if a listener would bind only to loopback. The Raft listener binds to the first address
+  // that its host name resolves to; the HTTP listener binds to all of them.
   const std::vector<raft::Address> of_raft = addresses_of_name(options.raft);
   if (!of_raft.empty() && is_loopback(of_raft.front())) warn("raft", options.raft, of_raft.front());
   const std::vector<raft::Address> of_http = addresses_of_name(options.http);

@@ -92,7 +92,7 @@ struct Store {
     if (verb == "place") {
       const std::set<raft::NodeId> on = Place("0 " + rest).nodes;
       if (on.empty() || !std::ranges::includes(all_nodes, on)) return "no such nodes";
-      if (text.empty()) {  // Bootstrap a new shard here. A fresh log index is a unique group id.
+      if (text.empty()) {  // New shard: an empty command's log index gives a unique group id.
         id.value = std::stoull(server.execute(""));
         start(id, {.bootstrap = true});
       }
@@ -114,7 +114,7 @@ struct Store {
   }
 
   Map places;
-  std::map<raft::GroupId, Map> shards;  // Machines outlive the server.
+  std::map<raft::GroupId, Map> shards;  // Declared before `server`, to outlive it.
   raft::Server server;
   raft::Node& node = server.node();
   std::set<raft::NodeId> all_nodes;

@@ -1,5 +1,5 @@
-// Two releases of a state machine, upgraded node by node in the simulator. The second one changes
-// what a command does and adds another.
+// Two releases of a state machine, upgraded node by node in the simulator. The second release
+// changes the "tick" command and adds a "reset" command.
 //
 //   simulate_an_upgrade            two hundred seeds
 #include <libraft/sim.hpp>

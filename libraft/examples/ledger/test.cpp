@@ -1,4 +1,4 @@
-// Runs a client and the unmodified interest job in a simulated cluster.
+// Runs a client and the ledger's real interest-paying job (jobs.hpp) in a simulated cluster.
 #include <iostream>
 #include <libraft/test_cluster.hpp>
 #include <stdexcept>
@@ -23,7 +23,7 @@ Cents total(TestCluster& cluster, raft::NodeId id) {
   return cluster.node(id).read([&] { return cluster.machine<Ledger>(id).books().total; });
 }
 
-/// Tries one node after the other, with the same session and number, until one has answered.
+/// Tries the nodes in turn until one answers. Retries reuse `session`, so they are deduplicated.
 void deposit(TestCluster& cluster, const raft::Session& session) {
   for (std::uint64_t attempt = 0;; ++attempt) {
     try {
@@ -67,7 +67,7 @@ void interest_moves_with_the_leadership(std::uint64_t seed) {
   expect(total(cluster, old) == 101, "the leader alone must have paid once");
   cluster.pause(old);
   cluster.run_for(15s);
-  cluster.resume(old);  // Its next payment is due, but another node leads now.
+  cluster.resume(old);  // The old leader's interest job is due, but another node leads now.
   cluster.run_for(2s);
   expect(total(cluster, old) == 102, "the new leader alone must have paid again");
   cluster.finish();

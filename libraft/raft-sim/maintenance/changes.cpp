@@ -114,8 +114,8 @@ class MemberChanger {
 
   // --- changes ---
 
-  /// Makes a random membership change. `before` is the kinds of write that the group accepted
-  /// before the change. Returns whether the group still accepts them (V37).
+  /// Makes a random membership change, and returns whether the group still accepts the same kinds
+  /// of write (V37). `before` says which kinds it accepted before the change.
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());

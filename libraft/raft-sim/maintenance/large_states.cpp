@@ -35,7 +35,8 @@ class LargeCluster {
     if (!awaits_leader()) return;
     stage_.its_operator.start(lagging);
     if (chance(random_, 50) && world_.profile().allowed.contains(Fault::one_way)) {
-      // A follower dials the leader to fetch a snapshot. The leader's connections stay open.
+      // Block only new connections to the leader. Raft messages still flow, but `lagging` cannot
+      // open the connection that it needs to fetch a snapshot.
       world_.network().close_port(stage_.leader());
       note(world_, stage_.leader(), "a leader's port stays closed");
     } else {

@@ -1,5 +1,5 @@
-// Notifies the callers and the core when the state machine has applied entries or restored a
-// snapshot.
+// Notifies pending requests and the Raft core when the state machine has applied entries or
+// restored a snapshot.
 #include <algorithm>
 #include <utility>
 
@@ -16,7 +16,8 @@ lifecycle::Circumstances Replica::circumstances() {
           requests_.results().bytes() <= untold_bytes_max};
 }
 
-/// Notifies the replica's parts when the machine fails, begins to heal, or has healed.
+/// Reacts when the state machine fails or runs out of disk space, and when healing (replacing an
+/// unusable state with a peer's snapshot) begins or ends.
 void Replica::machine_changed(bool was_healing) {
   const lifecycle::MachineState& state = context_.machine.state();
   if (const lifecycle::Failed* const end = state.failed()) return failed(end->why);

@@ -116,7 +116,7 @@ Applied Server::Impl::propose(const Bytes& command, ProposeOptions options) {
     return port_->propose(command, options);
   };
   return value_of(retried(until, attempt, [&](Errc code) {
-    // An expired session is retried with a new session, unless the caller supplied the session.
+    // If the session has expired, retry in a new one, unless the caller supplied the session.
     if (code == Errc::session_expired) return !has_session;
     return may_retry(code) && (code != Errc::not_leader || options.term == Term{});
   }));

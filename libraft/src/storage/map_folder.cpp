@@ -103,7 +103,7 @@ Result<void> quarantine_beside(const std::string& folder) {
   const std::string kept = folder + ".damaged";
   Result<void> done = remove_if_superseded(kept, folder);
   if (done) done = keep_unless_taken(folder, kept);
-  return done ? make_private_folder(folder) : done;  // This also syncs the renaming.
+  return done ? make_private_folder(folder) : done;  // Also makes the rename to `kept` durable.
 }
 
 }  // namespace

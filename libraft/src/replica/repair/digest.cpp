@@ -11,7 +11,8 @@ constexpr std::size_t digest_slice_bytes = std::size_t{64} << 10;
 /// After a delay, hashing may exceed the rate limit to make up for at most this much lost time.
 constexpr Duration digest_credit_max = std::chrono::milliseconds(20);
 
-/// The hash is FNV-1a. A CRC would miss differences between records that end with their own CRC.
+/// The hash is FNV-1a rather than a CRC, because the state may hold records that end with their own
+/// CRC. Running the same CRC over such a record gives a result that is independent of its content.
 constexpr std::uint64_t fnv_basis = 0xcbf29ce484222325;
 std::uint64_t fnv(std::uint64_t hash, BytesView bytes) {
   for (const char byte : bytes) hash = (hash ^ static_cast<std::uint8_t>(byte)) * 0x100000001b3;

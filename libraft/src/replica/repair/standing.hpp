@@ -40,8 +40,8 @@ enum class StandingEvent : std::uint8_t {
   settled,
   confirmed,  ///< A comparison has found this state right.
   trusted,    ///< The operator has declared this state to be right.
-  /// The replica stops serving from its state, because the state is outvoted or disputed. This
-  /// event does not cover a state that is unreadable.
+  /// The replica stops serving requests because its state is outvoted or disputed. An unreadable
+  /// state does not trigger this event.
   taken_out,
 };
 

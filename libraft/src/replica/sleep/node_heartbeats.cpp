@@ -54,8 +54,8 @@ bool NodeHeartbeats::has_peer_fallen_silent(Instant now) {
   return has_fallen;
 }
 
-/// Excludes time during which this process was suspended from each peer's silence. The peers may
-/// have sent heartbeats in that time that have not been read yet.
+/// Keeps a suspension of this process from making its peers look dead, by moving each peer's
+/// `silent_since` forward. Heartbeats sent during the suspension may not have been read yet.
 void NodeHeartbeats::discount_suspension(Instant now) {
   const Duration gap = now - std::exchange(looked_, now).value_or(now);
   if (gap / 2 <= period_) return;

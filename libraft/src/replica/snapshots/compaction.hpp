@@ -14,8 +14,8 @@ class Compaction {
   struct Needs {
     bool snapshot = false;  ///< A caller has asked for a snapshot.
     bool space = false;
-    /// Whether to postpone compaction. An absent member may hold the only correct state. After
-    /// compaction it would need a snapshot, which would overwrite that state.
+    /// Asks to postpone compaction while an absent member may hold the only correct state. With the
+    /// log compacted, that member would have to catch up from a snapshot, overwriting its state.
     bool whole_log = false;
   };
 
@@ -58,7 +58,8 @@ class Compaction {
   Index shortened_for_;  ///< The index of the last snapshot or flush that led to a log compaction.
   /// The index up to which the log must be compacted to remove a corrupt entry.
   Index unreadable_;
-  /// Throttles the logging of read errors, since each heartbeat reply makes the leader read again.
+  /// Errors in reading entries for a peer are not logged before this time. The leader retries the
+  /// read at each heartbeat reply, which would otherwise repeat the message.
   Instant no_read_error_before_{};
   Index durable_requested_;
   std::optional<Instant> member_away_since_;

@@ -111,8 +111,8 @@ void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()
               to_string(members));
 }
 
-// Checks that a restarted group announces its supported versions. They may have changed with its
-// options, and peers query them only once per connection.
+// Checks that a restarted group announces its supported versions to its peers. A restart with new
+// options can change those versions, and peers ask for them only once per connection.
 void Conduct::restarts(GroupId group, const std::function<void()>& start) {
   answers_.emplace();
   start();
@@ -303,8 +303,8 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
       return id == node_.id ||
              now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
     };
-    // Like `is_heard`, but uses the core's clock, so that a recent pause of this process does not
-    // make the peers look unresponsive.
+    // Like `is_heard`, but measures up to core.now(), the last time passed to the core. A pause of
+    // this process since then does not make the peers look unresponsive.
     const auto was_heard = [&](NodeId id) {
       return id == node_.id ||
              core.now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;

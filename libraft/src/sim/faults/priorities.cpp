@@ -13,9 +13,10 @@ std::uint32_t priority_of(const Profile& profile, NodeId id) {
   return static_cast<std::uint32_t>(core::Random(profile.seed * 100 + id.value).between(0, 3));
 }
 
-// Waits until each group has a stable leader of the highest priority. With `spread_leaders`, nodes
-// of equal priority also transfer leadership, and back off between attempts. A backoff can look
-// like stability, so the leaders must stay unchanged for longer than any of the first few backoffs.
+// Waits until each group has a stable leader of the highest priority. With `spread_leaders`,
+// "stable" means unchanged for 150 election timeouts instead of one. That option also transfers
+// leadership between nodes of equal priority, with a backoff between attempts. The longer wait
+// keeps the first few backoffs from being mistaken for stability.
 void check_priorities(World& world) {
   const Profile& profile = world.profile();
   if (!profile.has(Fault::priorities) || world.checkers().violation()) return;

@@ -213,8 +213,9 @@ void add_slowness(const Profile& profile, Schedule& schedule) {
   }
 }
 
-/// Restarts the node twice before the rollback. Peers detect an old copy of a data directory only
-/// if the node has started twice since the copy was made.
+/// Schedules two restarts after the backup `action`, and then a rollback of the node's data
+/// directory to that backup. The restarts are needed because peers detect a rollback only if the
+/// node has started twice since the backup.
 void add_rollback(Action action, Schedule& schedule) {
   for (const ActionKind kind : {ActionKind::restart, ActionKind::restart, ActionKind::roll_back}) {
     action.kind = kind;

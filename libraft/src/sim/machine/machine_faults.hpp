@@ -18,7 +18,7 @@ enum class MachineCall : std::uint8_t {
   load_meta,
   request_durable,
   quarantine,
-  count_  ///< Not a call.
+  count_  ///< The number of enumerators above.
 };
 
 /// The Error::detail that a simulated store returns when it is full.
@@ -42,7 +42,9 @@ struct MachineFaults {
   std::optional<MachineCall> failing;  ///< The next call of this kind fails.
   /// Whether the `failing` call throws, even if it could return an error instead.
   bool throws = false;
-  bool has_failed = false;  ///< A call failed since the last restart, so a replica may stop.
+  /// Whether a call has failed since the node last started. If so, the checkers tolerate a failed
+  /// replica on this node.
+  bool has_failed = false;
 
   bool is_calm(Duration now) const {
     return now >= full_until && now >= hung_until && now >= slow_until && !has_failed;

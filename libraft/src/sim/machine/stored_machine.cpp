@@ -13,8 +13,8 @@ namespace raft::sim {
 namespace {
 
 constexpr std::chrono::seconds flush_patience{30};
-/// A trial with free disk space runs this often, because a power cut may keep unsynced data by
-/// luck.
+/// How many times a failed full-disk trial is rerun with unlimited space. A single rerun could miss
+/// a bug, because a simulated power cut sometimes keeps unsynced data.
 constexpr int trials_with_space = 12;
 constexpr const char* cut_after_kill = "a kill, a restart and a power cut";
 constexpr const char* restore_name = "restore()";
@@ -235,9 +235,9 @@ std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   return store_.folder->after_kill();
 }
 
-/// Runs the trial on a full disk. If it fails, reruns it with unlimited space, and blames the full
-/// disk only if the reruns pass. The trial also simulates a kill and a power cut, and either could
-/// be the real cause.
+/// Runs the trial on a full disk, and reports any violation. A trial also simulates a kill and a
+/// power cut, so a violation may be unrelated to disk space. To find out, a failed trial is rerun
+/// with unlimited space. If a rerun fails too, its violation is reported instead.
 void StoredMachine::try_on_full_disk(const Trial& trial) {
   core::Random random(store_.random.next());
   const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));
@@ -249,7 +249,8 @@ void StoredMachine::try_on_full_disk(const Trial& trial) {
   report(on_full_disk);
 }
 
-/// `room` limits the disk's free bytes. The store may fail, but must not corrupt its files.
+/// Repeats the trial's call on a second state machine, and returns any violation. `room` is the
+/// disk's free bytes, or nullopt for no limit. The call may fail, but must not corrupt the files.
 std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t seed,
                                                std::optional<std::uint64_t> room) {
   sandbox::Folder folder(trial.before, store_.loses, seed, store_.tears);
@@ -309,8 +310,8 @@ std::optional<Breach> StoredMachine::call_on_full_disk(const Trial& trial, Secon
 }
 
 /// Runs the trial's call without a disk space limit, and checks that the store survives a power cut
-/// before, during and after the call. These cuts cover the points at which a full disk could
-/// interrupt the call.
+/// before, during and after the call. All three are needed for a fair comparison with the full-disk
+/// trial, in which the call may have done none, some or all of its writes.
 std::optional<Breach> StoredMachine::call_with_space(const Trial& trial, Second& second) {
   Crash crash{cut_after_kill, second.promised, second.found};
   if (auto breach = checks_.check_image(second.folder.after_power_cut(), crash)) return breach;

@@ -46,21 +46,21 @@ struct Store {
   std::vector<std::string> losses;  ///< Describes the data lost in the last crash.
   /// The last crash only killed the process, and the store has not been opened since.
   bool was_killed = false;
-  /// All commits by applied index; index 0 is the empty store. Commits lost in a power cut are kept
-  /// too. If a store overwrites its log in place, a lost commit may reappear after the next power
-  /// cut.
+  /// All commits by applied index; index 0 is the empty store. Commits lost in a power cut stay in
+  /// this map because they can reappear: if the store overwrites its log in place, the next power
+  /// cut may undo the overwrite.
   std::map<Index, Commit> commits;
   Index inherited;  ///< The store's applied index when it was last opened.
   Index promised;   ///< The highest durable_index() so far.
-  /// An upper bound on the durable_index() reported to libraft, which limits log compaction.
-  /// restore() and request_durable() raise the bound.
+  /// Caps the durable_index() reported to libraft, and thus how far libraft may compact its log.
+  /// restore() and request_durable() raise the cap.
   Index shown_max{~std::uint64_t{0}};
 };
 
-/// Checks a user's store after simulated crashes. The simulation itself cuts the power only between
-/// calls. To test a power cut during a call, this class opens a second machine on the files that
-/// the cut would leave. It also tests a full disk on a second machine, since a full disk may stop a
-/// store permanently.
+/// Wraps a user's durable state machine, and checks its store after simulated crashes. The
+/// simulation cuts the power only between state machine calls. To test a cut during a call, this
+/// class opens a second instance of the state machine on the files that the cut would leave.
+/// Full-disk tests also use a second instance, since a full disk may stop a store permanently.
 class StoredMachine final : public DurableStateMachine {
  public:
   /// `observed` wraps a DurableStateMachine in the store's folder.

@@ -59,7 +59,8 @@ void Recorder::applies(const AppliedEntry& entry) {
         one_line(described(world_.subject(), entry.command)));
 }
 
-/// Records and traces a reply, unless an equal reply is already recorded as the command's first.
+/// Records and traces this node's reply to a command. Does nothing if the reply equals the first
+/// one that any node gave to that command.
 void Recorder::replied(const AppliedEntry& entry, const Bytes& reply) {
   if (has_ended()) return;
   const Subject& subject = world_.subject();

@@ -43,8 +43,9 @@ void Tree::erase() {
 }
 
 // owns_path() and own_path() must check the reference counts from the root down. First, a page with
-// one reference is still shared if its parent is shared. Second, a reader acquires the children
-// before it releases their parent, so a bottom-up check could miss the reader at both levels.
+// one reference is still shared if its parent is shared. Second, a concurrent reader takes
+// references to a page's children and then releases the page. A bottom-up check could see the child
+// before those two steps and the parent after them, and find both unshared.
 
 bool Tree::owns_path() const {
   for (std::size_t height = root_->height() + 1; height-- > 0;) {
@@ -67,8 +68,9 @@ void Tree::own_path() {
   }
 }
 
-/// If the edit does not fit in place, builds new pages and recursively edits the parent to point to
-/// them. Only the last step changes the tree, after all allocations have succeeded.
+/// Applies `edit` to the page at `path_[height]`. If the edit does not fit in place, builds new
+/// pages and recursively edits the parent to point to them. Only the deepest recursive call changes
+/// the tree, after all allocations have succeeded.
 void Tree::apply(std::size_t height, const Edit& edit) {
   Page& page = *path_[height].page;
   const Page::Fit fit = page.fit(edit);
