@@ -64,7 +64,8 @@ class GroupBackend final : public Backend {
   std::deque<std::shared_ptr<Pending>> looks_;
   bool takes_newest_ = false;
   boost::asio::thread_pool readers_{2};
-  // Cached, because a Status has several kilobytes: too much to copy for the headers of each reply.
+  // The cached result of position(), which supplies headers for each reply. Computing it each time
+  // would copy a raft::Status of several kilobytes.
   mutable Position position_;
   mutable Clock::time_point position_taken_{};
 };

@@ -36,11 +36,12 @@ struct HttpShared {
 
   std::shared_ptr<const HttpSetup> setup;
   std::shared_ptr<Mailbox> to_service;
-  /// Carries the pipelines' tasks to the sockets' thread. Use it only on the service's executor.
+  /// Posts work from the service's thread to this I/O thread. Use it only on the service's
+  /// executor.
   std::shared_ptr<Mailbox> from_service;
   HttpTls tls{};  ///< The TLS context for new connections.
   bool is_draining = false;
-  Clock::time_point now = Clock::now();  ///< Updated once per sweep, to save clock reads.
+  Clock::time_point now = Clock::now();  ///< Cached time, refreshed by a periodic timer.
   std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;
   std::string spare_bytes{};  ///< A buffer kept for reuse by the next reply.

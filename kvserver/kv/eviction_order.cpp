@@ -1,3 +1,5 @@
+// The eviction order is stored in the ordered map as these records (map key -> value):
+//
 // record := "q" place key -> expires:u64     a key in a queue
 //         | "e" deadline key -> (place cost:u32?)?
 //                                            as in records.cpp; has `place` if the key is queued,
@@ -30,7 +32,8 @@ constexpr std::size_t place_bytes = 9;
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
-// For each log entry, the search for unqueued keys skips at most this many queued keys.
+// Limits the work per log entry of sweep(), which looks for keys that are in no eviction queue. It
+// pauses after skipping this many queued keys.
 constexpr std::size_t swept_max = 1024;
 
 // Hashes of evicted keys, called ghosts, are stored in buckets. These constants limit the ghosts to
@@ -39,9 +42,10 @@ constexpr std::size_t swept_max = 1024;
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// `patience` is how many times longer a key may stay idle in the `proven` queue than in
-// `probation`. It is a fixed-point number from 0.5 to 16, where 1 gives plain LRU. Each time an
-// evicted key is written again, `patience` changes by a fraction of at most 64 / (number of keys).
+// `patience` balances the two eviction queues. At 2, a key may stay idle twice as long in `proven`
+// as in `probation`; at 1, eviction is plain LRU. It ranges from 0.5 to 16, with 32 fractional
+// bits. Each time an evicted key is written again, it is adjusted by at most patience *
+// patience_step / (number of keys).
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
@@ -68,7 +72,7 @@ Bytes queue_key(BytesView place, BytesView key) {
 // hash stored in that bucket.
 struct Ghost {
   Bytes record;
-  std::uint32_t fingerprint;  // Bit 0 is left clear for the id of the eviction queue.
+  std::uint32_t fingerprint;  // Bit 0 is reserved for the id of the queue that evicted the key.
 };
 
 Ghost ghost_of(BytesView key, std::uint64_t keys) {
@@ -209,8 +213,8 @@ void EvictionOrder::note_evicted(const Candidate& victim) {
   map_.put(encode_ghosts(ghosts));
 }
 
-// Removes the key's ghost (the hash recorded when it was evicted). Returns nothing if the key has
-// not been evicted recently.
+// Removes the key's ghost (the hash recorded when it was evicted). Returns the queue that evicted
+// the key and the ghost counts of its bucket, or nothing if the key has no ghost.
 std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
   if (state_.order.ghost_records == 0) return std::nullopt;
   const Ghost ghost = ghost_of(key, state_.expiring);
@@ -255,8 +259,9 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   }
   Queue queue = fresh != nullptr ? probation : proven;
   if (fresh != nullptr && used != nullptr && !order_.is_scanning()) {
-    // Compare the idle times of the two queue heads, measured in log entries. `patience` is reduced
-    // to 8 fractional bits, so that the product fits in 64 bits.
+    // Evict from `proven` if its head has been idle more than `patience` times as long as the head
+    // of `probation`. Idle time is measured in log entries. The shifts leave both sides with 8
+    // fractional bits, so that the product fits in 64 bits.
     const std::uint64_t idle = (state.applied.value - used->used.value) << 8;
     const std::uint64_t allowed =
         (state.applied.value - fresh->used.value) * (state.order.patience >> 24);
@@ -268,8 +273,9 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   return std::move(head.candidate);
 }
 
-// Returns the next evictable key that is in neither eviction queue. One pass over the keys finds
-// them all, because newly written evictable keys are always queued while is_kept() is true.
+// Returns the next evictable key that is in neither eviction queue. Such keys were written while
+// the queues were not maintained (see is_kept()). No more appear while the queues are maintained,
+// so one pass over the keys finds them all.
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   Bytes after = deadline_key(earliest_, {});
   if (order_.state_.order.sweep == OrderState::under_way) {

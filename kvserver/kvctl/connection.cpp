@@ -19,8 +19,8 @@ std::string setting(const Arguments& arguments, const std::string& option, const
 }
 
 // Returns the last `admin` token in `file` if that is a server's token file, and "" otherwise. This
-// lets kvctl on a node's host reuse the server's file. Pipes are skipped, because reading one here
-// would leave nothing for the client to read.
+// lets kvctl on a node's host reuse the server's file. Pipes are skipped: a pipe can be read only
+// once, and the client library must still read its token from `file`.
 std::string admin_token_in(const std::string& file) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(file, ignored)) return {};

@@ -12,8 +12,9 @@ namespace raft_sim {
 /// Prints each coverage situation and the number of runs that reached it.
 void print_reached(std::ostream& out, const raft::sim::Summary& summary);
 
-/// Returns the required situations that no run has reached. Empty unless the campaign has all
-/// faults, random cluster sizes, and at least 500 runs of at least 500 operations.
+/// Returns the required coverage situations that no run has reached. Coverage is required only of a
+/// full campaign: all faults enabled, random cluster sizes, and at least 500 runs of at least 500
+/// operations. For any other campaign, the result is empty.
 std::vector<std::string> never_reached(const raft::sim::Options& options,
                                        const raft::sim::Summary& summary);
 

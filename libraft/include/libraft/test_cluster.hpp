@@ -85,17 +85,18 @@ class TestCluster {
   /// Bootstraps the cluster, and returns once all nodes have applied the leader's whole log.
   /// `subject` needs only `machine` or `durable_machine` to be set.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Unless finish() was called, runs the final checks: ends the tasks and compares the machines.
-  /// Then throws any violation that no TestCluster function has thrown yet. A violation thrown by a
-  /// Server call is thrown again, because the test may have caught it as an ordinary error. Also
+  /// Ends the tasks and compares the nodes' state machines. Throws if an invariant was violated,
+  /// unless a TestCluster function has already thrown that violation. If only a Server call has
+  /// thrown it, it is thrown again, because the test may have caught it as an ordinary error. Also
   /// throws if the test has not waited since it last spawned a task. Never throws after finish().
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
 
-  /// Call this last in a test. Ends the tasks and compares the machines. Then loads a running
-  /// node's state into a fresh machine, which must have the same digest. Throws any violation, even
-  /// one that the test has already caught. Afterwards the test may only inspect the cluster.
+  /// Runs the final checks. Ends the tasks and compares the nodes' state machines. Then loads a
+  /// running node's state into a fresh state machine, which must have the same digest. Throws any
+  /// invariant violation, even one that the test has already caught. Call this last in a test:
+  /// afterwards the test may only inspect the cluster.
   void finish();
 
   // --- looking ---

@@ -41,8 +41,8 @@ struct RestJudge {
     if (status.shortage || status.damage) return "shortage";
     if (status.version != newer_release(world.subject())) return "version";
     if (!status.version_waits_for.empty()) return "version_waits_for";
-    // A delayed membership change may put the node's old address back into the membership. The
-    // address is corrected only when the node next starts.
+    // Accept an outdated address if the run both moves nodes and changes the membership. A delayed
+    // membership change may restore a node's old address, which stays until the node next starts.
     const bool may_be_old =
         world.profile().has(Fault::move) && world.profile().has(Fault::membership);
     return may_be_old || members.find(node.id)->address == node.address ? nullptr : "address";
@@ -80,8 +80,10 @@ struct RestJudge {
       ++snapshots;
       largest_bytes = std::max(largest_bytes, node.disk->files().look_at(name)->size());
     }
-    // A node may keep extra snapshot files until it takes its next snapshot. Extra files arise when
-    // it writes one snapshot while sending another, or receives a snapshot that it does not need.
+    // Expect one snapshot file, or none with a durable state machine. Extra files may remain until
+    // the node's next snapshot, so allow one for each snapshot that a peer offered to the node.
+    // Allow any number after a disk error, or if a non-durable replica has offered a snapshot: it
+    // may have written a new one while sending the old one.
     const bool is_durable = world.profile().is_durable;
     const bool may_keep =
         node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());

@@ -52,9 +52,9 @@ void stalls_source(Stage& stage) {
   world.node(stuck).machine_faults.hung_until = world.now() + hours(1);
   damage_state(world, damaged, GroupId{}, false);
   stage.inquiries.compare(leader);
-  // The replicas' state comparison may find no majority, because a replica restored from a peer's
-  // snapshot cannot outvote others until its data is confirmed. Schedule the operator to pick the
-  // correct replica in that case.
+  // Schedule the simulated operator to pick the correct replica if the state comparison finds no
+  // majority. That can happen if a replica was restored from a peer's snapshot: until its state is
+  // confirmed, it cannot outvote other replicas.
   world.later(10 * stage.timeout + seconds(2),
               [&its_operator = stage.its_operator] { its_operator.resolve_split(GroupId{}); });
   stage.require(heals(stage), "H6",

@@ -29,7 +29,8 @@ void Pace::ended(Instant begun, Instant now, Duration election_timeout, std::siz
 Duration Pace::at(Instant now, std::optional<Instant> pending, Duration election_timeout) const {
   const auto [shorter, longer] = std::minmax(last_[0], last_[1]);
   const Duration median = std::clamp(last_[2], shorter, longer);
-  // The mean decays only while no operation is pending.
+  // The mean latency decays only during `idle`: from the end of the last operation until the start
+  // of the pending one, or until now if none is pending.
   const Duration idle = std::max(pending.value_or(now), ended_) - ended_;
   const bool is_recent = idle < median_counts_for * election_timeout;
   return std::max({is_recent ? std::min(median, election_timeout) : Duration{0},

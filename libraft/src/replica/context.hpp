@@ -30,8 +30,8 @@ struct Self {
   std::string address = {};
 };
 
-/// Sends a reply on the connection on which the request arrived. If the function is empty, the
-/// reply goes over the control connection.
+/// A callback that sends a reply on the connection on which the request arrived. Pass an empty
+/// Reply to answer on the peer's control connection instead.
 using Reply = util::UniqueFunction<void(ServiceMessage)>;
 
 /// How long a voter of this priority lets others campaign first.
@@ -62,7 +62,7 @@ struct Context {
   /// from a peer is not allowed.
   bool is_healing() const { return machine.state().healing() != nullptr; }
   bool is_stopping() const { return ports.phase.is_stopping(); }
-  /// Whether this node accepts forwarded requests.
+  /// Whether this replica is the leader and can serve the requests that followers forward to it.
   bool leads() const {
     return core.is_leader() && !has_failed() && !is_stopping() && !is_healing();
   }
@@ -77,10 +77,10 @@ struct Context {
   /// differs from the member's, because such a peer lacks the member's log, term and vote. A
   /// non-leader lets them pass, because its own view of the membership may be outdated.
   bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
-  /// Whether the transport has verified the peer's node id, and the peer is a member with a
-  /// matching instance id (if known). A peer with a different instance id may hold an unrelated
-  /// group with the same group id. A message that contradicts this replica's log counts as evidence
-  /// of data loss only if its sender passes this check.
+  /// Whether the peer is known to be a member: the transport has verified its node id, and the
+  /// membership lists that id with the same instance id (if known). Only such a peer's messages
+  /// count as evidence of data loss when they contradict this replica's log. Any other peer may
+  /// belong to an unrelated group with the same group id.
   bool is_proven_member(NodeId peer) const;
   /// Whether the peer is connected, and its instance id does not conflict with the membership.
   bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
@@ -116,7 +116,7 @@ struct Context {
   NodeId told_leader;  ///< The leader that was last reported to Driver::leader_changed().
   LeaderClock leader_clock;
   std::set<NodeId> connected;
-  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set and cleared by the class Snapshots.
+  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set while a needed snapshot lacks disk space.
   Counters counters;
   bool is_pumping = false;
 };

@@ -213,8 +213,9 @@ std::optional<Image> Folder::after_power_cut_in(const std::function<void()>& cal
   return std::move(drawn_);
 }
 
-/// Called before each sync and rename, as a possible moment for the power cut. Reservoir sampling
-/// makes all moments equally likely.
+/// Chooses when a simulated power cut happens. Called before each sync and rename, and may save the
+/// image that a cut at this moment would leave. Reservoir sampling makes all moments equally
+/// likely.
 void Folder::step() {
   if (!steps_ || random_.between(0, ++*steps_) != 0) return;
   if (at_cut_) at_cut_();
@@ -338,8 +339,9 @@ Items Folder::written_items(const Names& names) {
 Items Folder::settled_items(const Names& names) {
   Items items = written_items(names);
   for (const auto& [path, name] : names) {
-    // Use a separate random generator for each file. A store's diagnostic log differs between runs,
-    // and must not affect the random choices for the other files.
+    // Give each file its own random generator, to keep runs reproducible. Some files, such as a
+    // database's diagnostic log, differ between runs of the same seed. With a shared generator,
+    // they would change the random choices for the other files.
     core::Random random(random_.next());
     Bytes& content = items[path].content;
     if (name.file) content = settle(name.file->synced(), std::move(content), tears_, random);

@@ -30,7 +30,7 @@ struct Initiation : Start {
   const Object* object;
 };
 
-/// Calls async_initiate() for an operation that the compiled member function `start` implements.
+/// Adapts the non-template member function `start` to any Asio completion token.
 template <class Token, class Object, class... Values, class... Args>
 auto initiate(std::remove_reference_t<Token>& token, Object* object,
               void (Object::*start)(Completion<Values...>, Args...),

@@ -74,22 +74,23 @@ Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   return none ? Result<void>() : none.error();
 }
 
-/// Returns the first step of healing, which is normally to quarantine the state machine's store. An
-/// intact store is not quarantined if it is empty or was restored from a peer (`is_replaced`),
-/// because it would overwrite the store that was quarantined earlier.
+/// Returns the first step of healing, which is normally to quarantine the state machine's store.
+/// Skips to the restore if the store is intact and is either empty or a copy from a peer
+/// (`is_replaced`). Quarantining such a store would overwrite the one quarantined earlier.
 Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
   const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
                          machine.damage() || (!loaded && loaded.code() == Errc::corrupt);
   return has_store ? Healing::Step::quarantine : Healing::Step::restore;
 }
 
-/// Finishes quarantining this replica's snapshot files after a crash. If the state machine is
-/// durable or `is_replaced` is set, the files may have come from a peer, and are removed instead.
+/// Finishes quarantining this replica's snapshot files after a crash. Removes the files instead if
+/// they may have come from a peer. That is possible if the state machine is durable, or if healing
+/// has begun to replace its state (`is_replaced`).
 Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, bool is_replaced) {
   if (is_replaced || machine.is_durable()) return remove_files(files, log.last);
-  // Removes any snapshot that was received but never installed. If the newest snapshot is corrupt,
-  // all files are kept.
+  // Before quarantining, let recover() delete any snapshot that was received but never installed.
+  // Ignore its error: if the newest snapshot is corrupt, recover() just deletes nothing.
   if (log.last > log.base.last.index)
     static_cast<void>(
         files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));

@@ -17,7 +17,8 @@ namespace raft::replica {
 Result<MembershipChange> change_to_add(Member member, const Introduction& introduction,
                                        ClusterId cluster, ClusterVersion version);
 
-/// Returns the error for an addition that is cancelled before the new node has answered.
+/// Returns the error to report if adding a member is cancelled before the node at `address` has
+/// answered.
 Error no_introduction(const std::string& address);
 
 /// Checks whether the node that sent `by` may add this node to the group. `replica` is null if this

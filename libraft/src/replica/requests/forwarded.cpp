@@ -53,9 +53,9 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
-  // Check for overload first. The ordering check below fails with `dropped` if an earlier command
-  // of the same chain (ordered sequence) was refused. The follower would react to `dropped` by
-  // resending the command to this overloaded leader.
+  // Check for overload before checking the order of commands. A chain is a sequence of commands
+  // that must stay in order: once one is refused, the later ones fail with `dropped`. That error
+  // would make the follower resend them to this overloaded leader.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {

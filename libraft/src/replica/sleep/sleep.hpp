@@ -31,8 +31,9 @@ class Sleep {
   /// must wake the leader.
   bool has_given_up(NodeId peer) const;
 
-  /// Whether a member was slow when this leader fell asleep, and that measurement has since
-  /// expired. Members report their health only while the group is awake.
+  /// Whether this sleeping leader must wake to refresh a member's health, which members report only
+  /// while awake. True if a member was slow when the leader fell asleep, and that measurement has
+  /// since expired.
   bool has_outdated_health(Instant now) const;
 
   /// Wakes this replica. A leader then wakes its peers, and a follower its leader. The peer `by` is

@@ -164,8 +164,8 @@ class ExampleText {
 
   static std::size_t escaped_size(const Bytes& bytes) { return one_line(bytes).size(); }
 
-  /// Returns both raw replies if they look equal in the table. That happens when they are
-  /// shortened, or when Subject::describe omits the part that differs.
+  /// Returns the raw replies of machines A and B if their formatted texts look equal. That happens
+  /// when the texts are shortened, or when Subject::describe omits the part that differs.
   std::string hidden_difference_of_replies() const {
     const Bytes& command = result_.steps.back().command->bytes;
     const bool is_hidden = exchange_text(subject_, command, result_.first) ==

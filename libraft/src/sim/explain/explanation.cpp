@@ -21,15 +21,15 @@ namespace {
 constexpr std::size_t detail_lines_max = 25;
 constexpr std::size_t lines_before_gap = 10;
 constexpr std::size_t what_bytes_max = 400;
-/// The report omits the fault list if it is longer than this. A long list was not minimised, so it
-/// does not help to find the bug.
+/// A report names at most this many kinds of fault. A longer list means that the failing run was
+/// not minimised, and would not help to find the bug.
 constexpr std::size_t listed_faults_max = 6;
 
 /// An invariant that a state machine can violate.
 struct Rule {
   std::string_view invariant;
   const char* words;
-  std::optional<Symptom> symptom;  ///< Absent if it cannot be reproduced without a cluster.
+  std::optional<Symptom> symptom;  ///< Absent if reproducing a violation needs a cluster.
   bool explains_itself = false;    ///< The check's own message already explains the cause.
 };
 
@@ -104,7 +104,8 @@ std::string releases_in_cluster(const Transcript& transcript, const Subject& sub
   return parts.empty() ? "" : "  " + joined(parts) + '\n';
 }
 
-/// Returns hints from the cluster's run, for a violation that could not be reduced to an example.
+/// Returns hints at a violation's cause, taken from the full cluster run. Used when no minimal
+/// example reproduces the violation.
 std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
   if (violation.what.find(detail::phrase::has_another_snapshot) != std::string::npos) {
     return "  so capture() is not a frozen view of the state, or gives other bytes for equal "
@@ -119,7 +120,8 @@ std::string clues_in_cluster(const Summary::Violation& violation, const Transcri
   return {};
 }
 
-/// Lists the script's faults: scheduled actions, as in "crash (2 times)", and unscheduled faults.
+/// Lists the names of the faults that the script schedules or enables. An action that is scheduled
+/// repeatedly is listed with its count, as in "crash (2 times)".
 std::vector<std::string> faults_of(const Script& script) {
   std::map<std::string, std::size_t> counts;
   for (const Action& action : script.schedule.value_or(Schedule{})) {

@@ -7,7 +7,7 @@
 
 namespace raft::sim {
 
-/// The newest version that the newer release can run.
+/// Returns the highest cluster version supported by the newer release in a simulated upgrade.
 ClusterVersion newer_release(const Subject& subject);
 /// Returns the highest cluster version supported by the older release in a simulated upgrade.
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile);

@@ -200,8 +200,8 @@ FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, Grou
 
 // --- checks of libraft's calls ---
 
-// State::failed is allowed because a read that was queued before the failure may still run. The
-// read's caller then receives the error.
+// Reading is allowed even in State::failed, because a read that was queued before the replica
+// failed may still run. The read's caller then receives the error that stopped the replica.
 void FaultyMachine::is_read() {
   begin("a read function", {State::whole, State::staged, State::failed});
   spent_ += node_.machine_faults.costs.read;
@@ -247,12 +247,12 @@ Result<void> FaultyMachine::error_if_due(MachineCall call) {
   return {};
 }
 
-/// Returns the error to inject into a call that writes, if any. The store is on the node's disk,
-/// and may also have a quota of its own.
+/// Returns the error to inject into a call that writes, if any. This is either a scheduled failure,
+/// or storage_full if the node's disk is full or the store's own quota is used up.
 Result<void> FaultyMachine::refusal(MachineCall call) {
   if (Result<void> failed = error_if_due(call); !failed) return failed;
-  // storage_full from commit() promises that the staged changes are kept. Many stores of users
-  // never make that promise, so the simulator does not inject the error for them.
+  // Never inject storage_full into commit() of a user-supplied durable state machine. That error
+  // means that the store has kept its staged changes for a retry, which many stores do not support.
   if (call == MachineCall::commit && world_.subject().durable_machine) {
     is_blocked_ = false;
     return {};

@@ -16,12 +16,12 @@ void FaultInjector::start(const RandomFaults& kinds) {
   if (kinds.pauses) strikes_.insert(strikes_.end(), 2, &FaultInjector::pause);
   if (kinds.slow_disks) strikes_.push_back(&FaultInjector::slow_disk);
   world_.jobs().are_prompt = !kinds.slow_disks;
-  // Inject the first fault early, since a test without sleeps may end within tens of milliseconds.
+  // Inject the first fault early, since a short test may last only tens of simulated milliseconds.
   const Duration soon = std::chrono::milliseconds(1 << random_.between(0, 7));
   if (!strikes_.empty()) repeat(&FaultInjector::strike, soon);
   // If other faults are enabled, force snapshots for only half of the seeds, because compaction can
-  // hide bugs. An application that follows the log falls back to copying the whole state after a
-  // compaction, which masks any commands that it skipped.
+  // hide bugs. For example, an application that tails the log may wrongly skip a command. After a
+  // compaction it copies the whole state instead, which hides the omission.
   core::Random coin(world_.profile().seed * 16 + 13);
   const bool takes_snapshots = kinds.snapshots && (strikes_.empty() || is_heads(coin));
   if (takes_snapshots) repeat(&FaultInjector::take_snapshots, 8 * soon);
@@ -53,8 +53,8 @@ void FaultInjector::take_snapshots() {
   if (!chosen.empty()) story_.fault({}, "snapshot and compaction on " + names_of(chosen));
 }
 
-// A fault's length is drawn on a logarithmic scale: some bugs need a short fault, and others one
-// that outlasts a lease or a deadline.
+// Injects one random fault. Its duration is drawn on a logarithmic scale, because some bugs need a
+// short fault and others need one that outlasts a lease or a deadline.
 void FaultInjector::strike() {
   const NodeId leader = world_.leader();
   const NodeId id = leader && is_heads(random_) ? leader : any_node();

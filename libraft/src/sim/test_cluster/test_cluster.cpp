@@ -32,7 +32,7 @@ bool never_compacts(const Retention& retention) {
          retention.snapshot_log_bytes >= Retention{}.snapshot_log_bytes;
 }
 
-/// Returns a profile without random settings, in which the world injects no fault by itself.
+/// Returns a simulation profile with fixed settings, in which faults occur only on request.
 Profile calm_profile(const Subject& subject, std::uint64_t seed, const TestOptions& options) {
   Profile profile;
   profile.seed = seed;
@@ -83,7 +83,7 @@ class TestCluster::Impl {
   Trace trace;
   Effects effects;
   Timeline timeline;
-  Comparison comparison{bool{subject.digest}};  ///< Shows how durable state machines differ.
+  Comparison comparison{bool{subject.digest}};  ///< Compares the nodes' durable state machines.
   World world;
   Calls calls{world};
   std::map<NodeId, Server> servers;
@@ -184,8 +184,9 @@ NodeId TestCluster::Impl::add_server(bool is_earlier) {
 }
 
 void TestCluster::Impl::started(NodeId id) {
-  // Hide the store's durable index until libraft requests a flush. Otherwise, if the store syncs on
-  // its own, libraft would compact the Raft log after every command.
+  // Keep the Raft log from being compacted: cap the durable index that each store reports
+  // (`shown_max`) at 0 until libraft requests a flush. Without the cap, a store that syncs on its
+  // own would let libraft compact the log after every command.
   if (world.node(id).lives == 1 && never_compacts(options.group.retention)) {
     for (auto& [group, store] : world.node(id).stores) store.shown_max = {};
   }
