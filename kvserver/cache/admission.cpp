@@ -13,16 +13,17 @@
 namespace kv {
 namespace {
 
-// When a write measures how much space eviction could free, it counts up to `room_margin` bytes
-// more than it needs, so that later writes can reuse the result. The result is valid only for
-// `room_lifetime`, because keys stop being evictable a minute before they expire.
+// admit() measures how much space eviction could free, and caches the result for later writes. It
+// looks for `room_margin` extra bytes on their behalf. The cached result lasts only
+// `room_lifetime`, because it goes stale even without writes: a key stops being evictable a minute
+// before it expires.
 constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
 constexpr auto room_lifetime = std::chrono::milliseconds(100);
 // How long the node reports itself as full after refusing a write. This is long enough for a
 // typical metrics scrape to see it, but too short for a single refusal to trigger an alert.
 constexpr auto shortfall_shown = std::chrono::seconds(45);
-// When admit() checks whether eviction can free enough space for a write, it adds the size of this
-// node's unapplied writes. The added size is capped at this value to keep the check fast.
+// admit() looks for enough evictable space for both the new write and this node's unapplied writes.
+// To keep that search short, it counts at most this many bytes of unapplied writes.
 constexpr std::uint64_t measured_ahead_max = std::uint64_t{8} << 20;
 
 // Returns how many bytes the command would add to State::bytes, or 0 if the data would not grow.
@@ -49,10 +50,10 @@ std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
   return 2 * (command.size() + operations * State::key_overhead);
 }
 
-// Returns how many more bytes would fit under the data size limit after eviction. The keys in
-// `command` do not count as evictable. To stay fast, the search for evictable keys stops once
-// `wanted` bytes fit. The search also stops at 2 * `wanted` evictable bytes, in which case `wanted`
-// bytes are assumed to fit.
+// Returns how many more bytes would fit under the data size limit after evicting keys other than
+// those in `command`. The result is an estimate, because the search for evictable keys ends early:
+// - once `wanted` bytes fit, or
+// - once it has found 2 * `wanted` evictable bytes. `wanted` bytes are then assumed to fit.
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
@@ -76,10 +77,11 @@ bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const Sta
          fits_into(room_, bytes);
 }
 
-// Checks a write against the data size limit before it is proposed. A write that adds data is
-// refused while the store is over the limit. An evictable key is also refused if it would not fit
-// even after eviction, since the next log entry would evict it. A write is delayed if this node's
-// unapplied writes may have filled the store.
+// Checks a write against the data size limit before it is proposed:
+// - Refuses a write that adds data while the store is over the limit.
+// - Refuses an evictable key that would not fit even after evicting other keys. If stored, the key
+//   would itself be evicted as soon as the next log entry is applied.
+// - Delays the write if this node's unapplied writes may have filled the store.
 Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
   State state;
@@ -126,8 +128,8 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     shortfall_ = {state.bytes, state.limit, Access::Clock::now() + shortfall_shown};
   }
   Refusal refusal(Refusal::Cause::full, why_full(state));
-  // With a session, the request may be a retry, and this node cannot tell whether an earlier
-  // attempt was applied.
+  // Report the outcome as unknown if the request has a session. It may be a retry, and this node
+  // cannot tell whether an earlier attempt was applied.
   refusal.may_have_written = !access.session.client.empty();
   throw std::move(refusal);
 }

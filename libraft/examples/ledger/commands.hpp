@@ -71,7 +71,7 @@ BOOST_DESCRIBE_STRUCT(Reply, (), (outcome, receipt))
 /// The limit on the sum of all balances. It keeps the ledger's arithmetic from overflowing.
 inline constexpr Cents total_max = 1'000'000'000'000'000;
 
-/// The whole state of version 1. The map is ordered, so equal books give equal JSON.
+/// The ledger's whole state in version 1. The map is ordered, so equal states give equal JSON.
 struct Books {
   std::map<std::string, Cents> balances;
   Cents total = 0;  ///< The sum of the balances.

@@ -66,12 +66,12 @@ Conditions draw_conditions(std::uint64_t seed) {
   constexpr std::array places = {Where::nowhere, Where::follower,   Where::leader,
                                  Where::leader,  Where::everywhere, Where::everywhere};
   drawn.where = places.at(random.between(0, places.size()));
-  // Make a durable state machine's snapshot captures slower, since they may copy the whole
-  // database. Such a machine captures a snapshot only when a peer needs one.
+  // A durable state machine captures a snapshot rarely (only when a peer needs one), but may copy
+  // its whole database to do so. Model that with a longer delay per capture.
   if (kind == Kind::captures && profile.is_durable) drawn.slowness.each *= 4;
-  // Make snapshot captures likely. A volatile state machine captures a new snapshot for a peer only
-  // if the log has grown enough since the last snapshot. The growth required is at least
-  // `snapshot_log_bytes` / 64, which is 1 KiB here.
+  // Lower `snapshot_log_bytes`, so that a volatile state machine captures snapshots more often. It
+  // captures a new one for a peer only after the log has grown by at least 1/64 of this setting,
+  // which is 1 KiB here.
   if (kind == Kind::captures && !profile.is_durable) {
     profile.group.retention.snapshot_log_bytes = std::size_t{64} << 10;
   }

@@ -13,8 +13,8 @@ namespace raft::sim::degraded {
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject);
 
 /// Prints how many commands completed under each kind of slowness, with and without
-/// hand_over_when_slow. Returns false if the option lowers any count by more than 5%, provided that
-/// at least 200 seeds ran.
+/// hand_over_when_slow. Returns false if the option lowers any count by more than 5%. Always
+/// returns true if fewer than 200 seeds ran.
 bool compare_yields(const Summary& summary, std::ostream& out);
 
 }  // namespace raft::sim::degraded

@@ -109,8 +109,8 @@ void LastingFaults::make_all_disks_short() {
   note(world_, {}, "all disks stay short");
 }
 
-/// How long a leader may need to notice a fault. It may defer an append until its next heartbeat,
-/// and then waits one election timeout for the reply.
+/// How long a leader may need to notice that a follower is faulty. The leader may defer an append
+/// until its next heartbeat, and then waits one election timeout for the reply. The rest is margin.
 Duration LastingFaults::time_to_notice() const {
   return stage_.timeout + 2 * (stage_.timing.heartbeat + stage_.timing.tick);
 }
@@ -158,8 +158,8 @@ bool LastingFaults::is_well(NodeId id) const {
 bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
   if (found == struck_.end()) return false;
-  // A node that accepts no connections can answer only if it has dialled the leader. Check for that
-  // connection, because the node does not dial a leader that is missing from its membership.
+  // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader
+  // itself. It may not have done so: a node dials the leader only if its own membership lists it.
   if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
   return found->second.kind <= Kind::full;
 }

@@ -15,11 +15,13 @@ using replica::Replica;
 using std::chrono::milliseconds;
 using Answer = Inquiries::Answer;
 
-/// The time for one message: the network's delay, and a late turn of the receiver.
+/// The time allowed for one message: the network delay plus the wait for the receiver's event loop.
 constexpr Duration hop = milliseconds(1);
-/// The extra hops that a check allows, because several turns in a row may be late.
+/// The slack in latency checks, in units of `hop`. The simulator may delay several event loop
+/// iterations (turns) in a row.
 constexpr int late_turns = 3;
-/// The time for a write and a sync that first wait for those of an earlier batch.
+/// The time allowed to write and sync one batch of log entries, including the wait for the disk to
+/// finish the previous batch.
 constexpr Duration disk_trip = milliseconds(7);
 
 std::uint64_t messages_of(const World& world) {
@@ -44,8 +46,9 @@ Duration comparison_time_max(const Stage& stage, std::uint64_t bytes) {
   return stage.patience() + stage.timing.snapshot_patience + hashing;
 }
 
-/// Compares the replicas' states, and waits long enough for a state of 1 MiB. The real size is
-/// known only afterwards, so the caller checks the elapsed time against comparison_time_max().
+/// Runs a comparison of the replicas' states, with a timeout that suffices for a state of 1 MiB.
+/// The comparison reports the real size, from which the caller computes the exact time limit with
+/// comparison_time_max().
 Stage::Outcome compare(Stage& stage, NodeId node) {
   constexpr std::uint64_t state_bytes_max = 1 << 20;
   const Stage::Pending pending = stage.begin(
@@ -72,7 +75,9 @@ Stage::Outcome trust(Stage& stage, NodeId node, NodeId trusted) {
 
 }  // namespace
 
-// Only the quickest write is timed. Others may wait for a peer to which the leader sends lazily.
+// Checks the results and latency of writes. Only the quickest write must meet the latency limit,
+// because the others may wait for a follower to which the leader sends entries only once per tick
+// (GroupOptions::thrifty).
 void writes(Stage& stage) {
   constexpr std::uint64_t count = 6;
   const NodeId node = stage.anyone();
@@ -114,8 +119,8 @@ void writes(Stage& stage) {
                 "A7", "a leader that has just written knows no pace of its own");
 }
 
-// Checks batching. Concurrent writes must share disk syncs. With thrifty replication, the leader
-// must also batch rapid writes in its messages to followers that are not needed for a quorum.
+// Checks batching. Concurrent writes must share disk syncs. If GroupOptions::thrifty is set,
+// followers that are not needed for a quorum must also receive rapid writes in batches.
 void streams(Stage& stage) {
   constexpr std::uint64_t count = 60;
   World& world = stage.world;

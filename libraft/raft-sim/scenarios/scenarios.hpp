@@ -37,23 +37,27 @@ void pauses(Stage& stage);
 void restarts_group(Stage& stage);
 void catches_up(Stage& stage);
 
-// Checks the invariants V4 and "refusal" when a wiped node tries to rejoin before all groups have
-// removed it.
+// A wiped node tries to rejoin before all groups have removed it. It must become a voter in a group
+// that has removed it (V4). The leader of a group that still lists its old data directory must
+// ignore it (M11).
 void returns_too_early(Stage& stage);
 
 // leaders.cpp
 void isolates_one(Stage& stage);  ///< V7: an isolated node unseats no leader.
 void cuts_leader(Stage& stage);   ///< V8, V20: a leader without a majority is replaced.
 void stalls_disks(Stage& stage);  ///< V11: a stall of all disks causes no leader change.
-void fills_leader(Stage& stage);  ///< V12: a leader with a full disk hands over.
+void fills_leader(Stage& stage);  ///< V12: a leader with a full disk transfers its leadership.
 
 // lasting.cpp
 /// V14: writes continue if the leader's state machine hangs or lags.
 void stalls_leader(Stage& stage);
-void stalls_followers(Stage& stage);  ///< V16: writes continue if a minority's machines stall.
-void slows_leader(Stage& stage);      ///< V26: a leader with a slow disk or machine hands over.
-void stalls_everyone(Stage& stage);   ///< V27: the leader stays if all machines hang.
-void slows_links(Stage& stage);       ///< V17: a large command on slow links deposes no leader.
+/// V16: writes continue if the state machines of a minority of the nodes stall.
+void stalls_followers(Stage& stage);
+/// V26: a leader with a slow disk or state machine transfers its leadership.
+void slows_leader(Stage& stage);
+/// V27: the leader does not change if all state machines hang.
+void stalls_everyone(Stage& stage);
+void slows_links(Stage& stage);  ///< V17: a large command on slow links deposes no leader.
 /// V18: a leader steps down if its followers stop their replicas.
 void deserts_leader(Stage& stage);
 void rots_log(Stage& stage);  ///< V28: a follower catches up despite a corrupt leader log.
@@ -78,8 +82,8 @@ void contradicts(Stage& stage);
 void makes_mistakes(Stage& stage);
 
 // starts.cpp
-// O3 to O5: nodes start with random options, lose their disks and get old ones back. They run in a
-// separate World; `world` only supplies the seed and receives any violation.
+// O3 to O5: nodes start with random options, and their disks are wiped or replaced with old ones.
+// These nodes run in a separate World; `world` only supplies the seed and receives any violation.
 void draws_first_starts(World& world);
 
 }  // namespace raft::sim::scenarios

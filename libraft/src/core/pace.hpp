@@ -11,11 +11,11 @@ namespace raft::core {
 
 /// Estimates the latency of an operation, which is a log write or the application of some entries.
 /// The estimate is the greatest of three values:
-///  - The median of the last three operations, capped at an election timeout. It outlasts idle
-///    times, for groups with few writes. It is taken per entry and without queueing time, so that a
-///    replay of the log does not raise it.
-///  - The mean over the last two election timeouts, weighted by each operation's duration. Repeated
-///    long stalls raise it although most operations are quick, and a single stall fades.
+///  - The median of the last three operations, capped at an election timeout. It does not decay
+///    between operations, so it reveals slowness in a group that rarely writes. It is measured per
+///    entry and without queueing time, so that replaying a long log does not raise it.
+///  - The mean over the last two election timeouts, weighted by each operation's duration. It
+///    reveals repeated long stalls among many quick operations. A single stall soon fades from it.
 ///  - The age of the oldest unfinished operation.
 class Pace {
  public:

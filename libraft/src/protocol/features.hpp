@@ -19,12 +19,14 @@ enum class Feature : std::uint8_t {
   /// Idle groups stop their own heartbeats, and rely on node-level heartbeats.
   sleep = 2,
   erasure = 2,        ///< An erased replica keeps a tombstone, and may rejoin its group.
-  more_sessions = 2,  ///< Client sessions have new limits and a new record format.
+  more_sessions = 2,  ///< Client sessions use version 2 of their limits and record format.
   copies = 3,         ///< A digest says whether the state came from a peer's snapshot.
   /// If the replicas' states differ and no majority agrees, an operator may declare one replica's
   /// state correct.
   trust = 3,
-  log_reading = 3,  ///< The state records which commands were not executed.
+  /// The replicated state lists the commands that were committed but not executed, such as
+  /// duplicates, so that a reader of the log can tell them from the executed ones.
+  log_reading = 3,
   /// Client sessions that have made only one request count against a separate session limit.
   newcomers_apart = 3,
 };

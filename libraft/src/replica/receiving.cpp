@@ -12,8 +12,8 @@ namespace raft::replica {
 
 void Replica::receive(const Message& message) try {
   if (context_.ignores(message.from)) return;
-  // No correct node raises its term by this much in one step. Adopting such a term could exhaust
-  // the range of terms.
+  // The largest accepted jump from our term to a message's term. No correct node is further ahead,
+  // and adopting larger jumps could exhaust the range of terms.
   constexpr std::uint64_t leap_max = std::uint64_t{1} << 32;
   // The minimum interval between log lines about implausibly high terms. A peer that sends one such
   // term may send thousands, so each line reports the total so far.
@@ -48,8 +48,9 @@ void Replica::receive(const Message& message) try {
 
 void Replica::receive(ServiceMessage message, Reply reply) try {
   const NodeId from = message.from;
-  // A JoinRequest is never ignored: it arrives on a separate connection, and itself states the
-  // sender's data directory.
+  // A leader ignores a peer that is connected with a different data directory (instance id) than
+  // the membership lists. A JoinRequest is exempt, because it arrives on a separate connection and
+  // carries its own instance id.
   if (context_.ignores(from) && !std::holds_alternative<JoinRequest>(message.body)) return;
   if (const auto* sleep = std::get_if<SleepRequest>(&message.body)) {
     sleep_.received(from, *sleep);
@@ -59,9 +60,11 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
   // as the group's attempts to sleep, and would then keep the group awake for ever.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
-  // These messages may come from an unknown node. A joining node is not a member yet, and does not
-  // know the members that send it a snapshot or ask for its versions. A version reply may also
-  // arrive after its sender's removal.
+  // Accept these messages even from a node outside our membership:
+  // - JoinRequest: the sender is not a member yet.
+  // - Chunk (of a snapshot), VersionRequest: this node may be joining, and not know the members
+  // yet.
+  // - VersionReply: the sender may have been removed since it was asked.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
                                std::holds_alternative<Chunk>(message.body) ||
                                std::holds_alternative<VersionRequest>(message.body) ||
@@ -75,7 +78,8 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     context_.send(from, DigestReply{asked->index, {}});
     return context_.wake();
   }
-  // A leader that has removed itself still answers the requests that were forwarded to it.
+  // Accept an awaited answer even from a non-member. A leader that has removed itself still answers
+  // the requests that were forwarded to it.
   const bool is_answer = std::holds_alternative<ProposeReply>(message.body) ||
                          std::holds_alternative<ServiceReply>(message.body);
   if (!may_be_stranger && is_stranger && !(is_answer && requests_.awaits_answer_of(from))) {
@@ -213,8 +217,8 @@ void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
 }
 
 /// Handles a message that contradicts this node's log or its known leader. If the sender is a
-/// verified member, one of the two disks has lost data, and the replica fails so that the damage
-/// does not spread. Any other sender is at most disconnected.
+/// verified member, either the sender or this node has lost data, so this replica fails to keep the
+/// damage from spreading. Any other sender may be disconnected, but this replica keeps running.
 void Replica::contradicted(NodeId by, const std::string& how) {
   const std::string what = "node " + to_string(by) + " " + how;
   if (!context_.ports.transport.is_proven(by)) return context_.ports.transport.disconnect(by, what);

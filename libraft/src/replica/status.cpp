@@ -21,9 +21,10 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
              health.state == Health::State::healing};
 }
 
-/// Sets `is_slow` for the members that are much slower than a majority of the voters. A voter with
-/// a sync time of 0 has written nothing yet, so its disk does not count as faster. It does count if
-/// the slow member's disk is stuck.
+/// Sets `is_slow` for each member that syncs or applies much more slowly than a majority of voters.
+///
+/// A sync time of 0 means that a voter has written nothing yet. Such a voter counts as faster only
+/// than a member whose disk is stuck, that is, whose sync time is at least 10 election timeouts.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

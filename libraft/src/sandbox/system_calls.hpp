@@ -5,8 +5,9 @@
 
 namespace raft::sandbox {
 
-/// Does nothing. Calling it forces the linker to take the overrides from the static library, even
-/// if only shared libraries use them.
+/// Does nothing, but a call makes the linker include the simulator's overrides of C library
+/// functions. They are in a static library, and could be left out if only shared libraries use
+/// them.
 void link_system_calls();
 
 /// Returns the path of a descriptor or of AT_FDCWD. For a file without a name, the result still

@@ -1,5 +1,5 @@
-// Handles a state machine that has data while its log is empty. That data either starts a new
-// cluster, or is there by mistake.
+// Handles a state machine that has data although the Raft log is empty. Either the user wants that
+// data as the initial state of a new cluster, or it is there by mistake.
 #pragma once
 
 #include <vector>

@@ -35,14 +35,16 @@ class Comparisons {
   struct Unconfirmed {
     const char* why = nullptr;  ///< Null if the state is confirmed.
     int in_a_row = 0;
-    /// Until this time, a healing peer's request does not trigger another comparison.
+    /// A damaged peer that asks for a snapshot of this unconfirmed state triggers a new comparison.
+    /// To limit the rate of comparisons, requests before this time trigger none.
     Instant rests_until{};
   };
 
   Comparisons(Context& context, StateStanding standing);
 
-  /// Whether a comparison begins at this entry, so that the state must be captured after it.
-  /// Compare entries that were already in the log when the replica started are ignored.
+  /// Whether `entry` is a Compare entry that starts a comparison. If so, the caller must capture
+  /// the state just after applying it. False for entries that were in the log when the replica
+  /// started.
   bool begins_at(const Entry& entry) const;
   /// Starts a comparison of the captured state, and cancels any comparison in progress.
   void begin(Capture capture, NodeId trusted);
@@ -50,7 +52,8 @@ class Comparisons {
   void abandon();
 
   StateStanding standing() const { return standing_; }
-  /// Applies the event to the StateStanding, and updates the marker files that store it.
+  /// Updates standing(), which says how far this replica's state can be trusted, and the marker
+  /// files that persist it.
   void handle(StandingEvent event);
   /// Reports that a snapshot from `source` has begun to arrive.
   void transfer_begun(NodeId source);
@@ -100,7 +103,8 @@ class Comparisons {
   /// Tracks the Compare entries that this replica has appended as the leader of `term`.
   struct Leading {
     Term term{};
-    /// How many compare_every intervals had elapsed when the last Compare entry was appended.
+    /// The cluster's age when the last Compare entry was appended, or else when `term` began, in
+    /// whole `compare_every` intervals. A periodic comparison is due when the next interval begins.
     std::int64_t period = 0;
     Index appended{};
     TrustResult appended_trust{};
@@ -126,12 +130,12 @@ class Comparisons {
   std::optional<Finding> finish_own(Round& round, Instant now);
   bool ask_others(Round& round, Instant now);
   const char* why_unconfirmed(const Round& round, const StateComparison& result) const;
-  /// Whether this replica or a peer has a state from a snapshot transfer that no comparison has
-  /// confirmed yet.
+  /// Whether this replica or a peer holds a state that came from a snapshot transfer, and that no
+  /// comparison has confirmed yet.
   ///
-  /// Peers are included because this replica postpones log compaction until it sees their states
-  /// confirmed. It cannot rely on a peer to request that comparison: the peer may already have
-  /// confirmed its state with digests that this replica missed.
+  /// A peer's state matters because this replica postpones log compaction until it sees that state
+  /// confirmed. This replica must request the comparison itself. The peer may never do so, because
+  /// it may have received confirming digests that this replica missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const CollectedDigests& collected, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);

@@ -56,7 +56,8 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
   if (reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out())
     return core_.lacks_machine();
   // After a timeout, ask the next member, because a lagging member may never produce the snapshot.
-  // A member that is merely slow remembers the request, and does not start over when asked again.
+  // If the member was merely slow, its work is not wasted: it remembers the request, and does not
+  // start over when asked again.
   constexpr int doublings_max = 10;
   if (now - search_.asked_since > timing_.snapshot_patience * (1 << search_.overdue)) {
     search_.overdue = std::min(search_.overdue + 1, doublings_max);

@@ -10,7 +10,8 @@
 namespace raft::replica {
 
 struct Survivor {
-  /// Holds the error `corrupt` if the state was taken out of service.
+  /// Holds the error `corrupt` if a comparison of the replicas' states found this one wrong, or if
+  /// the state was set aside to be replaced by a peer's snapshot.
   Result<void> is_usable{};
   /// Holds the error `conflict` if another group was already recovered from this replica. The
   /// replica may then be used only to repeat that recovery.

@@ -37,7 +37,8 @@ class Requests {
   void answer(Ticket ticket, Result<Applied>&& result);
   /// Completes a request that was never started.
   void complete(AnyDone done, Result<Applied>&& result);
-  /// Returns the error for a forwarded request if this node cannot act as the leader.
+  /// Returns the error with which this node refuses a forwarded request when it cannot act as
+  /// leader.
   Error not_leading() const;
   /// Returns Errc::busy if this node is the leader, and its state machine is too far behind to
   /// apply a new command by `deadline`.
@@ -47,8 +48,8 @@ class Requests {
   void applied(const Entry& entry, Outcome& outcome);
   void job_took(const std::vector<EntryPtr>& entries, Duration took);
   void membership_applied();
-  /// Serves the requests that were waiting for the state machine to reach its current applied
-  /// index.
+  /// Call this after the applied index has risen. Serves the requests that were waiting for an
+  /// index that is now applied.
   void machine_advanced();
   void snapshot_replaces(Index upto);
   void state_lost();
@@ -131,13 +132,14 @@ class Requests {
   const Index committed_at_start_ = core_.commit();
 
   /// The id of the last request sent to another node. It starts at a random value, so that a late
-  /// reply from before a disk replacement matches no new request. The boot counter cannot ensure
-  /// that, because it restarts with a new data directory.
+  /// reply to a request from before a restart matches no new request. Ids based on the node's count
+  /// of restarts could repeat, because replacing the disk resets that count.
   std::uint64_t last_question_;
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
   Overload overload_{context_.options.timing.election_timeout};
-  /// The term in which the current ordered sequence (chain) of proposals is sent; see Callers.
+  /// The term that follow_term() last saw. A new term ends the current chain: the sequence of
+  /// proposals that one leader must append in order (see Callers).
   Term chain_term_;
   /// The time by which a former leader is expected to have rejected the requests forwarded to it.
   Instant refusals_due_{};

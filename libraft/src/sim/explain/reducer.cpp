@@ -79,9 +79,10 @@ class Reducer {
   using Route = Example::Route;
   using Commands = std::vector<const RecordedCommand*>;
 
-  /// Finds a failing example that still contains every command, as the starting point for
-  /// reduction. First tries the routes on which machine B applies all commands. Then tries each
-  /// snapshot load or store reopening recorded in the run, newest first.
+  /// Finds the starting point for reduction: a failing example that contains every command. An
+  /// example runs two state machines, A and B, and A always applies all commands. First B does the
+  /// same. Then B repeats one of the run's snapshot loads or store reopenings, trying the newest
+  /// first.
   std::optional<Example> first_failing() {
     std::vector<Example> routes{{.route = Route::applies}};
     if (subject_.durable_machine) routes.push_back({.route = Route::commits_once});
@@ -148,9 +149,9 @@ class Reducer {
   }
 
   /// Tries these simplifications, and keeps each one if the example still fails:
-  /// - run only one release;
-  /// - run without machine B;
-  /// - let B apply all commands, instead of loading a snapshot or reopening its store;
+  /// - run both of the example's state machines, A and B, on the current release;
+  /// - run A alone;
+  /// - let B apply all commands, instead of loading A's snapshot or reopening its store;
   /// - let B apply no commands before it loads the snapshot.
   void simplify(Example& example) {
     const auto try_with = [&](const auto& change) {
@@ -193,8 +194,8 @@ class Reducer {
     }
   }
 
-  /// Tries to remove one command in combination with a different `step_at`, the index at which
-  /// machine B loads A's snapshot or reopens its store.
+  /// Tries to remove one command while also moving `step_at`. That is the log index at which the
+  /// example's second state machine (B) loads a snapshot or reopens its store.
   bool move_step(Example& example) {
     if (example.route != Route::loads && example.route != Route::reopens) return false;
     const std::size_t work_end = work_ + work_max / 3;
@@ -318,8 +319,9 @@ class Reducer {
   TrialResult failure_;       ///< The result of the last trial that failed.
   std::size_t attempts_ = 1;  ///< An example passes only if this many runs of it pass.
   std::size_t work_ = 0;
-  /// Commands that have no parent (see parents_in()) even in the unreduced example. This happens if
-  /// the fresh machines' replies differ from those in the cluster run.
+  /// Commands that a client built from a reply which does not recur even when all commands are
+  /// replayed. This happens if a state machine replies differently in the replay than it did in the
+  /// cluster. fails() keeps these commands, although parents_in() finds no parent for them.
   std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };

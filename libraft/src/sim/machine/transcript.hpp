@@ -49,7 +49,8 @@ struct Transcript {
   /// Whether each node was on the earlier release when the run ended. Empty if the run simulates no
   /// upgrade.
   std::map<NodeId, bool> runs_earlier;
-  /// Where Subject::check failed. Node 0 stands for the replay on a fresh machine after the run.
+  /// The node and log index at which Subject::check failed. The node is 0 if the check failed after
+  /// the run, while the commands were being replayed on a fresh state machine.
   std::optional<Place> failed_check;
   /// Where a replica first returned a reply that differs from RecordedCommand::reply.
   std::optional<Place> other_replier;
@@ -57,15 +58,15 @@ struct Transcript {
   /// Maps each command that a client built from an earlier reply to the (command, reply) pairs that
   /// led to it.
   std::map<Bytes, std::set<Exchange>> parents;
-  /// The commands from Subject::command. Recorded only if the subject also derives commands from
-  /// replies.
+  /// The commands that Subject::command generated, which depend on no earlier reply. Recorded only
+  /// if commands can also be built from replies (Subject::follow_up or Subject::next_attempt).
   std::set<Bytes> fresh_commands;
   /// Maps an exception's message to the name of the state machine's function that threw it.
   std::map<std::string, std::string> throwing_calls;
 };
 
-/// These return the text from Subject::describe, or else the raw bytes, without escaping or
-/// shortening.
+/// Returns the text that Subject::describe gives for `command` or, in the second overload, for
+/// `reply`. Falls back to the raw bytes. The result is neither escaped nor shortened.
 std::string described(const Subject& subject, BytesView command);
 std::string described(const Subject& subject, BytesView command, BytesView reply);
 /// Escapes and shortens a text, so that it fits into a line of a report.
@@ -73,8 +74,8 @@ std::string one_line(BytesView text);
 /// Formats "COMMAND -> REPLY" as one line.
 std::string exchange_text(const Subject& subject, BytesView command, BytesView reply);
 
-/// Writes what one machine does into the transcript of its group, the trace and the timeline. The
-/// transcript ends with the first violation.
+/// Records the calls to one state machine in its group's Transcript, and in the run's trace and
+/// timeline. Nothing is added to the Transcript after the first invariant violation.
 class Recorder {
  public:
   Recorder(World& world, const Node& node, GroupId group);

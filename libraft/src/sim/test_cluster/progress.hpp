@@ -8,7 +8,8 @@
 
 namespace raft::sim {
 
-/// Returns the leader that TestCluster::await_leader() waits for, or 0 if there is none.
+/// Returns the leader if it has applied an entry of its own term and a majority follows it, or else
+/// 0. TestCluster::await_leader() waits for such a leader.
 NodeId followed_leader(const World& world, const Controls& controls);
 /// Whether there is a leader whose whole log the other nodes have applied.
 /// TestCluster::await_agreement() waits for this, and documents which nodes count.

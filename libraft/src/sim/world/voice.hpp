@@ -17,7 +17,7 @@ class Voice {
  public:
   Voice(World& world, NodeId node) : world_(world), node_(node) {}
 
-  /// Returns a logger that writes to this object, and must not outlive it.
+  /// Returns a logger that writes to this Voice. The Voice must outlive the logger.
   util::Log log();
   /// Returns the number of warnings and errors.
   std::uint64_t warnings() const { return warnings_; }

@@ -35,8 +35,8 @@ class Tree {
 
   PagePtr root_ = Page::make(0, {});
 
-  // The result of the last find(). `path_` cannot overflow, because each level of the tree at least
-  // doubles the number of pages.
+  // The result of the last find(). 64 steps suffice for `path_`: each level at least doubles the
+  // number of pages, so a taller tree would not fit in memory.
   BytesView key_;
   bool is_found_ = false;
   std::array<Step, 64> path_;  // Indexed by height, so the leaf comes first.
