@@ -85,8 +85,8 @@ bool is_about_the_request(raft::Errc error) {
 Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   const raft::Status status = backend.status();
   raft::Error error = refusal.error;
-  // A node without space for its log cannot apply entries either. So it lags, and its reads time
-  // out.
+  // Report a read timeout as `storage_full` if the disk is full. The node then cannot store or
+  // apply new entries, so a read that waits for them times out.
   if (!refusal.attempt.is_write && error.code == raft::Errc::timed_out && status.shortage) {
     error.code = raft::Errc::storage_full;
   }

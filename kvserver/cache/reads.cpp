@@ -35,19 +35,20 @@ constexpr std::size_t lookup_bytes = 1024;
 constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
 // The approximate size of a key's entry in a list response, excluding its name and value.
 constexpr std::size_t listed_bytes = 64;
-// Limits the bytes of large on-disk values that the executor reads inline between two scheduler
-// time slices. Further reads run on other threads. Reading only a value's size counts too, because
-// RocksDB still copies the value.
+// Keeps large values of an on-disk store from stalling the executor. After it has read this many
+// bytes of them, reads move to other threads until the scheduler's next time slice. A read of only
+// a value's size counts in full, because RocksDB still copies the value.
 constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
 // A disk read of unknown size reserves this many bytes if they are available. A value that fits is
 // then read once, instead of once for its size and again for its content.
 constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
-// Pass this as Glance::known to read a key's metadata without copying its value.
+// Pass this as Glance::known to read a key's metadata without copying its value. That field lists
+// the versions whose values need not be copied, and index 0 matches every version.
 constexpr Index any_change[] = {Index{0}};
 
-// A listing reports a folder once and skips the other keys in it. After skipping this many keys,
-// the page ends, and the next page starts after the current folder.
+// A listing with a delimiter groups keys into folders: "a/x" and "a/y" appear once, as "a/". A page
+// ends after skipping this many keys inside folders. The next page starts after the current folder.
 constexpr std::size_t folded_max = 10'000;
 
 // Returns the folder that contains the key, or an empty view if the key is in none.
@@ -87,7 +88,7 @@ PageCost next_allowance(const PageCost& last, const PageCost& found) {
 }
 
 // Tries to reserve enough bytes for the largest possible page, so that the page is read only once.
-// Returns null rather than wait for the reservation, since the page may be much smaller.
+// Returns null if that would mean waiting: the actual page may need far fewer bytes.
 Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::Shown shown) {
   if (scheduler.has_long_requests()) return nullptr;
   Scheduler::Reservation scan = scheduler.try_reserve(scan_bytes_max, Job::Use::scan);
@@ -146,9 +147,9 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
   if (!*resume_after) return cost;
   if (expired_max < passed_over_max) return PageCost{allowed.work + 1, cost.held};
   listing.next = **std::move(resume_after);
-  // The scan stopped because it skipped too many expired keys. If the cursor `listing.next` is
-  // inside a folder, the next page would skip that folder. So add the folder to this page or, if
-  // this page is full, move the cursor back before the folder.
+  // The scan stopped at its limit of expired keys, possibly inside a folder that is not listed yet.
+  // That folder would be lost, because the next page starts after the folder that contains the
+  // cursor. So list the folder now or, if this page is full, move the cursor back before it.
   const BytesView folder = folder_of(*listing.next, range.prefix, delimiter);
   if (folder.empty() || is_listed(folder)) return cost;
   if (listing.count + listing.folders.size() < limit) {
@@ -177,9 +178,9 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// Returns the consistency level for a read: `stale`, which skips the read barrier, if an earlier
-// barrier covers this request. The store must still have applied `fresh_at`, because its applied
-// index can decrease while a damaged store is replaced.
+// Returns the consistency level for a read. If the read can share an earlier read's barrier,
+// `access.fresh_at` holds that read's log index, and `stale` avoids a second barrier. The store's
+// applied index is checked again, because it can decrease while a damaged store is replaced.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;
@@ -263,9 +264,9 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   const Index next = watchers_.history().next();
   co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::check);
   const std::optional<Item>& item = lookup.item;
-  // Reply without waiting if the key exists and `poll.after` lies between the key's last change and
-  // this cluster's first log index, `founded_at`. The client may then hold a value that was lost in
-  // a restore or recovery.
+  // Reply at once if the client may hold a value that was lost in a restore or recovery. Example:
+  // the client saw the key change at index 90 (`poll.after`), but the backup had only its change at
+  // 50. The restored cluster's first log index, `founded_at`, is above both.
   //
   // Cluster version 1 does not record `founded_at`. If the log has passed index 2^50, use 2^50 as a
   // lower bound for it, because only a restore or recovery makes the index jump that far.
@@ -371,10 +372,11 @@ void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry)
   asio::co_spawn(backend_.executor(), mark_read_keys(), asio::detached);
 }
 
-// Moves the keys in `unmarked_` to `read_marks_`, each with its expiry time. The log entries that
-// read these keys may also have changed their expiry times, so this first waits for the store to
-// apply the last such entry, `last_reader_`. On an error the keys are dropped, which only makes the
-// eviction policy underestimate their use.
+// Records the keys in `unmarked_` as read, for the eviction policy. Each key is added to
+// `read_marks_` with its expiry time from the store. A command that read a key may also have
+// changed that time, so this first waits until the last such command (`last_reader_`) is applied.
+//
+// On an error the keys are dropped, which only makes the policy underestimate their use.
 Cache::Awaitable<> Cache::mark_read_keys() {
   Access access;
   Job job(*scheduler_, access);
@@ -491,9 +493,9 @@ Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Comman
   co_await job.reserve(std::max(bytes, body_bytes), Job::Use::write_reply);
 }
 
-// A watch needs no read barrier if this node has already reached log index `from`, because all
-// nodes apply the same changes in the same order. If `from` is absent or not yet reached, the node
-// first catches up as `access.level` requires.
+// Admits a watch, and returns the log index at which it starts. If `from` is absent or this node
+// has not reached it, the node first catches up as `access.level` requires. A node that has reached
+// `from` needs no read barrier, because all nodes apply the same changes in the same order.
 Cache::Awaitable<Index> Cache::begin_watch(Access& access, std::optional<Index> from) {
   const ChangeHistory& history = watchers_.history();
   const bool is_known = from && *from <= history.next();
@@ -517,10 +519,11 @@ void Cache::admit_watcher(const Access& access, Index from) const {
   throw std::move(refusal);
 }
 
-// Detects an `index` that the client received from an earlier cluster at the same address: this
-// node has caught up, yet has not applied `index`. The applied indexes of both the store and
-// libraft are checked, because either can be higher. An on-disk store advances its index before
-// libraft does, and libraft also counts entries that never reach the store.
+// Whether the client got `index` from an earlier cluster at the same address. That is assumed if
+// this node has caught up with the leader and still has not applied `index`.
+//
+// Either applied index can be the higher one, so both are checked. An on-disk store advances its
+// index before libraft does, while libraft also counts entries that never reach the store.
 bool Cache::is_foreign(const Access& access, Index index) const {
   return access.level != raft::ReadLevel::stale && index > store_.applied() &&
          index > backend_.status().applied;

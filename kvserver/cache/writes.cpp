@@ -175,9 +175,10 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // Empty `replies` mean that this write was not executed: keeps_former_name() has already used its
-  // sequence number for an empty probe command, and the session returned the probe's cached result.
-  // Another attempt may have executed the write under the new session name.
+  // Empty `replies` mean that this attempt was not executed. Cluster version 3 renames sessions,
+  // and keeps_former_name() closes an old session by proposing an empty command in it. This attempt
+  // used the old session and got that command's cached result. Another attempt may have executed
+  // the write under the new session name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }

@@ -47,7 +47,8 @@ class ClientSocket {
   void consume(std::size_t bytes) { taken_ += bytes; }
   /// Returns the arrival time of the last consumed byte. Call it right after consume().
   HttpShared::Clock::time_point received_at() const;
-  /// Clears the recorded arrival times. Call it when more input is needed to complete a request.
+  /// Clears the times that received_at() looks up. Call it when the current request is incomplete:
+  /// its last byte is yet to arrive, so the times recorded so far are no longer needed.
   void forget_arrivals() { arrivals_.clear(); }
   /// Starts reading more input. With `is_body`, it uses a larger buffer.
   void receive(bool is_body);
@@ -63,7 +64,8 @@ class ClientSocket {
   /// Returns the buffer to append to. flush() sends it.
   std::string& output();
   /// Appends `body` to the send buffer. A large body is not copied if no other bytes are waiting.
-  /// Keeps `charge` alive until all output is sent or append_body() is called again.
+  /// `charge` is the memory reservation for the body. It is held until all output is sent or
+  /// append_body() is called again.
   void append_body(std::string body, std::shared_ptr<const void> charge);
   void flush();
   bool is_sending() const { return is_sending_; }
@@ -71,8 +73,8 @@ class ClientSocket {
   /// Returns the time at which the last asynchronous write completed. Writes are asynchronous if
   /// the kernel's send buffer is full or TLS is in use.
   HttpShared::Clock::time_point drained_at() const { return drained_at_; }
-  /// Whether the client reads its replies below the minimum rate, measured over `periods` grace
-  /// periods.
+  /// Whether the client reads its replies too slowly. While a write is pending, the client must
+  /// read `bytes_per_second_min * write_grace` bytes within each `periods * write_grace`.
   bool is_reader_slow(int periods);
 
   /// Closes the sending side. The socket can still receive.

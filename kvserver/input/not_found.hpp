@@ -5,6 +5,6 @@
 namespace kv::input {
 
 inline constexpr const char* no_such_key = "no such key";
-inline constexpr const char* no_such_route = "no such route";  ///< A prefix of the `detail`.
+inline constexpr const char* no_such_route = "no such route";  ///< The server appends a hint.
 
 }  // namespace kv::input

@@ -142,8 +142,8 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// A bootstrap fails with `conflict` if a peer already belongs to a cluster, but also if the nodes'
-// member lists differ. Only the error text distinguishes the two cases.
+// Whether to join instead, after a bootstrap has failed because a peer is already in a cluster. The
+// error text must be checked, because differing member lists also produce `conflict`.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
   const bool is_met =
@@ -220,11 +220,12 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      // The node at the --join address belongs to a different cluster. That may be temporary: a
-      // member that lost its disk may have bootstrapped a new cluster by mistake. The new cluster
-      // stops when this node connects to it, and the original cluster can then elect a leader. So
-      // exit only if this node is the sole member of its cluster, or still has no leader at
-      // `until`.
+      // The --join address leads to a different cluster. Exit if this node is the sole member of
+      // its own cluster, or still has no leader at `until`.
+      //
+      // The delay allows for a member that lost its disk and bootstrapped a new cluster by mistake.
+      // That member stops when this node connects to it, and the original cluster can then elect a
+      // leader.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
         co_return refuse_other_cluster("--join", target->cluster);
       }
@@ -315,8 +316,8 @@ std::string Joining::advice(const raft::Error& failure) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
-    // If this node is configured to bootstrap, also advise --join. Otherwise the node could create
-    // a second cluster after the old member is removed.
+    // If this node is configured to bootstrap, also advise --join. With its current flags, the node
+    // could create a second cluster once the old member with its id is removed.
     const bool lacks_join = is_founding_ || options_.bootstrap;
     const std::string where =
         lacks_join || options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());
@@ -340,8 +341,9 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // Suggest --advertise-raft only if this node's Raft address may be wrong. A leader that cannot
-  // connect to a joining node includes that node's address in the error.
+  // Suggest --advertise-raft if the timeout may mean that peers cannot reach this node. That is
+  // possible in any bootstrap. In a join, a leader that cannot connect says so by putting this
+  // node's address in the error.
   const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
   if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

@@ -65,7 +65,7 @@ class Run {
   bool is_stuck() const {
     return drawn_.is_slow(Kind::hang) && (!hands_over() || drawn_.where == Where::everywhere);
   }
-  /// Returns the deadline of the callers that are not part of a flood.
+  /// Returns the request timeout for ordinary clients, as opposed to those that generate overload.
   Duration deadline() const { return (drawn_.is_slow(Kind::links) ? 120 : 40) * timeout_; }
 
   World& world_;
@@ -268,8 +268,8 @@ void Run::require(bool is_so, const char* invariant, const std::string& what) {
                   what + " (" + drawn_.describe() + (hands_over() ? ")" : "; no handovers)"));
 }
 
-/// V32: no command ends with unknown_outcome too early. Skipped if a replica stopped or a snapshot
-/// was sent, since replies can be lost in both cases.
+/// Checks V32: a node does not give up on a command with unknown_outcome while it could still wait
+/// for the reply. Skipped if a replica stopped or a snapshot was sent, since both can lose replies.
 void Run::check_answers(std::size_t offered_before) {
   if (drawn_.loses_replica() || snapshots_offered() != offered_before) return;
   require(load_.lost_answer().empty(), "V32",
@@ -314,9 +314,9 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
-  // With high network latency, callers write half as often, so the state machine pauses less often.
-  // Short pauses then stall the leader for less than half of the time, which does not require a
-  // leadership transfer.
+  // A leader need not be replaced if its state machine is paused for less than half of the time.
+  // That holds for short pauses on a high-latency network (`is_far`), where clients write half as
+  // often and so trigger fewer pauses.
   const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
       drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);

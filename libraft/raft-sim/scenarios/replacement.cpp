@@ -38,9 +38,10 @@ void stop_other_groups(Stage& stage, NodeId newcomer) {
 
 }  // namespace
 
-// A wiped node becomes a voter of the first group while the last group's membership still has the
-// node's old instance id. The last group's leader must ignore the node (M11), whether that leader
-// is elected before or after the node connects.
+// Checks that a leader does not mistake a wiped node for the member that it used to be (M11). The
+// node is removed from all groups but one, wiped, and restarted with a new instance id. The leader
+// of the group that still lists the old instance must ignore the node, whether that leader is
+// elected before or after the node connects.
 void returns_too_early(Stage& stage) {
   World& world = stage.world;
   const NodeId wiped = stage.spare();

@@ -17,11 +17,12 @@ namespace fs = std::filesystem;
 // once the old files have been removed.
 constexpr const char* building_name = "converted.tmp";
 constexpr const char* moving_name = "converted.move";
-// RocksDB finds its other files through CURRENT. No libraft release opens a log that lacks it.
+// Renaming RocksDB's CURRENT file to `decided_name` commits the switch to the converted files. It
+// also protects a half-switched log, because every libraft release needs CURRENT to open a log.
 constexpr const char* current_name = "CURRENT";
 constexpr const char* decided_name = "CURRENT.aa8bf2e";
-// A marker NAME.pending in the log's work folder means that the folder NAME has not yet been
-// switched to its converted files.
+// The marker log/converted.tmp/NAME.pending means that the old files in the folder NAME have not
+// yet been replaced by the converted ones.
 constexpr const char* pending_ending = ".pending";
 
 fs::path pending_mark_of(const fs::path& folder) {
@@ -161,8 +162,8 @@ Result<void> settle_switch(const std::string& directory) {
   if (auto found = is_decided ? check_pending_folders(log) : Result<void>{}; !found) return found;
   auto folders = list(directory);
   if (!folders) return folders.error();
-  // Switch the log folder last. While its CURRENT file is still renamed, other releases cannot
-  // start, and a restart after a crash resumes the switch.
+  // Switch the log folder last, because that gives it a CURRENT file again. Until then, other
+  // libraft releases cannot open the half-switched data, and a restart resumes the switch.
   std::erase(*folders, log);
   folders->push_back(log);
   for (const fs::path& folder : *folders) {

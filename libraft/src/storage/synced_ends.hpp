@@ -49,7 +49,7 @@ class SyncedEndsWriter {
   /// Called once the database is open. CURRENT then points to the new manifest, and all earlier
   /// batches are in table files.
   void opened() RAFT_EXCLUDES(mutex_);
-  /// Called once a batch is durable, and so is the directory entry of its write-ahead log.
+  /// Called once both a write batch and the directory entry of its write-ahead log are durable.
   void acknowledged() RAFT_EXCLUDES(mutex_);
   void sync() RAFT_EXCLUDES(mutex_);
 

@@ -10,7 +10,7 @@ inline constexpr const char* belongs_to_cluster = " already belongs to cluster "
 /// Follows a node's name in the `conflict` that refuses a membership change until that node has
 /// restored its snapshot. Peers send this text too, so it must not change.
 inline constexpr const char* is_restoring = "is restoring its state";
-/// Begins what a request or a healing replica lacks.
+/// Precedes the reason why a request or a repair is stalled, as in "waiting for other nodes".
 inline constexpr const char* waiting_for = "waiting for ";
 /// Appears in Status::damage while a healing replica restores a peer's snapshot.
 inline constexpr const char* restoring = "restoring ";

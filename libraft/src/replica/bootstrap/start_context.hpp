@@ -33,8 +33,8 @@ class StartContext {
     storage::KvEngine& engine;  ///< The key-value engine that `store` writes to.
     util::Log log;
     TakeBackup take_backup{};
-    /// Decides which node bootstraps first. Shared by all groups of this node. Null if the node has
-    /// only one group.
+    /// Makes all groups of this node accept the same bootstrapping node, so that they form one
+    /// cluster. Null if the node has only one group.
     FounderChoice* choice = nullptr;
     /// Set both `machine` and `files`, or neither. They are needed if the state machine has data
     /// while the log is empty.

@@ -70,8 +70,8 @@ void MachineRunner::start(const Job& job) {
     is_driving_ = false;
     go_on();
   };
-  // A `keep` job has two steps. It captures an in-memory state on the state machine's thread, and
-  // then writes the capture on `files_queue_` like any snapshot.
+  // A `keep` job backs up a divergent state before it is replaced. First, `run` captures an
+  // in-memory state on the state machine's thread. Then `keep_files` writes it on `files_queue_`.
   const auto keep_files = [this, go_on_after_worker] {
     files_queue_.run([this] { result_ = keep(); }, go_on_after_worker);
   };
@@ -140,7 +140,8 @@ Result<void> MachineRunner::carry_out(const Job& job) {
 }
 
 Result<Capture> MachineRunner::capture_for_backup() {
-  // If the capture has failed for an earlier read of this job, this read gets the same error.
+  // One job may serve several backup requests. If an earlier one has recorded a capture error,
+  // return that error instead of capturing again.
   if (piece_.capture) return piece_.capture->error();
   Result<Capture> capture = machine_->capture();
   if (!capture && capture.code() != Errc::storage_full) piece_.capture = capture.error();

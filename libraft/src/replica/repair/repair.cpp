@@ -60,8 +60,8 @@ void Repair::ask_for_comparison() {
   }
 }
 
-/// Answers the pending trust_state() calls whose digest comparison has ended. tick() calls this
-/// before it acts on that comparison, which may take this replica's state out of service.
+/// Answers the pending trust_state() calls whose digest comparison has ended. tick() does this
+/// first, because acting on the comparison's result may take this replica's state out of service.
 void Repair::answer_trust_requests() {
   const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
@@ -117,8 +117,9 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
   accept_received();
 }
 
-/// Reports a received snapshot to the core, but not while the old state is still being saved. The
-/// core discards the log when it accepts the snapshot, so a crash would then lose the old state.
+/// Reports a received snapshot to the core. If this replica's divergent state is still being backed
+/// up, the report is postponed. Accepting the snapshot discards the log, so a crash before the
+/// backup is complete would lose that state.
 void Repair::accept_received() {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   const bool is_being_kept =
@@ -161,7 +162,8 @@ void Repair::tick(Instant now) {
   const Index ended = comparisons_.ended();
   const auto finding = comparisons_.tick(!snapshots_.receiver().is_idle(), now);
   answer_trust_requests();
-  // The finding is ignored if a restore is about to replace the state that was compared.
+  // A `finding` means that the digest comparison found a problem with this replica's state. Report
+  // it, unless a snapshot restore is about to replace that state anyway.
   if (finding && !core_.is_restoring()) {
     context_.machine.handle(lifecycle::TroubleFound{finding->why, finding->differs});
   }
@@ -221,8 +223,8 @@ void Repair::received(NodeId from, const HealReply& reply) {
   }
 }
 
-// The reply is sent before the snapshot starts. Capturing the state may make the replica fail, and
-// a failed replica must not send the reply.
+// Answers a peer's request for a snapshot, and starts writing one if needed. The reply goes first,
+// because starting a snapshot can make this replica fail, and a failed replica must not reply.
 void Repair::received(NodeId from, const HealRequest& request) {
   const std::optional<HealReply> reply = help_to_heal(from, request);
   context_.send(from, reply.value_or(HealReply{}));

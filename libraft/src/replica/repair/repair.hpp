@@ -67,9 +67,10 @@ class Repair {
   /// True if the snapshot being restored came from a peer. False if it is this replica's own
   /// snapshot, whose restore is being retried because the disk was full at startup.
   bool restores_peers_file_ = false;
-  /// For each peer that asks for a snapshot to heal from: first, its HealRequest::confirmed_after;
-  /// second, this replica's last log index when that value first arrived. Only a digest comparison
-  /// above both indexes can confirm this replica's state for that peer.
+  /// Before this replica sends a snapshot to a damaged peer, a recent digest comparison must
+  /// confirm its own state. The comparison's log index must exceed both indexes stored here for the
+  /// peer: the peer's HealRequest::confirmed_after, and the local last index when that value
+  /// arrived.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 

@@ -30,10 +30,11 @@ struct CollectedDigests {
   bool is_void = false;
 
   /// Returns the digest of `trusted`, the member whose state the operator has declared correct.
+  /// Returns nullopt if `is_void` is set or fewer than a majority take part in the comparison.
   ///
-  /// Returns nullopt unless a majority takes part in the comparison. Otherwise a replica that
-  /// applies the Compare entry late could act on an outdated choice: the other members may have
-  /// refused the operator's request, and the trusted member's state may have changed since.
+  /// Requiring a majority keeps a lagging replica from acting alone on an outdated choice. The
+  /// other members may have refused that choice, and the trusted member's state may have changed
+  /// since.
   std::optional<std::uint64_t> trusted_digest(const Membership& membership) const;
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };

@@ -9,8 +9,8 @@
 
 namespace raft::replica {
 
-// Counts only the applied entries' share of `bytes`. Unapplied entries are counted later, when they
-// are applied.
+// Initializes `sizes_`, which tracks applied entries only. Their size is estimated from `bytes`,
+// the size of the whole log, by assuming that all entries are equally large.
 void Compaction::recovered(std::uint64_t bytes) {
   const Index base = core_.log().base().last.index;
   const std::uint64_t entries =
@@ -55,8 +55,9 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
   const bool is_corrupt = error.code == Errc::corrupt;
   if (is_corrupt) {
     unreadable_ = core_.applied_index();
-    // Append an entry, so that the log is not empty after compaction. With an empty log, a restart
-    // would read the corrupt records even though they are deleted.
+    // Append an entry that will survive the compaction, so that recovery can start its log scan
+    // there. With an empty log, the scan would read the deleted corrupt records, which may still be
+    // on disk.
     core_.record_time(now);
   } else if (now < no_read_error_before_) {
     return;
@@ -111,8 +112,8 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
 
 /// Keeps the log within its share of the disk, even if the Retention options allow a longer log.
 void Compaction::make_room(Index kept, Instant now) {
-  // A margin for the snapshot's header and client sessions, which may grow by more than the size of
-  // the applied entries.
+  // Extra bytes added to the next snapshot's size limit. A snapshot's header and client sessions
+  // may grow by more than the size of the log entries that it replaces.
   constexpr std::uint64_t block_bytes = 4096;
   const std::optional<std::uint64_t> target = share_.log_target();
   if (target && !compacting_) drop_tail(std::min(kept, sizes_.reaching_back(*target)), now);
@@ -122,8 +123,9 @@ void Compaction::make_room(Index kept, Instant now) {
     if (frees_log && share_.begin_write(0, unkept, now)) request_durable(core_.applied_index());
     return;
   }
-  // Normally a snapshot is taken only if it frees more log bytes than it writes. If the disk is low
-  // on space, try even without that gain, because deletions may have shrunk the state.
+  // Take a snapshot if it frees more log bytes (`unkept`) than it writes, as estimated from the
+  // last snapshot's size. If the disk is low on space, try even if it frees less: deletions may
+  // have made the state smaller than that estimate.
   const std::uint64_t last = snapshots_.newest_bytes();
   const bool is_short = share_.is_disk_short();
   const bool helps =

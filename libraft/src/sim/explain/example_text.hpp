@@ -1,4 +1,4 @@
-// Prints a reduced example for the author of the state machine.
+// Formats a minimized command sequence that reproduces a bug in a state machine.
 #pragma once
 
 #include <cstddef>
@@ -8,8 +8,8 @@
 
 namespace raft::sim {
 
-/// Returns a table of the steps, the failure, and its likely cause. `commands` is the number of
-/// commands in the original run.
+/// Returns a report with a table of the steps that reproduce the failure, then the failure and its
+/// likely cause. `commands` is the number of commands before the run was minimized.
 std::string text_of(const Reduced& reduced, std::size_t commands, const Subject& subject);
 
 }  // namespace raft::sim

@@ -210,8 +210,9 @@ Result<Applied> SimulatedPort::propose(const Bytes& command, const ProposeOption
 Result<void> SimulatedPort::read(ReadLevel level, Time until,
                                  const std::function<void(Index)>& function) {
   if (!tasks_.may_act()) {
-    // The caller is a destructor in an unwinding task. Server::read() must still return a value, so
-    // read the local state directly, or suspend the task for ever if there is no replica.
+    // The caller is a destructor that runs during stack unwinding, when a task may not wait.
+    // Server::read() must still return a value, so read the local state directly. If there is no
+    // replica to read, suspend the task permanently.
     if (world_.replica(id_) == nullptr) tasks_.abandon_caller();
     if (function) function(world_.replica(id_)->core().applied_index());
     return {};

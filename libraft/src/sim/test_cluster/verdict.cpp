@@ -55,7 +55,8 @@ void Verdict::check_loading() {
   const Node& node = world_.node(newest);
   SavedState saved{machine.inner(), node.old_since.has_value(),
                    world_.replica(newest)->core().applied_index()};
-  // Give the fresh store the same meta records as the original, since the digest may cover them.
+  // `saved` is loaded into a new state machine below, which must end up with the same digest. Copy
+  // the store's meta records too, since the digest may cover them.
   for (const auto& [group, store] : node.stores) {
     const Bytes state = machine.state();
     const auto commit = std::find_if(store.commits.rbegin(), store.commits.rend(),
@@ -71,8 +72,9 @@ void Verdict::check_loading() {
                   "a fresh machine that loads the state of " + node_name(newest) + " " + *wrong);
 }
 
-/// Reports a node of the earlier release that has failed on newer data. World does not report this
-/// itself, because random runs deliberately downgrade nodes after newer data was written.
+/// Reports a violation if a node running the earlier release has stopped on data from the newer
+/// one. World tolerates such a stop, because randomized runs cause it on purpose by downgrading
+/// nodes.
 void Verdict::check_earlier_nodes() {
   if (!world_.profile().has(Fault::upgrade)) return;
   for (const NodeId id : world_.ids()) {

@@ -20,7 +20,8 @@ inline void fetch_line(const void* address) {
 /// The reference count of a page or blob. Any thread may hold references.
 class Counted {
  public:
-  /// Relaxed, because the caller already keeps the object alive.
+  /// Adds a reference. Relaxed ordering suffices, because the caller already keeps the object
+  /// alive.
   void retain() const { references_.fetch_add(1, std::memory_order_relaxed); }
   /// Drops a reference, and returns true if it was the last. The memory order makes this thread's
   /// reads happen before another thread changes or deletes the object.
