@@ -10,14 +10,14 @@
 
 namespace kv {
 
-/// All functions are called on the service's executor.
+/// An event loop that serves client connections. Call its functions only on the service's executor.
 class IoLoop {
  public:
   /// `threads` is the server's number of I/O threads, each of which runs one IoLoop. If `threads`
   /// is 0, the server has a single IoLoop, which runs on the service's executor.
   IoLoop(const std::shared_ptr<const HttpSetup>& setup, std::size_t threads);
-  /// Closes all connections and joins the thread. Their pipelines are closed in the next iteration
-  /// of the service's event loop.
+  /// Closes all connections and joins the thread. Each connection's request pipeline is closed
+  /// later, in the next iteration of the service's event loop.
   ~IoLoop();  // NOLINT(bugprone-exception-escape): only a lack of memory throws.
   IoLoop(const IoLoop&) = delete;
   IoLoop& operator=(const IoLoop&) = delete;

@@ -23,13 +23,13 @@ namespace kv {
 /// Keys enter the queues only once the data is near its limit. A key in no queue has not been used
 /// since then, or since version 2 began. Such keys are evicted first, in the order of expiry.
 ///
-/// All state is in the machine's map and its State. It is part of the storage format, and so are
-/// the constants. Calls change which key the map has selected.
+/// All state is in the machine's map and its State. That state and the policy's constants are part
+/// of the storage format. Calls move the map's current key (see OrderedMap::select()).
 class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };
 
-  /// The next key to evict. The caller does not evict a key that expires within a minute.
+  /// A key proposed for eviction. The caller spares it if it expires within a minute.
   struct Candidate {
     Bytes key;
     LogTime expires;
@@ -95,8 +95,8 @@ class EvictionOrder {
   /// Like cost_in(), but returns a small default size instead of 0 if `value` stores no size. Used
   /// since cluster version 3.
   static std::uint64_t weight_in(BytesView value);
-  /// Initializes the byte totals of the eviction queues from their key counts, and converts
-  /// `unused_run` from keys to bytes. Called on the upgrade to cluster version 3.
+  /// Converts the eviction counters from numbers of keys to bytes, assuming a default size for each
+  /// key. Called on the upgrade to cluster version 3.
   void begin_to_weigh();
   /// Records that an evictable key was written while the eviction queues were not maintained (see
   /// is_kept()). Such a key is in neither queue.
@@ -104,9 +104,10 @@ class EvictionOrder {
   void note_evicted(const Candidate& victim);
 
  private:
-  /// Describes an evicted key that is written again. `lost_by` is the queue from which it was
-  /// evicted. `all` is the number of evicted keys recorded in the same hash bucket, and
-  /// `of_other_queue` is how many of those came from the other queue.
+  /// The eviction history of a key that is written again after its eviction. Used to tune which
+  /// queue is evicted from first. `lost_by` is the queue from which the key was evicted. `all`
+  /// counts the evicted keys remembered in the key's hash bucket, and `of_other_queue` counts those
+  /// among them that came from the other queue.
   struct Return {
     Queue lost_by;
     std::uint64_t of_other_queue;

@@ -76,7 +76,8 @@ class Records {
     return item;
   }
 
-  /// Returns the state record. Its clock is 0, since no key expires and the next command sets it.
+  /// Returns the state record, which holds the applied index and the store's totals. Its clock
+  /// field can be 0, because no converted key expires and the next command sets the clock.
   Bytes state(Index applied) const {
     constexpr std::uint64_t key_overhead = 128;
     constexpr std::uint64_t no_deadline = ~std::uint64_t{0};
@@ -143,8 +144,8 @@ Result<fs::path> active_database(const fs::path& folder) {
 
 class Converter final : public raft::legacy::Converter {
  public:
-  // kv/ACTIVE alone does not prove the old format: release c412ef1 leaves that file in place, and
-  // writes its own tables beside it.
+  // Whether the data has the old format. The file kv/ACTIVE alone does not prove that: the later
+  // release c412ef1 leaves the file in place, and writes its own RocksDB tables beside it.
   bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const override {
     if (snapshot) return snapshot->starts_with(old_magic);
     const fs::path folder = fs::path(directory) / store_name();

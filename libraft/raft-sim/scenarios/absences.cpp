@@ -208,8 +208,8 @@ void catches_up(Stage& stage) {
     world.run_for(std::chrono::microseconds(500));
   }
   if (!stage.require(offered > 0, "A7", "the leader reports no snapshot that it sends")) return;
-  // Skip the writes if only one proposal may be pending at a time. The restarted node may occupy
-  // that slot with a proposal that updates its member attributes.
+  // Grow and compact the log again during the snapshot transfer. Skip this if only one proposal may
+  // be pending: the restarted node may take that slot to update its member attributes.
   if (stage.leader() == leader && stage.options.limits.pending_proposals_max > 1) compacts();
   if (!stage.settles() || stage.leader() != leader) return;
   // Skip the remaining checks if `log_hold_bytes_max` is small. The leader may then legitimately

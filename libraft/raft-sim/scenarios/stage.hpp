@@ -66,8 +66,8 @@ class Stage {
   bool settles();
   bool has_failed() const { return world.checkers().violation().has_value(); }
 
-  /// Whether the cluster serves writes sent to node `through`. Tries for 20 election timeouts plus
-  /// 10 s to complete three consecutive writes in under a second each.
+  /// Whether the cluster serves writes sent to node `through`: three writes in a row must each
+  /// succeed within a second. Gives up after 20 election timeouts plus 10 s.
   bool serves(NodeId through, bool frees_space = false);
 
   // --- the cluster ---

@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::size_t copied_at_once = std::size_t{1} << 20;
 
-/// Raises a snapshot's index with index_after_skip(). The snapshot file becomes valid only once the
-/// log is reset to start after that index.
+/// Returns `meta` with its index raised by index_after_skip(). The caller must reset the log to
+/// start after the new index. Until then, the snapshot does not match the log and is not used.
 SnapshotMeta skipped(SnapshotMeta meta) {
   meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
   return meta;
@@ -97,8 +97,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
   const std::uint64_t least = clock <= std::max(last.value, earliest_clock)
                                   ? last.value + fallback_distance
                                   : std::max(clock, last.value + skipped_indexes_min);
-  // Rounds up to a multiple of skipped_indexes_min. That lets a state machine distinguish this jump
-  // from an ordinary gap between the indexes that it sees.
+  // Round up to a multiple of skipped_indexes_min. A state machine can test for such a multiple to
+  // tell this jump from an ordinary gap in the indexes, such as one left by duplicate requests.
   return {(least + skipped_indexes_min - 1) / skipped_indexes_min * skipped_indexes_min};
 }
 
@@ -176,7 +176,8 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   if (!verified) return verified.error();
   Result<storage::SnapshotHead> head = storage::read_snapshot_head(**folder, name);
   if (!head) return head.error();
-  // Removes any copy left by an interrupted import, which has another index in its file name.
+  // Remove the existing snapshot files, by telling recover() to keep none. An interrupted import
+  // may have left a copy under another file name, which the write below would not replace.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
   const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);

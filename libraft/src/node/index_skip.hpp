@@ -14,20 +14,20 @@
 namespace raft::node {
 
 /// Returns the log index after which a restored or recovered cluster continues. `last` is the last
-/// index of the restored state. The result is based on the Unix time in microseconds, which is high
-/// enough because no cluster averages a million entries per second.
+/// index of the restored state. The result is based on the Unix time in microseconds. That exceeds
+/// every index of the former cluster, because no cluster averages a million entries per second.
 ///
-/// If the clock is behind, a fixed offset is added to `last` instead. In that case, restoring the
-/// same backup twice reuses indexes.
+/// If the clock value is implausibly early or at most `last`, a fixed offset is added to `last`
+/// instead. In that case, restoring the same backup twice reuses indexes.
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
 /// Returns the term at which a restored or recovered cluster starts. Terms serve as fencing tokens,
-/// so no term of the former cluster may be reused. The result is the number of seconds since 2020,
-/// which is high enough because no cluster averages one election per second. The increase over
-/// `last` must be less than 2^32, or nodes reject the term.
+/// so the result must exceed every term of the former cluster. The number of seconds since 2020 is
+/// used, because no cluster averages one election per second. The increase over `last` must be less
+/// than 2^32, or nodes reject the term.
 ///
-/// If the clock is behind, the result is instead `last` plus an offset that changes every second.
-/// In that case a later restore may not produce a higher term.
+/// If the clock value is implausibly early or at most `last`, the result is `last` plus an offset
+/// that changes every second. A later restore is then not guaranteed a higher term than this one.
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
 
 /// Returns the term and index from which a restored or recovered cluster continues. Calls

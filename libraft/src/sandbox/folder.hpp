@@ -36,17 +36,20 @@ class Folder {
   Image after_kill();
 
   /// Runs `call` and simulates a power cut at a random point in it: just before a sync or rename,
-  /// or at the end. Returns the resulting files, or nullopt if the end was chosen. The point is
-  /// chosen by reservoir sampling, and `at_cut` runs each time a candidate is picked, so its last
-  /// run is at the returned point. While `at_cut` runs, syncs and renames block in all folders.
+  /// or at the end. Returns the resulting files, or nullopt if the end was chosen.
+  ///
+  /// `at_cut` lets the caller record its own state at the cut. It may run several times, because a
+  /// later point can replace the one chosen so far (reservoir sampling). Only its last run matches
+  /// the returned files. While it runs, syncs and renames block in all folders.
   std::optional<Image> after_power_cut_in(const std::function<void()>& call,
                                           const std::function<void()>& at_cut = {});
 
   // --- for system_calls.cpp ---
   // Records a sync. Returns false if the descriptor belongs to no Folder.
   static bool sync(int descriptor);
-  /// Syncs all files of the Folder that contains `descriptor`. If no Folder contains it, syncs all
-  /// Folders on its file system; without a descriptor, all Folders. Returns whether any was synced.
+  /// Simulates syncfs(descriptor), or sync() if `descriptor` is nullopt. sync() syncs all Folders.
+  /// syncfs() syncs the Folder that contains the descriptor's file or, if there is none, all
+  /// Folders on that file system. Returns whether any Folder was synced.
   static bool sync_all(std::optional<int> descriptor);
   /// Runs the rename `real`, and treats it as a possible point for a simulated power cut. The
   /// destination `to` is relative to the descriptor `base`, as in renameat().

@@ -31,9 +31,9 @@ class CheckedIterator final : public rocksdb::Iterator {
     if (options.snapshot == nullptr) options.snapshot = own_snapshot_.emplace(&db).snapshot();
     point_read_.snapshot = options.snapshot;
     options.ignore_range_deletions = true;
-    // Use the table filter to detect range tombstones; it excludes no table. RocksDB calls the
-    // filter before the scan enters a table's key range. That is early enough, because the key
-    // range includes the table's tombstones.
+    // Use the table filter only to detect range tombstones; it excludes no table. RocksDB calls it
+    // before the scan enters a table's key range, which includes the table's tombstones. So
+    // `may_be_erased_` is set before the scan reaches a key that those tombstones cover.
     options.table_filter = [this](const rocksdb::TableProperties& table) {
       if (table.num_range_deletions > 0) may_be_erased_ = true;
       return true;

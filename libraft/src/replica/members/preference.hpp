@@ -26,7 +26,8 @@ class Preference {
   /// Returns this follower's next step towards taking over leadership. Called periodically.
   /// `is_fit` is true if nothing prevents the replica from leading.
   Step next_step(bool is_fit, Instant now);
-  /// Reports the result of the probing read or the transfer that next_step() has asked for.
+  /// Reports the result of the step that next_step() returned: a linearizable read for Step::probe,
+  /// or a leadership transfer for Step::take_over.
   void step_ended(bool has_succeeded);
   /// The connected voters of priority 0.
   std::vector<NodeId> zero_priority_voters() const;
@@ -46,8 +47,8 @@ class Preference {
   bool is_stepping_ = false;
   std::optional<Instant> fit_since_;
   Term fit_in_;
-  /// How many times this follower has recently asked for leadership, capped at `fit_doublings_max`.
-  /// Each count doubles how long it must stay able to lead before it asks again.
+  /// The exponent of the backoff between this follower's requests for leadership. It is the number
+  /// of recent requests, capped at `fit_doublings_max`.
   int doublings_ = 0;
   Instant last_attempt_{};
 };

@@ -21,8 +21,8 @@ namespace raft::replica {
 ClusterVersion newest_version(const GroupOptions& options);
 /// Returns newest_version(), limited by GroupOptions::hold_version.
 ClusterVersion accepted_version(const GroupOptions& options);
-/// Returns the minimum of the library versions, and the minimum of the state machine versions. If
-/// the resulting library version is 1, the state machine version is 1 too.
+/// Returns the minimum of the library versions, and the minimum of the state machine versions.
+/// Library version 1 lacks Feature::versions, so it is always paired with state machine version 1.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b);
 /// Returns the maximum of the library versions, and the maximum of the state machine versions.
 ClusterVersion newer_of(ClusterVersion a, ClusterVersion b);

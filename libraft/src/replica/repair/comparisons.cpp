@@ -57,8 +57,8 @@ void Comparisons::abandon() {
 // --- whether the state is confirmed ---
 
 /// Updates `standing_` and the marker files that persist it. A failed file update is only logged,
-/// because the effects are mild. After a restart, the replica may treat a confirmed state as
-/// unconfirmed, or may not report differing states until the next comparison.
+/// because a stale marker does little harm. After a restart, the replica may treat a confirmed
+/// state as unconfirmed, or forget until the next comparison that the replicas' states differ.
 void Comparisons::handle(StandingEvent event) {
   const StateStanding former = std::exchange(standing_, next(standing_, event));
   for (const MarkChange change : mark_changes(former, standing_)) {
@@ -96,12 +96,11 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// Schedules another digest comparison, with backoff, if `round` has left a replica's state
-/// unconfirmed. Polling is needed because members do not announce when they can compute a digest
-/// again.
+/// Schedules another comparison, with backoff, if a replica's state is still unconfirmed after
+/// `round`. The retry collects digests that were missing from this replica or a connected member.
+/// Polling is needed because members do not announce when they can compute a digest again.
 ///
-/// Nothing is scheduled if this replica and all connected members have reported a digest, or if the
-/// replicas' states differ and no majority agrees.
+/// There is no retry if no such digest was missing, or if the states differ with no majority.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
@@ -214,8 +213,9 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // If the operator has chosen this replica's state, but a snapshot has replaced that state since
-  // the disagreement began, report no digest. The operator may have meant the earlier state.
+  // Report no digest if the operator has declared this replica's state correct, but a snapshot has
+  // replaced that state since the replicas began to disagree. The operator may have meant the state
+  // from before the snapshot.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -243,8 +243,8 @@ bool Comparisons::ask_others(Round& round, Instant now) {
     if (asks) send(member.id, DigestRequest{round.index});
     awaits = true;
   }
-  // Wait at least an election timeout for hashing to make progress. Learning of a member's progress
-  // takes a heartbeat interval plus a round trip.
+  // Give up once hashing has made no progress for `patience`. That is at least an election timeout,
+  // because news of a member's progress can take a heartbeat interval plus a round trip to arrive.
   const Duration patience = std::max(timing.snapshot_patience, timing.election_timeout);
   return awaits && now - round.progress_at < patience;
 }
@@ -260,8 +260,9 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
   const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    // If this replica's state came from a peer's snapshot, do not send its digest to a node that
-    // lacks Feature::copies. That node would wrongly count the digest towards the majority.
+    // A state copied from a peer's snapshot may share that peer's error, so its digest must not
+    // count towards a majority. Withhold such a digest from a node that lacks Feature::copies,
+    // because that node would count it.
     const bool is_told =
         !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
     is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
@@ -349,9 +350,8 @@ bool Comparisons::is_open() const {
 
 /// Returns why the comparison has not confirmed this replica's state, or null if it has.
 ///
-/// Even a comparison in which too few members reported a digest can confirm the state. That
-/// requires that every other voter agrees or is healing, or that the operator has declared the
-/// state correct.
+/// Verdict::incomplete (too few digests) still confirms the state in two cases: every other voter
+/// agrees or is healing, or the operator has declared the state correct.
 const char* Comparisons::why_unconfirmed(const Round& round, const StateComparison& result) const {
   const NodeId self = core_.id();
   if (result.verdict == Verdict::split) return "the states differ and no majority agrees";

@@ -25,8 +25,8 @@ class LeaderClock {
   }
 
   /// Converts a request's deadline to the leader's clock. The request also expires when `term`
-  /// ends, even if the deadline is far away or the leader's clock is unknown. If it ran in a later
-  /// term, it could be reordered with a request sent after it.
+  /// ends, even if the deadline is far away or the leader's clock is unknown. Otherwise the request
+  /// could be executed in a later term, after a request that was sent later.
   Expiry expiry_of(Instant deadline, Term term) const {
     constexpr Duration far_future = std::chrono::years(140);
     if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {term, far_future};
@@ -40,8 +40,8 @@ class LeaderClock {
 };
 
 /// Whether a forwarded request has expired. Called by the leader of `term`. A deadline from another
-/// term counts as expired: the host may have rebooted since, so the clock values are not
-/// comparable.
+/// term counts as expired, because it cannot be compared with `now`. Even if this node led that
+/// term too, a reboot may have reset its clock since.
 inline bool has_expired(const Expiry& expiry, Term term, Instant now) {
   return expiry.term != Term{} && (expiry.term != term || now.time_since_epoch() >= expiry.at);
 }

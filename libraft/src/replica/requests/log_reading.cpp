@@ -1,5 +1,6 @@
-// Reads applied commands from the log. A request first queries the state machine for the commands
-// that were skipped, and then reads the entries on a worker thread.
+// Reads applied commands from the log, omitting those that were skipped as duplicates or because
+// their session had expired. A request first gets the skipped indexes from the state machine, and
+// then reads the entries on a worker thread.
 #include <algorithm>
 #include <utility>
 
@@ -9,8 +10,8 @@
 namespace raft::replica {
 namespace {
 
-/// Limits the number of log entries that one read covers. This bounds the work on the state
-/// machine's thread, where the read copies the indexes of the skipped commands in that range.
+/// The most log entries that one read covers. This bounds the read's work on the state machine's
+/// thread, which is to list the commands in that range that were committed but not executed.
 constexpr std::uint64_t page_entries_max = 4096;
 
 /// Reads the requested commands into `page`. `version` is the cluster version at `read.from`.
@@ -75,8 +76,8 @@ void Requests::read_entries(Ticket ticket) {
   if (read.from <= std::max(read.known->after, core_.log().base().last.index)) {
     return end(Errc::compacted);
   }
-  // The worker fills a temporary page. If the request is cancelled, the caller may reuse its own
-  // page while the worker is still running.
+  // The worker fills a temporary page instead of `read.page`. If the request is cancelled, the
+  // caller may reuse `read.page` while the worker is still running.
   auto filled = std::make_shared<std::pair<Result<void>, LogPage>>();
   const ClusterVersion version = core_.log().membership_at(read.from).membership->version;
   context_.ports.worker.run(

@@ -15,7 +15,8 @@ class NodeHeartbeats {
   /// Registers a group's timing. The shortest intervals of all registered groups apply.
   void serve(const Timing& timing);
 
-  /// Returns how many ticks fit into a heartbeat interval, less one as a margin, but at least 1.
+  /// Returns over how many ticks the node may spread its work on the groups, and still visit each
+  /// group in every heartbeat interval. Leaves one tick as a margin, but returns at least 1.
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);

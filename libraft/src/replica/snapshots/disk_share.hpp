@@ -9,9 +9,10 @@
 
 namespace raft::replica {
 
-/// Divides disk space among the logs of a node's groups. The available space is the logs' current
-/// size plus the bytes that can be written before the disk runs low. Once the logs use more than
-/// half of it, each log is limited to an equal share of that half.
+/// Divides disk space among the logs of a node's groups. Together they may use half of the space
+/// available to them: their current size plus what can be written before the disk runs low. Beyond
+/// that, each log is limited to an equal share. Example: two logs total 6 GB and 2 GB more can be
+/// written, so together they may use 4 GB, and each share is 2 GB.
 class DiskShare {
  public:
   DiskShare(const Storage& storage, Driver& driver) : storage_(storage), driver_(driver) {}
@@ -19,19 +20,21 @@ class DiskShare {
   /// Must be called periodically. `is_writing` is true while the snapshot or flush for which
   /// begin_write() last reserved space is still running.
   void update(std::uint64_t log_bytes, bool is_writing, Instant now);
-  /// Returns the size to which this log should be compacted, if it exceeds its share.
+  /// Returns the size to which this group's log should be compacted, if the log exceeds its share
+  /// of the node's disk space.
   std::optional<std::uint64_t> log_target() const;
   bool is_disk_short() const { return storage_.space().is_short(); }
 
-  /// Reserves space for an early snapshot or flush of `least` to `most` bytes. Returns the reserved
-  /// size, or nothing if the write must wait.
+  /// Reserves between `least` and `most` bytes for a snapshot or flush that runs ahead of schedule
+  /// to free log space. Returns the reserved size, or nothing if the write must wait.
   std::optional<std::uint64_t> begin_write(std::uint64_t least, std::uint64_t most, Instant now);
   /// Shrinks the disk space reservation to the number of bytes actually written.
   void wrote(std::uint64_t bytes);
 
   /// Whether no space is reserved and the log is within its share.
   bool is_idle() const { return write_.bytes() == 0 && !log_target(); }
-  /// Takes this group out of the node's budgets until the next update().
+  /// Stops counting this group's log in the node's disk use until the next update(), and drops any
+  /// reservation made by begin_write().
   void release();
 
  private:

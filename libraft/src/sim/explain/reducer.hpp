@@ -19,20 +19,21 @@ struct Reduced {
   std::size_t reruns = 0;
   std::size_t failed_reruns = 0;
   bool is_cut_short = false;
-  /// Whether the reducer finished trying simpler setups, such as one without machine B, before its
-  /// time limit.
+  /// Whether the reducer had time to try all simpler setups, such as running one state machine
+  /// instead of two.
   bool is_simplified = false;
-  /// Dependencies between commands. If a client built a command from the reply to an earlier
-  /// command, maps the later command's log index to the earlier one's.
+  /// Maps a command's log index to the index of its parent: the earlier command whose reply the
+  /// client used to build it.
   std::map<Index, Index> parents{};
-  /// The example passes if machines A and B read the same wall clock.
+  /// Whether the failure occurs only if the example's two state machines see different wall clocks.
   bool needs_two_dates = false;
-  /// The example passes if all commands have the newest version.
+  /// Whether the failure occurs only if some command has an older version than the newest.
   bool needs_earlier_version = false;
 };
 
-/// Reduces the transcript to a minimal failing example. Returns nullopt if the failure does not
-/// occur without a cluster. The result points into `transcript`.
+/// Reduces the transcript to a minimal failing example, by replaying its commands on standalone
+/// state machines. Returns nullopt if that replay does not reproduce the failure. The result points
+/// into `transcript`.
 std::optional<Reduced> reduce(const Transcript& transcript, Symptom symptom,
                               const Subject& subject);
 

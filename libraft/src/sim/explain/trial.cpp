@@ -138,7 +138,7 @@ class ExampleRun {
     try {
       play();
     } catch (const NewerFormat& error) {
-      // NewerFormat is a failure only if it does not come from the earlier release's machine.
+      // The earlier release's machine may throw NewerFormat. From any other, that is a failure.
       result_.is_newer_format = true;
       if (!(result_.machine == 'A' ? a_ : b_)->is_earlier()) threw(error.what());
     } catch (const std::exception& error) {
@@ -230,7 +230,8 @@ class ExampleRun {
     if (with_b) compare(Kind::states_differ, state, b_->state());
     if (!subject_.read || result_.has_failed()) return;
     const Bytes answer = a_->read(last_);
-    // The read is blamed only if two further calls of state() give equal bytes.
+    // Report a read that has changed the state. Call state() once more to rule out that state()
+    // itself returns different bytes on every call.
     if (const Bytes after = a_->state(); after != state && after == a_->state()) {
       compare(Kind::read_changes_state, state, after);
     }

@@ -12,7 +12,8 @@
 namespace raft::sim {
 namespace {
 
-/// The key of the simulator's own meta record, whose value is the applied index of its commit.
+/// The key of a meta record that the simulator adds to every commit to the store. The record's
+/// value is the last applied index.
 const Bytes commit_key = "simulator";
 
 std::string commit_at(Index applied) {
