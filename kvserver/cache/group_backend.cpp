@@ -106,7 +106,9 @@ struct GroupBackend::Pending {
   Pending(const Look& what, const asio::any_io_executor& executor, Clock::time_point until)
       : look(what), timer(executor, until) {}
 
-  const Look& look;  // Only the thread that sets `is_taken` first may use this.
+  // A reader thread may call `look` only if it is the first to set `is_taken`. On a timeout, the
+  // waiting request sets that flag and returns, which leaves this reference dangling.
+  const Look& look;
   const Clock::time_point queued = Clock::now();
   asio::steady_timer timer;
   std::atomic_flag is_taken{};

@@ -18,11 +18,13 @@ constexpr raft::Duration session_lifetime = std::chrono::hours(1);
 
 }  // namespace
 
-// Returns whether the write must use its old session name, the one derived from its Idempotency-Key
-// before cluster version 3. After the upgrade, that is necessary only if an earlier attempt ran in
-// the old session. To find out, this proposes an empty command in the old session, which returns
-// the cached replies of such an attempt. If there was none, the empty command consumes the sequence
-// number, so that a delayed attempt can no longer run in the old session.
+// Returns whether the write must run in its old session, `access.former_client`. Cluster version 3
+// changes how a session's name is derived from an Idempotency-Key. After that upgrade, a write
+// needs the old session only if an earlier attempt was applied there.
+//
+// To find out, this proposes an empty command in the old session:
+// - If an attempt was applied, the command counts as a duplicate and gets that attempt's replies.
+// - If not, the command uses up the sequence number, so a delayed attempt cannot be applied.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
   const auto is_raised = [this] {
     return has(backend_.status().version.machine, Feature::renamed_sessions);
@@ -80,9 +82,10 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
     if (applied || applied.code() != raft::Errc::session_expired) co_return applied;
     sessions_ = raft::SessionPool();  // The idle sessions of the pool have expired too.
 
-    // Retry only if the command cannot have been applied. libraft may have sent it twice, and the
-    // session may have expired between the two attempts. Such an expiry requires at least
-    // `remembered_clients` new log entries, so catch up and check how much the log has grown.
+    // Retry only if the command was certainly not applied. libraft may have sent it twice: the
+    // first copy may have been applied, and the session evicted before the second arrived. Eviction
+    // takes at least `remembered_clients` log entries. So catch up with a linearizable read, and
+    // report an unknown outcome if that many entries were applied since `before`.
     try {
       co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     } catch (const Refusal&) {

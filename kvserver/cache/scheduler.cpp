@@ -18,8 +18,9 @@ constexpr auto check_interval = std::chrono::milliseconds(5);
 
 // Reservations are queued by size class. This is the upper bound of the smallest class.
 constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;
-// The limit on the total bytes reserved for one Scheduler::Use. Encoding the reserved values as
-// text needs additional memory: typically the same amount, and at worst six times as much.
+// The limit on the bytes reserved for each purpose (Scheduler::Use), such as replies to reads.
+// Encoding the values as text takes extra memory: typically as much as was reserved, and at worst
+// six times as much.
 constexpr std::size_t use_bytes = std::size_t{8} << 20;
 // Each lane (reservation queue) may reserve this many bytes regardless of the other lanes. A lane
 // that holds nothing may also make one larger reservation.
@@ -124,9 +125,9 @@ Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
             if (!self) return;
             lane.reserved -= bytes;
             of_use -= bytes;
-            // Grant the waiting reservations in a later time slice. The request that released this
-            // reservation has not yet added its reply to the unread bytes, so free memory would be
-            // overestimated now.
+            // Post admit_waiters() instead of calling it now, when it would overestimate free
+            // memory. The request that releases this reservation has yet to add its reply to
+            // `unread_`, the size of the replies that clients have not read.
             if (self->is_check_due_)
               self->post(Queue::short_requests, [at = self.get()] { at->admit_waiters(); });
           }};
@@ -146,8 +147,8 @@ void Scheduler::admit_waiters() {
   }
 }
 
-// Polls for free memory. The scheduler is not notified when a reply has been sent, because that may
-// happen on any thread.
+// Schedules a check of whether the waiting reservations now fit. Polling is needed because sending
+// a reply frees memory on an arbitrary thread, without notifying the scheduler.
 void Scheduler::check_waiters_soon() {
   if (std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.waiting.empty(); })) return;
   if (std::exchange(is_check_due_, true)) return;

@@ -51,8 +51,8 @@ using Json = boost::property_tree::ptree;  // Boost.JSON would require linking a
 // The maximum number of concurrent calls per Cache. Each call uses its own connection, and each
 // deduplicated write its own session.
 inline constexpr std::size_t calls_max = 64;
-// A request with a body larger than this may be slow, so the wait for its response is never
-// shortened.
+// The largest request body for which the client shortens its response timeout to fail over quickly.
+// A larger request may be slow even on a healthy node.
 inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
 // After a slow attempt, the client stops using its short failover timeouts for this long.
 inline constexpr std::chrono::minutes slow_for{1};
@@ -482,8 +482,8 @@ class Admission {
     return true;
   }
 
-  // Returns the error of the most recently finished call, if that call found no node able to serve
-  // it and the current call had to wait for a slot. Otherwise returns nothing.
+  // Reports an outage to a call that had to wait for its slot. If the last finished call found no
+  // serving node, returns that call's error. Always empty for a call that did not wait.
   std::optional<std::string> outage() const {
     if (!has_waited_) return std::nullopt;
     const std::lock_guard lock(shared_.mutex);
@@ -578,8 +578,8 @@ class Cache {
     std::optional<Index> from{};
     bool keys_only = false;
     std::function<bool()> stop{};  // Polled every 100 ms. Returning true ends the watch.
-    // How long an established watch retries during an outage. If unset, the watch retries forever,
-    // unless the caller has set a non-default Options::patience, which then applies.
+    // How long an established watch retries during an outage. Defaults to Options::patience if the
+    // caller has changed that option, and to no limit otherwise.
     std::optional<Duration> patience{};
   };
 
@@ -724,8 +724,8 @@ class Cache {
   // Sets the key's TTL. A `ttl` of 0 means no expiry. Returns whether the key exists.
   bool touch(const std::string& key, Duration ttl) {
     const Response response = send(Verb::post, key, "op=touch&ttl=" + text_of(ttl));
-    // Treat 410 as success: an earlier attempt was applied. The server no longer has the value that
-    // the attempt read, but touch() does not need it.
+    // Treat 410 as success. It means that an earlier attempt of this request was applied, but the
+    // server can no longer return the key's value from that attempt. touch() needs no value.
     const unsigned status = response.result_int();
     if (status != 404 && status != 410) succeeded(response, Verb::post);
     return status != 404;
@@ -925,8 +925,8 @@ class Cache {
     void take_line(const Json& json) {
       const bool has_id = json.count("id") != 0;
       const Index index = number_in(json, has_id ? "id" : "index");
-      // Report "overflow" only after the new watch has started. A caller that reacts by rereading
-      // the data then misses no change.
+      // If events were lost, the watch was restarted. Report "overflow" only now that the restarted
+      // watch has sent a line, so that a caller who then rereads the data misses no change.
       if (std::exchange(has_lost_events, false)) waiting.push_back({"overflow", index, "", {}});
       if (const std::string type = text_in(json, "event"); type != "progress") {
         if (type == "overflow") waiting.clear();
@@ -934,7 +934,8 @@ class Cache {
             {type, index, text_in(json, "key"), cache_detail::bytes_in(json, "value")});
         if (!has_id) return;
       } else if (!waiting.empty() && waiting.back().index > index) {
-        // Keep buffering: more events of the same log entry may follow this progress report.
+        // This "progress" line is for an index before that of the buffered events. Keep buffering
+        // them, because their log entry may have more events.
         return;
       }
       next = index + 1;
@@ -1023,8 +1024,8 @@ class Cache {
     };
     cache_detail::Admission admission(shared_);
     if (!admission.wait(call.stop)) throw unsent("the call was stopped");
-    // Time spent waiting for a free call slot is deducted from the retry time (`patience`) only if
-    // the earlier calls found no serving node.
+    // During an outage, deduct the wait for a slot from the retry time (`patience`), so that queued
+    // calls fail in time. A call that was queued only because of load keeps its full retry time.
     if (const auto outage = admission.outage()) {
       patience -= since(made);
       if (patience <= Duration(0)) throw unsent("earlier calls have failed: " + *outage);
@@ -1214,8 +1215,8 @@ class Cache {
 
   static std::string serialized(const Route& route, const Call& call,
                                 const std::string& idempotency_key, Duration timeout) {
-    // Send a `timeout` parameter by default only to routes that wait for the cluster. Routes that
-    // never wait reject it.
+    // Add a `timeout` parameter if the call sets a timeout, or if its route is known to wait for
+    // the cluster. Routes that never wait reject the parameter.
     const bool waits = call.timeout || call.path == "/v1/batch" || call.path == "/v1/watch" ||
                        has_prefix(call.path, "/v1/kv");
     std::string query = call.query;

@@ -9,7 +9,7 @@ namespace {
 constexpr std::uint64_t usual_operations = 500;
 constexpr std::uint64_t runs_that_reach_all = 500;
 
-/// Situations whose names share a prefix. Each name is `beginning` plus one of `ends`.
+/// Coverage points whose names share a prefix. Each name is `beginning` plus one of `ends`.
 struct Family {
   std::string beginning;
   std::vector<std::string> ends;
@@ -46,7 +46,8 @@ Family steps_of_maintenance() {
            "two directories run under one id"}};
 }
 
-/// The required situations. Each occurs in at least 1 % of runs, so 500 runs rarely miss one.
+/// Returns the coverage points that a full simulation campaign must reach. Each occurs in at least
+/// 1 % of runs, so 500 runs rarely miss one.
 std::vector<Family> listed() {
   return {
       {"",

@@ -5,8 +5,9 @@
 
 namespace raft_sim {
 
-/// Returns raft::sim::register_subject(), extended so that allocations can fail
-/// (Subject::without_memory). For that, subject.cpp replaces the program's `operator new`.
+/// Returns what raft-sim tests: a state machine of named registers, and its workload. Also sets
+/// Subject::without_memory, which lets the simulator make allocations fail. For that, subject.cpp
+/// replaces the program's `operator new`.
 raft::sim::Subject subject();
 
 }  // namespace raft_sim

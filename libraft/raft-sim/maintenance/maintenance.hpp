@@ -1,4 +1,5 @@
-// Runs random maintenance under harsh faults, on clusters that are separate from the main run.
+// Simulates random operator tasks, such as membership changes, under harsh faults. They run on
+// their own clusters. Codes such as V37 refer to docs/internals/invariants.md.
 #pragma once
 
 #include "core/random.hpp"
@@ -6,18 +7,21 @@
 
 namespace raft::sim::maintenance {
 
-/// Runs each kind of maintenance with some probability, on a new cluster. Takes the seed and the
-/// options from `world`, and reports a violation to it.
+/// Runs a random subset of the scenarios below, each on a new cluster. `world` supplies the seed
+/// and the options, and receives any invariant violation.
 void run_some(World& world);
 
-/// Sets the cluster up, and changes its members during lasting faults. Checks V37 and V38.
+/// Sets the cluster up, and changes its members during lasting faults. Checks that writes continue
+/// (invariant V37) and that harmless changes are accepted (V38).
 void change_members(Cluster& cluster, core::Random& random);
 
 /// Adds hosts to an empty world, and then replaces their disks, moves groups and reuses group ids.
-/// Checks E1, E2, C5, O5 and V4.
+/// Checks that elections stay safe (invariants E1, E2), replicas apply the same commands (C5), only
+/// removed replicas stop (O5), and membership changes finish (V4).
 void replace_directories(World& world, core::Random& random);
 
-/// Creates the cluster, then forces snapshot transfers and moves members. Checks V39 and V40.
+/// Creates the cluster, then forces snapshot transfers and moves members. Checks that a lagging
+/// follower catches up (invariant V39) and that a new voter can replace the old ones (V40).
 void copy_large_states(Cluster& cluster, core::Random& random);
 
 inline bool chance(core::Random& random, std::uint64_t percent) {

@@ -13,13 +13,13 @@
 
 namespace raft::sim {
 
-/// The store of a durable state machine that has no data of its own.
+/// The persistent part of a stub state machine: libraft's bookkeeping, but no application data.
 struct HollowStore {
   Index applied{};
   std::map<Bytes, Bytes> meta{};
 };
 
-/// Runs the production host on one data directory. Its disk and its store outlast its processes.
+/// A simulated node that runs the real replica::Host. `disk` and `store` survive its restarts.
 class Outsider {
  public:
   /// An observer of the node's groups.

@@ -28,11 +28,12 @@ EntryId* Core::awaited() {
   return first_contact_ ? &*first_contact_ : nullptr;
 }
 
-/// Tracks whether a rejoining replica is a member again. Called for each committed membership.
+/// Tracks whether a replica that started with an empty log has become a member. Called for each
+/// committed membership.
 ///
-/// The log may contain an earlier addition and removal of this replica. An erased replica ignores
-/// those entries because it has a tombstone (`hard_.erased`). A replica that starts empty must
-/// ignore them too, so it is given a tombstone once the cluster version supports erasure.
+/// While catching up, the replica may replay its own earlier addition and removal, and must not act
+/// on them. An erased replica ignores such entries while its tombstone (`hard_.erased`) is set. So
+/// an empty replica gets a tombstone too, once the cluster version supports erasure.
 void Core::follow_return(const LoggedMembership& committed) {
   const auto is_named_by = [this](const LoggedMembership& logged) {
     return logged.membership->names(options_.id, options_.instance);
@@ -42,10 +43,10 @@ void Core::follow_return(const LoggedMembership& committed) {
       hard_.erased = {hard_.term, {}, *first_contact_};
     if (hard_.erased || is_named_by(committed)) first_contact_.reset();
   }
-  // A replica that started empty has a tombstone only so that it ignores its old removals in the
-  // log. Drop the tombstone once a committed membership shows that the replica was a member at or
-  // after its first contact with the leader. Drop it immediately, so that a new removal takes
-  // effect even if it is committed in the same event loop iteration.
+  // Clear the tombstone set above if `committed` is a new change rather than replayed history, and
+  // the replica was a member just before it. A change is new if it follows both the log's base and
+  // `erased.awaited`, the end of the leader's log at first contact. This cannot wait: `committed`
+  // may remove the replica, and with the tombstone set that removal would be ignored.
   const Erasure& erased = hard_.erased;
   if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
   if (committed.index <= std::max(erased.awaited.index, log_.base().last.index)) return;
@@ -58,9 +59,10 @@ void Core::follow_return(const LoggedMembership& committed) {
 /// Makes an erased replica a member again once it has caught up. Before that, it may still be
 /// replaying its own earlier addition and removal.
 ///
-/// To have caught up, its last committed entry must be at least as new as both `erased.last` and
-/// `erased.awaited`. The former is the last entry that it erased. The latter is the end of the
-/// leader's log at their first contact, and so covers the entry that adds the replica again.
+/// The replica has caught up when its last committed entry is at least as new as both:
+/// - `erased.last`, the last entry of the erased log.
+/// - `erased.awaited`, the leader's last entry when it first contacted the erased replica. The
+///   entry that adds the replica again is at or before this one.
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
   if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;

@@ -22,14 +22,15 @@ class LateCalls final : public asio::execution_context::service {
   asio::any_io_executor executor() { return thread_->get_executor(); }
 
  private:
-  // Asio requires shutdown() to destroy all pending handlers, before any service is destroyed.
+  // Destroys the pool, and with it the pending handlers. Asio requires a service to destroy its
+  // handlers here, while the context's other services still exist.
   void shutdown() override { thread_.reset(); }
 
   std::optional<asio::thread_pool> thread_{std::in_place, 1};
 };
 
-/// Asio cannot report the type of an executor's context. So this function unwraps the known types
-/// of strand, and checks the type of the inner executor.
+/// Whether `executor` runs its handlers on an io_context. Asio has no query for that, so this
+/// unwraps the known types of strand and checks the type of the inner executor.
 bool runs_on_io_context(asio::any_io_executor executor) {
   using Plain = asio::io_context::executor_type;
   while (const auto* const strand = executor.target<asio::strand<asio::any_io_executor>>()) {

@@ -62,8 +62,8 @@ class Budget {
 
 struct Budgets {
   Budget logs;  ///< The disk space of log entries that are already applied.
-  /// The disk space reserved for snapshots and flushes that run early so that a log can be
-  /// compacted.
+  /// The disk space reserved for snapshots and state machine flushes that run ahead of their normal
+  /// schedule, so that a log can be compacted sooner.
   Budget early_writes;
   /// For each peer, the snapshot bytes that were requested from it and are not yet written to disk.
   std::map<NodeId, Budget> chunks;

@@ -226,19 +226,20 @@ std::string Bootstrap::waiting_for() const {
 
 // --- callers of other clusters ---
 
-// Whether `caller` is the founder whose bootstrap this node has agreed to. Only the founder's
-// cluster id is adopted without a check. Any other peer may belong to an old cluster that had a
-// member with this node's id. If this node adopted that old cluster id, it would pass it on to the
-// founder.
+// Whether `caller` is the founder (the node that writes the first log entry) of the bootstrap that
+// this node has agreed to. If so, this node may adopt the caller's cluster id unchecked.
+//
+// Any other caller may be from an old cluster that had a member with this node's id. Adopting that
+// cluster's id would spread it, through this node, to the founder of the new cluster.
 bool Bootstrap::follows(const Hello& caller) const {
   return !start_.failure() && agreed_to_ == std::pair(caller.instance, caller.boot) &&
          may_belong_to(caller.cluster);
 }
 
-/// Verifies a peer's statement, made in its handshake, that this node belongs to the peer's
-/// cluster. A handshake is not proof, since any client can send one, so this node connects back to
-/// the peer's address (`claimant_`) and asks. The check is skipped once this node's group has other
-/// members, because they depend on this node.
+/// Verifies a peer's claim that this node belongs to the peer's cluster. The claim comes in a
+/// handshake, which any client can send, so this node connects back to the peer (`claimant_`) and
+/// asks. The answer can make this node fail. So the check runs only while no other member depends
+/// on this node: during a bootstrap, or while this node is its group's only member.
 void Bootstrap::check_claim(const core::Core* core) {
   if (no_founding_before_ == never) no_founding_before_ = start_.now() + start_.home.quiet;
   if (!claimant_ || is_asking_claimant_) return;
@@ -259,24 +260,24 @@ void Bootstrap::check_claim(const core::Core* core) {
              });
 }
 
-/// Handles the reply of a peer that said this node is in its cluster. The reply says whether the
-/// peer's membership lists this data directory.
+/// Handles the peer's reply to check_claim(). The reply says whether the peer's cluster has a
+/// member with this node's id and instance id.
 void Bootstrap::answered_claim(const Introduction& introduction) {
   const ClusterId theirs = cluster_in(introduction);
   if (!theirs || theirs == start_.identity()->cluster) return;
   const ServiceReply& reply = *introduction.reply;
   const auto error = static_cast<Errc>(reply.error);
-  // Fail if the peer's cluster has another instance with this node's id (`id_taken`). During a
-  // bootstrap, also fail if this node is not a member of that cluster (`conflict`): the cluster
-  // still connects to this node, so creating a new one is probably a mistake.
+  // Two replies make this node fail:
+  // - `id_taken`: the peer's cluster knows this node's id with a different instance id.
+  // - `conflict`, during a bootstrap: this node is not a member of the peer's cluster. Yet that
+  //   cluster tries to reach this node, so creating a new cluster here is probably a mistake.
   if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
     return start_.fail({error, reply.detail});
   }
   if (!gathering_) return;
-  // The peer has accepted this node's id and instance id. So if the peer has a log of the group,
-  // this node is already a member of the peer's cluster. The founder (the node that would write the
-  // first log entry) must then fail, to avoid creating a second cluster. Any other node may adopt
-  // the peer's cluster id.
+  // The founder (the node that would write the first log entry) fails if the peer has a log of the
+  // group. Such a peer would have rejected a non-member above, so the founder is already a member
+  // and must not create a second cluster. Any other node may adopt the peer's cluster id.
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
@@ -328,8 +329,9 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     return Error{Errc::not_leader,
                  own + " still has the group: erase it there too, or let " + other + " join it"};
   }
-  // A joining node takes no part in a bootstrap. The error is retryable, because the requester's
-  // cluster may be valid: this node may have bootstrapped it, and then lost its disk.
+  // A joining node refuses to take part in a bootstrap. It returns a retryable error, because the
+  // requester may be configured correctly. For example, this node may have created the requester's
+  // cluster, and be joining it now only because it has lost its disk.
   if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
   // A node that is only waiting to be added accepts any list of initial members.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {

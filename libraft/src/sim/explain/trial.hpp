@@ -14,7 +14,8 @@ namespace raft::sim {
 /// The kind of failure that a trial looks for. It ignores the other kinds.
 enum class Symptom : std::uint8_t { failed_check, exception, difference };
 
-/// Machine A applies all commands. Machine B reaches the same state in the way that `route` says.
+/// The input of a trial, which runs up to two state machines, A and B. A applies all `commands`. B
+/// should reach the same state, by the method that `route` selects.
 struct Example {
   enum class Route : std::uint8_t {
     absent,   ///< Only machine A runs; there is no machine B.
@@ -50,7 +51,7 @@ struct TrialResult {
   /// One action of machine A or B during the trial, such as applying a command.
   struct Step {
     char machine = 'A';
-    const RecordedCommand* command = nullptr;  ///< Null for other steps, which `note` describes.
+    const RecordedCommand* command = nullptr;  ///< The applied command. If null, see `note`.
     std::optional<Bytes> reply{};              ///< Absent: apply() has thrown.
     std::string note{};
     Bytes remembered{};  ///< The reply that a session would cache for retries.
@@ -76,10 +77,10 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
 /// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command. The
-/// cluster run can miss intermediate states, because a durable machine may commit several commands
-/// at once. Returns the message of the first failed check, and records its log index in
-/// `transcript`.
+/// Replays the transcript on a fresh machine and runs Subject::check after every command. This
+/// covers states that the simulated cluster never checked, because a durable machine may commit
+/// several commands at once. Returns the message of the first failed check, and records its log
+/// index in `transcript`.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
 /// A running machine, and the metadata that would accompany its snapshot.

@@ -16,8 +16,8 @@ struct Damage {
   /// Whether the state is unreadable: computing a digest fails, and the machine's damage() returns
   /// an error. Cleared when the running process restores the state.
   bool is_unreadable = false;
-  /// Nonzero if the state machine's data is silently corrupt. The value is treated as part of that
-  /// data: it affects reads, and is saved in snapshots and stores. See ObservedMachine::flaw().
+  /// A number that stands for silent corruption, or 0 for none. Like real corruption, it changes
+  /// the results of reads, and is saved in snapshots and stores. See ObservedMachine::flaw().
   std::uint64_t flaw = 0;
   /// The value that `flaw` had when the replica was taken out of service as corrupt. Set only after
   /// the replica has had time to persist its corrupt status.
@@ -53,11 +53,11 @@ void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
 /// Removes the store and the snapshots of a node that is down; its log stays.
 void lose_state(World& world, NodeId id, GroupId group);
 /// Whether even a correct implementation could not repair the damage. There are two cases:
-/// - A corrupt state was copied to a peer before any replica could detect it, and the correct
-///   replicas cannot outvote it.
-/// - Healing is off, so damage in one group has cost a node its whole data directory, and another
-///   group has no quorum without that node. That group may have come to need the node before the
-///   loss was known.
+/// - A corrupt state was copied to a peer before any replica could detect it. In addition,
+///   automatic repair (`integrity.heal`) is off, or no member has a correct state to repair from.
+/// - Automatic repair is off, so damage in group A has cost a node its whole data directory, and
+///   group B has no quorum without that node. B may have become dependent on the node before the
+///   damage was detected.
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim

@@ -35,7 +35,8 @@ Duration time_on(const World& world, NodeId node) {
   return node ? world.node(node).clock.at(world.now()).time_since_epoch() : world.now();
 }
 
-// Adds a microsecond, the resolution of a node's clock, so that rounding cannot shorten a wait.
+// Converts `own`, a duration on the node's clock, to the simulation's time. Adds a microsecond, the
+// resolution of a node's clock, so that rounding cannot shorten a wait.
 Duration in_truth(const World& world, NodeId node, Duration own) {
   own = std::min<Duration>(own, std::chrono::hours(24));
   return node ? world.node(node).clock.in_truth(own) + std::chrono::microseconds(1) : own;
@@ -89,7 +90,8 @@ void Tasks::run(std::function<void()>& function) {
   }
 }
 
-/// Warns once that a task has caught TaskEnded. GoogleTest would not print that exception's text.
+/// Prints `catching_advice` the first time that a task catches TaskEnded. The exception carries the
+/// same text, but GoogleTest does not print it.
 void Tasks::warn_of_catching() {
   if (std::exchange(has_warned_, true)) return;
   std::cerr << "seed " << world_.profile().seed << ", " << current_->name() << ": "
@@ -185,7 +187,8 @@ void Tasks::wait(const std::function<bool()>& is_over) {
   for (throw_violation(); !is_over(); throw_violation()) step();
 }
 
-// Waits in a loop, because the node's clock may change its rate during the wait.
+// Waits until `is_over` holds, or `at_most` has passed on the clock of node `clock`. The loop
+// recomputes the wake-up time, because that clock may change its rate during the wait.
 bool Tasks::wait_for(const std::function<bool()>& is_over, Duration at_most, NodeId clock) {
   const Duration end = time_on(world_, clock) + std::min(at_most, Duration::max() / 2);
   const auto left = [&] { return end - time_on(world_, clock); };

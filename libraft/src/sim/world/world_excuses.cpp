@@ -104,8 +104,8 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   if (is_of_one_group && std::ranges::any_of(groups(), needs_guest)) {
     checkers().violated("refusal", "refused although another group needs it: " + why.detail);
   }
-  // Return before looking `guest` up in `nodes_`. A peer that is refused for a reason other than
-  // `rolled_back` may not be in that map.
+  // The rest checks only `rolled_back` refusals, which accuse the peer of running on an old copy of
+  // its data. A peer that is refused for another reason may not even be in `nodes_`.
   if (why.reason != Refusal::rolled_back) return;
   const Node& other = *nodes_.at(guest.node);
   // The refusal is valid if the peer has stopped or restarted since it sent this handshake: a

@@ -19,12 +19,12 @@ void prefetch(const Page& root, std::span<const Bytes> keys);
 
 /// Visits the keys that are not less than `begin`, in ascending order.
 void ascend(const Page& root, BytesView begin, const Visitor& visit);
-/// Visits the keys that are less than `end`, or all of them, in descending order.
+/// Visits the keys that are less than `end`, in descending order. Without `end`, visits all keys.
 void descend(const Page& root, std::optional<BytesView> end, const Visitor& visit);
 
-/// Iterates over a tree once, and releases each page after reading it. Releasing pages early saves
-/// the writer from copying them on write. It also gradually frees the pages that the writer has
-/// already replaced.
+/// Iterates once over a copy-on-write snapshot of the tree, and releases each page after reading
+/// it. A later write to a released page need not copy it for this view. Pages that the live tree
+/// has already replaced are freed gradually, instead of all at the end.
 class View final : public OrderedMap::View {
  public:
   explicit View(const PagePtr& root) : unread_{root} {}

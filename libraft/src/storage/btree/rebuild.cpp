@@ -60,8 +60,9 @@ void Rebuild::make_pages(std::size_t begin, std::size_t end) {
   make_pages(cut, end);
 }
 
-/// Returns the parent's key for a page that begins with cell `at`. For a leaf it is the shortest
-/// prefix that is greater than the previous key, so long keys seldom reach the inner pages.
+/// Returns the separator key that the parent stores for a page beginning with cell `at`. For a
+/// leaf, the cell's key is cut to the shortest prefix that sorts after the previous key: "carrot"
+/// after "cabbage" gives "car". This keeps most long keys out of the inner pages.
 BytesView Rebuild::separator_before(std::size_t at) const {
   if (at == 0) return {};
   const BytesView key = cells_[at].key;
