@@ -30,13 +30,13 @@ struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
   std::size_t watchers_max = 1024;   ///< The limit on watches and long polls combined.
   raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
-  /// The default data size limit of cluster version 1, which is higher than the current default.
-  /// This field is 0 if `data_bytes_max` was set explicitly or is 0.
+  /// The default data size limit of cluster version 1, which is higher than the current default. 0
+  /// if no default applies: the limit was set explicitly, or there is no limit.
   std::uint64_t former_bytes_max = 0;
   /// Watches and long polls end once the node has had no leader, or a damaged store, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
-  /// Large requests wait while unread replies plus memory reservations total at least this many
-  /// bytes.
+  /// The memory budget for jobs' reservations and for replies that clients have not read yet. Large
+  /// requests wait while the budget is used up.
   std::size_t reply_bytes_max = std::size_t{64} << 20;
 
   /// Returns the data limit that this node sets for the cluster when it leads. Cluster version 2
@@ -92,7 +92,7 @@ struct Listing {
   std::uint64_t bytes = 0;     ///< The bytes that this page's keys count towards the data limit.
   std::size_t expiring = 0;    ///< The number of keys in this page that have a TTL.
   std::optional<Bytes> next;   ///< If set, the next page begins after this key.
-  LogTime first_deadline{};    ///< The earliest deadline of a page's keys; 0 if none expires.
+  LogTime first_deadline{};    ///< When the first of this page's keys expires; 0 if none does.
   std::vector<Bytes> folders;  ///< Common prefixes up to the delimiter; see Cache::list().
 };
 
@@ -142,8 +142,8 @@ class Cache {
     return asked.value_or(limits_.default_ttl);
   }
   /// Executes all operations or none, and returns a reply for each. Keys and values are copied
-  /// before this call returns. If `any_of` has several indexes, the first operation's condition
-  /// holds when its key was last changed at any of them.
+  /// before this call returns. Several log indexes in `any_of` widen the first operation's
+  /// condition to "the key was last changed at one of these indexes".
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
   /// Reserves memory for the values that the command will read, based on their current sizes.
@@ -160,8 +160,9 @@ class Cache {
 
   /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
-  /// Awaits `change`, and cancels it at the deadline. After a cancellation, throws a Refusal with
-  /// `unknown_outcome`, unless `change` failed with `conflict`, which is returned instead.
+  /// Awaits `change` and returns its result. At the deadline of `access`, cancels `change` and
+  /// throws a Refusal with `unknown_outcome`. As an exception, if the cancelled `change` fails with
+  /// `conflict`, returns that more specific error.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
   /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
@@ -216,8 +217,8 @@ class Cache {
     }
   };
 
-  /// A cached lower bound of the space available after eviction, so that most writes need not count
-  /// the evictable keys.
+  /// A cached lower bound on the space that would be free after eviction. Measuring it requires
+  /// counting the evictable keys, so most writes are checked against this cached value.
   struct Room {
     std::uint64_t bytes = 0;
     std::uint64_t limit = 0;          ///< The limit on data at the time of the measurement.
@@ -283,24 +284,26 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
-  // The bytes of large on-disk values that were read on the executor since the scheduler last ran
-  // its queue of short requests.
+  // How many bytes of large on-disk values were read inline on the executor. At
+  // `glanced_bytes_max`, reads move to other threads. A handler posted to the scheduler resets the
+  // count.
   std::size_t glanced_bytes_ = 0;
   ReadMarks read_marks_;
-  // Evictable keys that were read by log entries up to `last_reader_`, and have yet to be added to
-  // `read_marks_`.
+  // Evictable keys that get and touch operations in the log have read, waiting to be added to
+  // `read_marks_`. `last_reader_` is the highest log index of those operations.
   std::vector<Bytes> unmarked_;
   Index last_reader_;
   bool is_marking_ = false;
   raft::SessionPool sessions_;
-  // The log time at which this node first saw cluster version 3. That version changes the session
-  // names of opaque Idempotency-Keys.
+  // The log time at which this node first saw Feature::renamed_sessions enabled. For
+  // `session_lifetime` after that, a retried write may still belong to a session with the old name.
   std::optional<raft::Duration> renamed_by_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Room room_;
   const std::shared_ptr<Unapplied> unapplied_ = std::make_shared<Unapplied>();
   Shortfall shortfall_;
-  // The commit index at the first call of facts() during which this node knew of a leader.
+  // The commit index when facts() first saw a leader. The node reports that it is replaying its log
+  // until it has applied this index.
   mutable std::optional<Index> first_commit_;
   // Declared last, so that its worker threads end before the other fields are destroyed.
   const std::shared_ptr<Scheduler> scheduler_;

@@ -1,4 +1,4 @@
-// The handle through which one request gets time and memory from the Scheduler.
+// The handle through which one request gets time slices and memory from the Scheduler.
 #pragma once
 
 #include <boost/asio/awaitable.hpp>
@@ -33,11 +33,12 @@ class Job {
   boost::asio::awaitable<void> reserve(std::size_t wanted, Use use);
   /// Like reserve(), but never waits. Returns false if the memory is not available now.
   bool try_reserve(std::size_t wanted, Use use);
-  /// Reduces the reservation to `wanted` bytes, if the scheduler can grant that size at once.
+  /// Replaces the reservation with a smaller one of `wanted` bytes. Keeps the old reservation if
+  /// the new one would have to wait. If `wanted` <= `small_bytes`, just releases the reservation.
   void shrink(std::size_t wanted);
   void release() { reservation_.reset(); }
-  /// Returns a token to hold until the client has read the reply (see Scheduler::count_reply()), or
-  /// null if the job has no reservation.
+  /// Returns a token that makes the scheduler count the reply's memory as in use. Hold it until the
+  /// client has read the reply. Returns null if the job has no reservation.
   std::shared_ptr<const void> count_reply() {
     return reservation_ ? scheduler_.count_reply(reserved_, use_) : nullptr;
   }

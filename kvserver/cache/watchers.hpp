@@ -13,8 +13,8 @@
 
 namespace kv {
 
-/// Wakes watches and long polls when their keys change. Use it on one executor, which must run no
-/// handler after this object is destroyed.
+/// Wakes watches and long polls when their keys change. Use this object on a single executor.
+/// That executor must not run any handler after this object is destroyed.
 ///
 /// Any thread may publish changes to the ChangeHistory. If there are no watchers, publishing only
 /// reads a flag. Otherwise it posts one handler, which processes all changes published before the
@@ -30,8 +30,8 @@ class Watchers {
     Wake wake;
     std::shared_ptr<const void> place;  ///< Watchers::size() counts the copies of this pointer.
     bool is_asleep = false;
-    /// The log index at which the watcher was last woken. The entries applied before this index
-    /// while the watcher slept did not match its filter.
+    /// The log index at which the watcher was last woken. It may skip ahead to this index, because
+    /// none of the entries that it slept through matched its filter.
     Index woken_at{};
   };
 

@@ -42,9 +42,8 @@ struct HttpLimits {
 
   /// The time allowed from the first to the last byte of a request's headers.
   raft::Duration head_deadline = std::chrono::seconds(10);
-  /// The periods over which the transfer rate of a request body (`body_grace`) and of a reply
-  /// (`write_grace`) is measured. Each period on its own must average `bytes_per_second_min` or
-  /// more.
+  /// The periods for enforcing `bytes_per_second_min`. A request body must arrive at that average
+  /// rate in every period of `body_grace`. Replies use `write_grace`; see `write_periods`.
   raft::Duration body_grace = std::chrono::seconds(5);
   raft::Duration write_grace = std::chrono::seconds(10);
   /// A client's read rate is measured over this many periods of `write_grace`, because the kernel

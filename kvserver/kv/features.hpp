@@ -12,9 +12,10 @@ enum class Feature : std::uint8_t {
   fingerprints = 2,      ///< A command may begin with the fingerprint of its request.
   short_replies = 2,     ///< A session's cached get and touch replies omit the value.
   founding_index = 2,    ///< The store records the log index at which the cluster was founded.
-  weighed_eviction = 3,  ///< The eviction order counts bytes instead of keys.
-  certain_room = 3,      ///< To free enough space, a write may bypass the eviction order.
-  /// Some opaque Idempotency-Keys map to a different session name than in earlier versions.
+  weighed_eviction = 3,  ///< The eviction queues are measured in bytes instead of keys.
+  certain_room = 3,      ///< A write evicts worse candidates if the best free too little.
+  /// Changes the session name derived from some Idempotency-Key headers. Headers of the form
+  /// CLIENT:SEQUENCE are not affected.
   renamed_sessions = 3,
   ordered_writes = 3,  ///< Pipelined writes are applied in the order of their proposal.
   refused_growth = 4,  ///< The state machine refuses a command whose data does not fit.

@@ -112,8 +112,8 @@ asio::awaitable<void> Shutdown::stop_in_order() {
   co_await asio::post(parts.node.executor(), asio::deferred);
   log_.info("stopped");
   context_.stop();
-  // Set an alarm that ends the process, in case a running snapshot restore delays the exit.
-  // Interrupting the restore is safe, because the next start repeats it.
+  // After a successful shutdown, set an alarm that ends the process in case a running snapshot
+  // restore delays the exit. Interrupting the restore is safe, because the next start repeats it.
   if (exit_code_ != exit_code::success) co_return;
   static_cast<void>(std::signal(SIGALRM, [](int) { std::_Exit(exit_code::success); }));
   ::alarm(last_steps_seconds);

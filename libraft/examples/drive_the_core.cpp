@@ -1,5 +1,5 @@
 // A driver of your own for libraft::core, the algorithm without I/O. Three nodes run in one thread,
-// with a queue as their network, values as their disks, and a virtual clock. The leader crashes,
+// with a queue as their network, structs as their disks, and a virtual clock. The leader crashes,
 // and recovers from its disk. Link libraft::core; docs/library/core.md has the rules.
 #include <core/core.hpp>
 #include <deque>
@@ -126,7 +126,7 @@ class Cluster {
     }
   }
 
-  // Proposes a command and returns the leader's id. Once committed, it appears in Ready::apply.
+  // Proposes a command and returns the leader's id. Committed commands appear in Ready::apply.
   NodeId propose(const std::string& bytes) {
     const raft::Command command{.client = {}, .sequence = 0, .bytes = bytes};
     for (auto& [id, node] : nodes_) {
@@ -147,7 +147,7 @@ class Cluster {
     if (!message) throw std::runtime_error("a message is malformed");
     auto& core = nodes_.at(message->to).core;
     if (!core) return;
-    // A leader must ignore a member that has lost its disk, and with it its log and its term.
+    // A leader ignores a member with a new instance id: it has lost its disk, log and term.
     const raft::Member* member = core->membership().membership->find(message->from);
     if (core->is_leader() && member != nullptr && member->instance != packet.sender) return;
     core->receive(*message, now_);

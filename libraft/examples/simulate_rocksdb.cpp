@@ -11,7 +11,7 @@ int main(int argc, char** argv) {
   counters.durable_machine = [](const std::string& folder) {
     return std::make_unique<Counters>(folder);
   };
-  // Without deletions, a restore that keeps old keys would go unnoticed.
+  // The commands include deletions, to expose a restore that wrongly keeps old keys.
   counters.command = [](const raft::sim::Draw& draw, std::uint64_t) {
     const std::string name = "counter-" + std::to_string(draw(0, 8));
     return draw(0, 4) == 0 ? "del " + name : "add " + name + " " + std::to_string(draw(1, 100));

@@ -27,12 +27,13 @@ class Load {
     std::uint64_t unknown = 0;
   };
 
-  /// The world's events refer to this object, so it must live until the last event has run.
+  /// Scheduled simulation events point to this object, so it must live until they have all run.
   Load(Cluster& cluster, GroupId group);
 
   void add(const Caller& caller);
   const Counts& counts() const { return counts_; }
-  /// Describes the first command that ended with unknown_outcome too early. Empty if none did.
+  /// Describes the first command that ended with unknown_outcome before its deadline and without a
+  /// valid reason (see may_be_unknown()). Empty if there was none.
   const std::string& lost_answer() const { return lost_answer_; }
   /// The longest time for which one of the node's callers has waited for a success.
   Duration outage_of(NodeId node) const;

@@ -148,8 +148,8 @@ void slows_links(Stage& stage) {
 
 // --- sleep ---
 
-// The leader must step down after all followers stop their replicas. The stop time is random, so
-// the idle leader may or may not be asleep by then.
+// The leader must step down after all followers stop their replicas. They stop at a random time, to
+// cover both an active leader and one that has gone to sleep (quiesced) while idle.
 void deserts_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

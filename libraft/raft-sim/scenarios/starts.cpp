@@ -43,10 +43,10 @@ struct Computer {
     Founding founding;
     Duration since{0};
     Status status{};
-    /// For each node, how long it has been in this node's membership. This node has been dialling
-    /// it for the same time, since a node dials all members.
+    /// How long each member has been in this node's membership. A node dials all members, so this
+    /// is also how long the member has been dialled.
     std::map<NodeId, Streak> names{};
-    /// How long the node's committed membership has included both this node and at least one other.
+    /// How long this node has been one of at least two members in its committed membership.
     Streak is_among_others{};
   };
 
@@ -197,10 +197,9 @@ class Site {
 
   void check_failure(Computer& computer) {
     const Error why = *computer.life->status.failure;
-    // Checks O5: unless the operator removed it, a node may fail only if it has no peers (for
-    // example, when another cluster contacts it), and never with `removed`. The polled membership
-    // can be stale, so the node counts as having peers only once it has had them for the duration
-    // `in_flight_max`.
+    // Checks invariant O5: only a node that the operator removed may fail with `removed`, or fail
+    // while it has peers. A node without peers may fail, for example when another cluster contacts
+    // it. The polled membership can be stale, so peers count only after `in_flight_max`.
     const bool has_others = computer.members().members.size() > 1 &&
                             computer.life->is_among_others.lasts(in_flight_max, world_.now());
     const bool is_expelled = why.code == Errc::removed || has_others;
@@ -299,9 +298,10 @@ class Installer {
     pause();
   }
 
-  /// Creates a second cluster: stops all nodes, then wipes and restarts the initial members, which
-  /// bootstrap again. If the options specify a cluster id, both clusters have that id. The second
-  /// cluster's membership has a higher log index than the first's, and omits the stopped nodes.
+  /// Checks that a cluster survives when its initial members are wiped and bootstrap a second
+  /// cluster. The other nodes are down meanwhile, and must elect a leader after they restart. The
+  /// second cluster's membership omits them, and has a higher log index than the first's. If the
+  /// options specify a cluster id, both clusters have that id.
   void founds_twin() {
     // Let all joins finish first. A node that is still joining would retry after its restart, and
     // could join the second cluster by mistake.

@@ -6,8 +6,8 @@
 
 namespace raft::core {
 
-// Entries are applied once they are committed and on this node's disk. Otherwise a power cut could
-// leave a machine ahead of its log.
+// Hands out entries for applying once they are both committed and on this node's disk. If an
+// unsynced entry were applied, a power cut could leave the state machine ahead of the log.
 void ApplyQueue::hand_out_entries(const Log& log, const HardState& hard, Instant now,
                                   Ready& ready) {
   if (restoring_ || fetching_to_apply_) return;
@@ -16,8 +16,8 @@ void ApplyQueue::hand_out_entries(const Log& log, const HardState& hard, Instant
     const std::size_t room = bytes_max_ - unapplied_bytes_;
     const Index first = handed_out_.next();
     if (first < log.memory_first()) {
-      // Read only half of the byte limit (at least one byte), so that reading overlaps with
-      // applying.
+      // Fetch at most half of `bytes_max_`, so that the next batch can be read from disk while this
+      // one is applied. The + 1 keeps the size above zero.
       const std::size_t bytes = std::min(room, bytes_max_ / 2 + 1);
       ready.fetch.push_back({NodeId{}, first, std::min(end, log.memory_first().prev()), bytes,
                              hard.term, PeerSession{}});

@@ -14,7 +14,7 @@ namespace {
 /// space only once a second, so a peer that shares the full disk needs this time to notice.
 constexpr Duration full_before_handover = std::chrono::seconds(2);
 
-// These durations are measured in election timeouts.
+// The next two constants are durations, measured in election timeouts.
 constexpr int slow_before_handover = 4;
 constexpr int handovers_forgotten_after = 240;
 
@@ -48,8 +48,8 @@ NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
   for (const auto& [id, peer] : outlook.peers) {
     const Member* member = outlook.membership.find(id);
     if (member == nullptr || !outlook.membership.is_voter(id)) continue;
-    // A voter that is being removed may become the successor only if the leader's state is damaged.
-    // A damaged leader cannot send snapshots to the new voters, so the outgoing voter may have to.
+    // Skip a voter that is being removed, unless the leader's state is damaged. A damaged leader
+    // cannot send snapshots, so the new voters may need the outgoing voter to lead and send them.
     const bool stays = member->role == Role::voter;
     if (!stays && outlook.own.state != Health::State::healing) continue;
     if (is_silent(peer, outlook) || !peer.health.can_lead() || !is_better_off(peer)) continue;
@@ -203,8 +203,9 @@ std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {
       outlook, [&](const Progress& peer) { return has_quicker_disk(peer, outlook); });
   const bool is_slow = has_slow_disk || has_quicker_machines(outlook);
   const Duration needed = timeout * (slow_before_handover << doublings_);
-  // Ignore the time since the last call if it is an election timeout or more. Such a gap means that
-  // the group was asleep, the process was suspended, or another node was the leader.
+  // `slow_for_` grows while the leader is slow and shrinks otherwise. Ignore a gap of an election
+  // timeout or more between calls: the group was quiescent, the process was suspended, or another
+  // node was the leader.
   const Duration passed = now - std::exchange(advised_at_, now);
   if (passed < timeout) slow_for_ += is_slow ? passed : -passed;
   slow_for_ = std::clamp(slow_for_, Duration{0}, needed);

@@ -76,8 +76,8 @@ extern "C" {
   return sync_file(descriptor, real, SYS_fdatasync);
 }
 
-// The C library declares the next two functions noexcept. So if the real disk fails inside them,
-// the resulting exception terminates the program.
+// syncfs() and sync() must be noexcept to match the C library. Folder::sync_all() throws if the
+// real disk fails, which then terminates the program.
 // NOLINTNEXTLINE(bugprone-exception-escape)
 [[gnu::weak, gnu::visibility("default")]] int syncfs(int descriptor) noexcept {
   return Folder::sync_all(descriptor) ? 0 : static_cast<int>(::syscall(SYS_syncfs, descriptor));

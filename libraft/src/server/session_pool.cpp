@@ -7,8 +7,9 @@
 namespace raft {
 namespace {
 
-// The pool discards sessions that were unused for this long. The cluster normally expires an idle
-// session after an hour, but that drops to a minute if clients open a thousand sessions per second.
+// The pool discards sessions that were unused for this long, because the cluster may have expired
+// them. Expiry normally takes an hour, but only a minute if clients open a thousand sessions per
+// second.
 constexpr auto unused_max = std::chrono::minutes(1);
 
 }  // namespace

@@ -49,8 +49,8 @@ struct Item {
 };
 
 /// Follows symbolic links until the path ends in a plain name, which rename() can replace. The
-/// target need not exist. ".." is resolved by the file system and not lexically, because after a
-/// symbolic link the two results differ.
+/// target need not exist. The file system resolves "..", because "link/.." means the parent of the
+/// link's target, not the folder that holds the link.
 Result<fs::path> resolve(const std::string& given) {
   constexpr int links_max = 40;  // As in Linux.
   fs::path path = given;
@@ -403,8 +403,8 @@ Result<void> replace_path(const std::string& from, const std::string& to) {
        ::renameat2(AT_FDCWD, source->c_str(), AT_FDCWD, target->c_str(), RENAME_EXCHANGE) != 0)) {
     return posix_error(errno, "move " + from + " to", to);
   }
-  // The old content is already replaced. So any error becomes storage_failed, because another code
-  // could suggest that nothing has changed.
+  // Sync the parent folder to make the rename durable. Report any failure as storage_failed: the
+  // target is already replaced, and other error codes could suggest that it is unchanged.
   if (const auto synced = sync_path(target->has_parent_path() ? target->parent_path() : ".");
       !synced) {
     return Error{Errc::storage_failed, synced.error().detail};

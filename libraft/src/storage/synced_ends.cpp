@@ -1,3 +1,5 @@
+// The format of the "synced" file. An `end` holds a RocksDB file's number and its synced length.
+//
 // synced := "RAFTSYNC" format:u8=1 wal:end manifest:end crc:u32
 // end    := file:u64 bytes:u64
 #include "storage/synced_ends.hpp"
@@ -60,8 +62,8 @@ Result<SyncedEnds> read_synced_ends(const FileSystem& files) {
   return *bytes == encode_ends(ends) ? ends : SyncedEnds{};
 }
 
-// This may create the file, but need not sync the folder: RocksDB does that when it opens the
-// database.
+// Resets the recorded positions, and opens or creates the "synced" file. The folder needs no sync
+// here, because RocksDB syncs it when opening the database.
 Result<void> SyncedEndsWriter::begin(const std::string& folder) {
   const util::MutexLock lock(mutex_);
   wal_ = manifest_ = {};
@@ -122,7 +124,8 @@ void SyncedEndsWriter::synced(std::string_view path) {
 void SyncedEndsWriter::changed_manifest() {
   {
     const util::MutexLock lock(mutex_);
-    // Nothing is recorded before opened(), so that a failed open leaves the file unchanged.
+    // Record nothing until opened() has set the manifest's file number. If the database fails to
+    // open, the "synced" file then stays unchanged.
     if (recorded_.manifest.file == 0) return;
     recorded_.manifest = manifest_.synced;
     write();
@@ -131,7 +134,8 @@ void SyncedEndsWriter::changed_manifest() {
   sync();
 }
 
-// Returns the counters for `path`, or null unless it is the newest write-ahead log or manifest.
+// Returns the written and synced byte counts of `path` if it is the newest write-ahead log or
+// manifest. Returns null for any other file.
 SyncedEndsWriter::Growing* SyncedEndsWriter::follow(std::string_view path) {
   const std::string_view name = path.substr(path.rfind('/') + 1);
   const std::optional<std::uint64_t> of_wal = wal_number(name);

@@ -35,7 +35,8 @@ ClusterVersion accepted_version(const GroupOptions& options) {
   return older_of(newest, options.hold_version.value_or(newest));
 }
 
-// Library version 1 cannot store a state machine version, so it implies state machine version 1.
+// Returns the lower library version and the lower state machine version. With library version 1,
+// which cannot store a state machine version, the state machine version is always 1.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
   const std::uint32_t library = std::min(a.library, b.library);
   return {library, !has(library, Feature::versions) ? 1 : std::min(a.machine, b.machine)};
@@ -147,9 +148,9 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
-    // Call of() only for this node and connected peers, because for a peer it uses the transport.
-    // The replica's first status is built outside the event loop, where the transport must not be
-    // used; no peer is in `connected_` at that time.
+    // Report only the id of a disconnected peer, without calling of(), which uses the transport.
+    // The transport is off limits outside the event loop, where the replica builds its first
+    // status. `connected_` is still empty then, so that status never reaches the transport.
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
     versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
   }

@@ -14,7 +14,7 @@ struct Slowness {
   enum class Kind : std::uint8_t {
     syncs,     ///< Most writes and syncs of the disk take `each`.
     commands,  ///< Applying a command takes `each`.
-    pauses,    ///< Applying every n-th log entry takes `each`; the same entries on all nodes.
+    pauses,    ///< Every n-th log entry (the same ones on all nodes) takes `each` to apply.
     captures,
     reads,
     hang,   ///< No call of the state machine returns.
@@ -28,7 +28,7 @@ struct Slowness {
 };
 
 const char* to_string(Slowness::Kind kind);
-/// Returns the fault that a run must allow for this kind of slowness.
+/// Returns the Fault that must be enabled in a run's profile to inject this kind of slowness.
 Fault fault_of(Slowness::Kind kind);
 Slowness draw_slowness(Slowness::Kind kind, Duration election_timeout, core::Random& random);
 /// Slows the node for `duration`. The delay varies by a few percent with the node's id.

@@ -49,8 +49,7 @@ class FaultInjector {
   std::vector<Strike> strikes_;  ///< The enabled kinds of fault. Each injection picks one.
   std::map<Cause, Ending> active_;
   Cause last_cause_ = by_test;
-  /// The number of stop() calls so far. A scheduled fault is skipped if this has changed since it
-  /// was scheduled.
+  /// Counts the calls of stop(), so that faults scheduled before the latest stop() can be skipped.
   std::uint64_t stops_ = 0;
 };
 

@@ -33,12 +33,13 @@ class Tasks {
   Tasks(const Tasks&) = delete;
   Tasks& operator=(const Tasks&) = delete;
 
-  /// Adds a task on a node, or a client's task if `node` is 0.
+  /// Adds a task on a node, or a client's task if `node` is 0. If `is_awaited`, await_tasks() waits
+  /// for the task to finish.
   void spawn(NodeId node, bool is_awaited, std::function<void()> function);
   /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
   void end_on(NodeId node);
   void end_all();
-  /// Makes every later action on the cluster, and every later wait, throw.
+  /// After this call, acting on the cluster or waiting throws.
   void close() { is_closed_ = true; }
   bool is_closed() const { return is_closed_; }
   /// Lists the tasks that await_tasks() waits for, excluding the calling task.
@@ -47,8 +48,8 @@ class Tasks {
   /// number is passed in because caller() returns 0 while a wait condition is evaluated.
   bool has_awaited_but(std::uint64_t caller) const;
 
-  /// Whether a task with `is_awaited` was spawned after the last simulation step, and so has not
-  /// run.
+  /// Whether an awaited task (see spawn()) has yet to start, because it was spawned after the last
+  /// simulation step.
   bool has_unrun() const;
 
   // --- for the caller ---
@@ -70,8 +71,8 @@ class Tasks {
   /// invariant has been violated. When called by a task that has killed or paused its own node,
   /// halts the task.
   void after_action();
-  /// Suspends the calling task for ever, without unwinding it. Used when a task that is being ended
-  /// makes a call that can neither return nor throw.
+  /// Suspends the calling task for ever, without unwinding it. This is the last resort for a task
+  /// that cannot be unwound, for example because one of its destructors waits for the cluster.
   [[noreturn]] void abandon_caller() { current_->coroutine.abandon(); }
   /// The number of the running task, or 0 for the test.
   std::uint64_t caller() const { return current_ == nullptr ? 0 : current_->number; }

@@ -29,7 +29,7 @@ struct Page::Slot {
     return moved;
   }
 
-  // The first four bytes of the key's suffix. Most key comparisons need no further bytes.
+  // The first four bytes of the key after the page's common prefix. They decide most comparisons.
   std::uint32_t head;
   std::uint32_t begin : 24;  // The offset of the cell in the page.
   std::uint32_t payload_bytes : 7;
@@ -41,7 +41,8 @@ namespace {
 // The page size, chosen so that a page plus malloc's header is 1 KiB. Larger pages are slower to
 // load, modify and copy.
 constexpr std::size_t page_bytes = 1016;
-// A page with few cells is smaller: its capacity is at most this many times its content.
+// Limits a page's capacity to this multiple of its content, so a page with few cells takes less
+// than `page_bytes`.
 constexpr std::size_t growth_max = 3;
 // A page that becomes less full than this percentage is merged with a sibling. The value is below
 // 50, because pages are only half full after a split.
@@ -99,7 +100,7 @@ void release_referenced(const Cell& cell) {
 }  // namespace
 
 std::size_t common_length(BytesView one, BytesView other) {
-  constexpr std::size_t block = 256;  // memcmp is much faster on long keys than a loop.
+  constexpr std::size_t block = 256;  // Comparing whole blocks (memcmp) speeds up long keys.
   const std::size_t shorter = std::min(one.size(), other.size());
   std::size_t at = 0;
   while (at + block <= shorter && one.substr(at, block) == other.substr(at, block)) at += block;
@@ -218,8 +219,8 @@ Cell Page::content(std::size_t at) const {
   return {.value = {blob->bytes(), load<std::uint32_t>(payload + address_bytes)}, .blob = blob};
 }
 
-// Assumes a page of full size, because reading the capacity would itself miss the cache.
-// Prefetching addresses beyond the page does no harm.
+// Prefetches the page into the CPU cache. Assumes a page of full size, because reading the capacity
+// would itself miss the cache. Prefetching addresses beyond the page does no harm.
 void Page::prefetch() const {
   constexpr std::size_t line_bytes = 64;
   for (std::size_t offset = 0; offset < page_bytes + line_bytes; offset += line_bytes) {
@@ -322,7 +323,8 @@ Page::Slot* Page::slots() {
   return reinterpret_cast<Slot*>(bytes() + slots_offset(header_.prefix_bytes));
 }
 
-/// Returns the offset at which cell `at` ends, or the end of the free space if `at == size()`.
+/// Returns the offset at which cell `at` ends. Cells are stored backwards from the page's end, so
+/// this is where cell `at - 1` begins. For `at == size()`, it is the end of the free space.
 std::size_t Page::end_of(std::size_t at) const {
   return at == 0 ? header_.capacity : slots()[at - 1].begin;
 }

@@ -10,7 +10,8 @@
 
 namespace raft::btree {
 
-/// A Rebuild only reads the old pages, so a failed allocation leaves their tree as it was.
+/// Collects cells from old pages and builds new pages from them. The old pages are only read, so a
+/// failed allocation leaves the tree unchanged.
 class Rebuild {
  public:
   explicit Rebuild(std::size_t height) : height_(height) {}
@@ -34,7 +35,7 @@ class Rebuild {
   const std::size_t height_;
   std::vector<Cell> cells_;
   std::forward_list<Bytes> keys_;  // Owns the full keys of the cells taken from old pages.
-  std::size_t run_end_ = 0;        // The index after the cells that the edit inserted, or 0.
+  std::size_t run_end_ = 0;        // The index in `cells_` after the inserted cells; 0 if none.
   bool is_ascending_ = false;      // Whether the edit inserts right after the previous insertion.
 
   std::vector<PagePtr> pages_;
