@@ -73,9 +73,9 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
   return {ProblemCode::internal, "unexpected error", doubt};
 }
 
-// Whether the error describes the request, so that its text may be sent to the client. Such text
-// mentions a node or a limit. Other errors may contain internal details, such as file names, which
-// belong only in the server's log.
+// Whether the error describes the request. The text of such an error is safe to send to the client:
+// it only names the node or limit concerned. Other errors may contain internal details, such as
+// file names, which belong only in the server's log.
 bool is_about_the_request(raft::Errc error) {
   using raft::Errc;
   return error == Errc::busy || error == Errc::conflict || error == Errc::id_taken ||

@@ -10,8 +10,8 @@
 
 namespace kv {
 
-/// Uses bounded memory. If more keys are read than can be reported, it keeps a sample that favours
-/// frequently read keys.
+/// The keys that clients have read on this node and that are not yet reported in the Raft log.
+/// Memory is bounded: with too many keys, it keeps a sample that favours frequently read ones.
 class ReadMarks {
  public:
   void add(const Bytes& key, LogTime expires);

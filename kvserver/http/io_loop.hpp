@@ -10,7 +10,8 @@
 
 namespace kv {
 
-/// An event loop that serves client connections. Call its functions only on the service's executor.
+/// An event loop that serves client connections. Call its functions only on the executor of the
+/// service, the application that answers the requests (HttpSetup::service).
 class IoLoop {
  public:
   /// `threads` is the server's number of I/O threads, each of which runs one IoLoop. If `threads`

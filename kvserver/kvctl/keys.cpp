@@ -52,7 +52,7 @@ Failure unreadable_input() {
 }
 
 std::string read_input(std::FILE* input) {
-  constexpr std::size_t bytes_max = std::size_t{4} << 20;  // The largest --max-value.
+  constexpr std::size_t bytes_max = std::size_t{4} << 20;  // The cap on kvserver --max-value.
   if (::isatty(::fileno(input)) != 0) print_note("Type the value, and then Ctrl-D.");
   std::string value(bytes_max + 1, '\0');
   value.resize(std::fread(value.data(), 1, value.size(), input));

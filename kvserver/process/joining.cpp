@@ -142,8 +142,9 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
   co_return co_await join();
 }
 
-// Whether to join instead, after a bootstrap has failed because a peer is already in a cluster. The
-// error text must be checked, because differing member lists also produce `conflict`.
+// Whether this node should join a cluster after its bootstrap failed with `error`. It should if a
+// peer already belongs to a cluster. Only the error text identifies that case, because differing
+// member lists also produce `conflict`.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
   const bool is_met =
@@ -341,9 +342,9 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // Suggest --advertise-raft if the timeout may mean that peers cannot reach this node. That is
-  // possible in any bootstrap. In a join, a leader that cannot connect says so by putting this
-  // node's address in the error.
+  // Suggest --advertise-raft if a timeout may mean that peers cannot reach this node. Any bootstrap
+  // timeout qualifies. A join timeout qualifies only if the error contains this node's address,
+  // which the leader includes when it cannot connect.
   const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
   if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

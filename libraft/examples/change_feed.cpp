@@ -42,7 +42,7 @@ class Feed {
     next_ = page.next;
   }
 
-  // One read gives the state and its index, so no command is missed or counted twice.
+  // Copies the current state and its index in one read, so no command is missed or counted twice.
   void start_over() {
     server_.read(raft::ReadLevel::stale, [&](raft::Index applied) {
       copy_.load(replicated_.save());
@@ -63,7 +63,7 @@ int main(int argc, char** argv) try {
   raft::ServerOptions options{.id = 1, .data_dir = argc > 1 ? argv[1] : "feed-data"};
   options.node.listen = "127.0.0.1:0";
   options.group.founding = raft::bootstrap_alone();
-  // Compact the log early, so that a line of many words makes the feed fall behind and recover.
+  // Keep the log short, so that a long input line shows how the feed recovers from compaction.
   options.group.retention = {.snapshot_log_entries = 50, .trailing_entries = 10};
   Tickets tickets;
   raft::Server server(options, tickets);

@@ -147,7 +147,7 @@ class Cluster {
     if (!message) throw std::runtime_error("a message is malformed");
     auto& core = nodes_.at(message->to).core;
     if (!core) return;
-    // A leader ignores a member with a new instance id: it has lost its disk, log and term.
+    // A member whose instance id has changed has lost its log and term, so the leader ignores it.
     const raft::Member* member = core->membership().membership->find(message->from);
     if (core->is_leader() && member != nullptr && member->instance != packet.sender) return;
     core->receive(*message, now_);

@@ -55,7 +55,7 @@ struct Store {
     if (!node.group(id)) node.start_group({.group = id, .founding = how}, shards[id]).value();
   }
 
-  // Moves each shard one step towards its placement in group 0. Safe to repeat after a crash.
+  // Moves each shard a step towards the nodes that `places` lists. Safe to repeat after a crash.
   void follow_places() {
     std::map<raft::GroupId, std::set<raft::NodeId>> wanted;
     for (const auto& [name, text] : server.read([&] { return places.items; })) {

@@ -12,7 +12,7 @@ namespace raft::sim::maintenance {
 void run_some(World& world);
 
 /// Sets the cluster up, and changes its members during lasting faults. Checks that writes continue
-/// (invariant V37) and that harmless changes are accepted (V38).
+/// (invariant V37), and that changes which leave a healthy majority are accepted (V38).
 void change_members(Cluster& cluster, core::Random& random);
 
 /// Adds hosts to an empty world, and then replaces their disks, moves groups and reuses group ids.

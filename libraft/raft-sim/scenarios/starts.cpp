@@ -21,7 +21,7 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 /// The time allowed for a member to connect to each node in its membership, and for that node to
-/// query the member in return.
+/// learn of the member's cluster. After this time, the node must not bootstrap another cluster.
 constexpr Duration reached_within = seconds(3);
 /// The longest time assumed between a node sending a reply, such as its consent to a bootstrap, and
 /// the receiver acting on it.
@@ -86,7 +86,8 @@ class Site {
     trace_.remark(computer.id, "starts with " + describe(founding));
     const Result<void> started = computer.node->start(founding);
     if (started) computer.life = {founding, world_.now()};
-    // invalid_argument is correct for an empty directory without an option to bootstrap or join.
+    // The start may fail only with invalid_argument. That error is expected if the data directory
+    // is empty and the node is told neither to bootstrap nor to join.
     require(started || started.code() == Errc::invalid_argument, "O3", computer,
             "does not start: " + (started ? "" : started.error().detail));
     look();
@@ -197,9 +198,11 @@ class Site {
 
   void check_failure(Computer& computer) {
     const Error why = *computer.life->status.failure;
-    // Checks invariant O5: only a node that the operator removed may fail with `removed`, or fail
-    // while it has peers. A node without peers may fail, for example when another cluster contacts
-    // it. The polled membership can be stale, so peers count only after `in_flight_max`.
+    // Invariant O5: two kinds of failure are allowed only if the operator has removed the node:
+    // 1. A failure with Errc::removed.
+    // 2. Any failure while the node's cluster has other members. The polled membership can be
+    //    stale, so it must have listed other members for `in_flight_max`.
+    // A sole member may fail, for example when another cluster contacts it.
     const bool has_others = computer.members().members.size() > 1 &&
                             computer.life->is_among_others.lasts(in_flight_max, world_.now());
     const bool is_expelled = why.code == Errc::removed || has_others;
@@ -298,10 +301,13 @@ class Installer {
     pause();
   }
 
-  /// Checks that a cluster survives when its initial members are wiped and bootstrap a second
-  /// cluster. The other nodes are down meanwhile, and must elect a leader after they restart. The
-  /// second cluster's membership omits them, and has a higher log index than the first's. If the
-  /// options specify a cluster id, both clusters have that id.
+  /// Checks that a cluster survives when its initial members bootstrap a second cluster:
+  /// 1. All nodes stop. The initial members are wiped, and bootstrap again. If the options specify
+  ///    a cluster id, both clusters have that id.
+  /// 2. The second cluster updates its membership repeatedly, to make it look newer (by log index)
+  ///    than the first cluster's.
+  /// 3. The remaining nodes, which belong only to the first cluster, restart. They must elect a
+  ///    leader.
   void founds_twin() {
     // Let all joins finish first. A node that is still joining would retry after its restart, and
     // could join the second cluster by mistake.

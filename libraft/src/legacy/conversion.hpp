@@ -12,7 +12,8 @@
 namespace raft::legacy {
 
 /// Opens the log. If the directory has the old formats, converts it first. The caller must have
-/// locked the directory, created its snapshots folder, and called settle_switch().
+/// locked the directory, created its snapshots folder, and called settle_switch() to finish or undo
+/// any interrupted conversion.
 ///
 /// `converter` may be null. `boot` is the number of times that the node has started; nothing is
 /// converted if check_boot() rejects that number. Errors from the storage engine, from log recovery

@@ -23,8 +23,8 @@ SnapshotMeta skipped(SnapshotMeta meta) {
   return meta;
 }
 
-/// Returns the metadata of a new group's first snapshot. The group continues from the snapshot's
-/// index and term, so both are raised above those of the former group.
+/// Returns the metadata of the first snapshot of a new group that takes over an old group's
+/// `state`. Raises the index and term, so that the new group's log starts above the old group's.
 SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> founders) {
   state.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
   return replica::with_founders(std::move(state), std::move(founders));
@@ -89,7 +89,7 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
 }  // namespace
 
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
-  // The earliest plausible time, in microseconds since 1970. It falls in the year 2005.
+  // A clock that shows less than this is taken to be wrong. Microseconds since 1970 (year 2005).
   constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 50;
   constexpr std::uint64_t fallback_distance = std::uint64_t{1} << 32;
   const auto since_1970 = std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch());
@@ -104,7 +104,7 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
 
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
   constexpr std::uint64_t distance_min = std::uint64_t{1} << 16;
-  // The earliest plausible time, in seconds since 2020. It falls in the year 2024.
+  // A clock that shows less than this is taken to be wrong. Seconds since 2020 (year 2024).
   constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 27;
   constexpr std::int64_t clock_max = std::int64_t{1} << 31;
   constexpr std::chrono::sys_days epoch{std::chrono::year{2020} / 1 / 1};
@@ -140,8 +140,8 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
-  // Mark the old replica as retired, so that it cannot start again. The next step applies entries
-  // to its store that the old group may never commit.
+  // Mark the old replica as retired, so that it cannot start again. A restart would be unsafe,
+  // because apply_rest() fills its store with entries that the old group may never commit.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
   if (done) done = apply_rest(machine, old_store, log->last);
   if (!done) return done;

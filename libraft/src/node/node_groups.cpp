@@ -42,8 +42,8 @@ void Node::Impl::release(GroupId id) {
 
 // --- starting ---
 
-// Reads the log and restores the machine on the calling thread: that takes long, and the other
-// groups must not wait for it.
+// Reads the log and restores the state machine on the calling thread. This work is slow, and on the
+// node's strand it would block the other groups.
 Result<Group*> Node::Impl::start_group(GroupOptions options, node::MachinePtr machine) {
   options.founding.backup = storage::absolute_path(options.founding.backup);
   const Result<std::uint64_t> earlier_runs = reserve(options.group, Use::starting);
@@ -125,7 +125,8 @@ void Node::Impl::close_stopping_groups() {
   }
 }
 
-// A worker destroys the state machine, which may take long to close its store or free its memory.
+// Destroys a stopping group's GroupRun once its jobs have finished. The state machine is destroyed
+// on a worker thread, because closing its store or freeing its memory can be slow.
 void Node::Impl::drained(GroupId id) {
   std::unique_ptr<node::GroupRun>& run = endings_.at(id).draining;
   node::MachinePtr machine = run->take_machine();

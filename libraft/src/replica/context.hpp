@@ -116,7 +116,7 @@ struct Context {
   NodeId told_leader;  ///< The leader that was last reported to Driver::leader_changed().
   LeaderClock leader_clock;
   std::set<NodeId> connected;
-  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set while a needed snapshot lacks disk space.
+  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set while the disk has no room for it.
   Counters counters;
   bool is_pumping = false;
 };

@@ -94,7 +94,8 @@ class Folder::File {
     synced_ = {written(), false};
     mark();
   }
-  /// Overrides what sync() has recorded, for a file that an earlier process left unsynced.
+  /// Sets the content that counts as synced. Used when the folder is rebuilt from an image in which
+  /// this file still had unsynced writes.
   void set_synced(Synced synced) { synced_ = std::move(synced); }
   Synced synced() const {
     return {synced_.content, synced_.was_emptied || (mark_ != nullptr && !is_marked())};

@@ -31,8 +31,8 @@ class MemoryMap final : public OrderedMap {
   std::unique_ptr<View> view() override { return std::make_unique<btree::View>(tree_.root()); }
   std::unique_ptr<Replacement> replace() override { return std::make_unique<NewTree>(*this); }
 
-  // The visitor of get() or scan() may write to the map. Both hold a reference to the root, which
-  // makes such a write copy the pages being read instead of changing them.
+  // get() and scan() hold a reference to the root page, because `visit` may write to the map. While
+  // the root is shared, a write copies pages instead of changing those being read.
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     const btree::PagePtr root = present_root();

@@ -28,7 +28,7 @@ bool is_paused(const std::optional<Shortage>& shortage, Instant now) {
   return shortage && now < shortage->until;
 }
 
-/// Ends the pause after a failed restore, so that a new snapshot file is tried at once.
+/// Cancels the backoff that follows a failed restore, so that a new snapshot file is tried at once.
 void end_pause(std::optional<Shortage>& shortage) {
   if (shortage) shortage->until = {};
 }
@@ -239,7 +239,8 @@ std::optional<Job> MachineState::choose(Restoring& restoring, Instant now) {
              std::exchange(restoring.reads, {})};
 }
 
-/// Chooses the next step of healing. The store is not quarantined until a snapshot has arrived.
+/// Chooses the next job in replacing an unusable state with a peer's snapshot. The old store is set
+/// aside (quarantined) only after that snapshot has arrived.
 std::optional<Job> MachineState::choose(const Healing& lost, Instant now) const {
   if (is_paused(lost.shortage, now)) return std::nullopt;
   if (lost.step == Step::mark) return Job{Kind::mark};

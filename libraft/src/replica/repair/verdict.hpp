@@ -42,13 +42,13 @@ struct CollectedDigests {
 /// Compares the digests. Sets only `verdict`, `differing`, `absent` and `copies` in the result.
 StateComparison judge(const CollectedDigests& collected, const Membership& membership);
 
-/// Returns the digest that is known to be correct, if there is one. A digest is correct if the
-/// operator has chosen its member, or if a majority (at least two members) reports it. Members in
-/// `collected.copies` do not count towards that majority.
+/// Returns the digest that is known to be correct, if there is one. Two rules are tried in order:
+/// 1. If the operator has declared a member correct, take trusted_digest(). Otherwise take the
+///    digest of a majority of at least two members, not counting `collected.copies`.
+/// 2. Take the digest that every member with a usable state reports.
 ///
-/// A digest is also correct if it is unanimous among the members that are not healing. Unanimity is
-/// not enough if a disagreement is unresolved and some member's state came from a peer's snapshot.
-/// That snapshot may have overwritten the only correct state.
+/// Rule 2 is skipped if a disagreement is unresolved and some member's state came from a peer's
+/// snapshot. That snapshot may have overwritten the only correct state.
 std::optional<std::uint64_t> settled_digest(const CollectedDigests& collected,
                                             const Membership& membership);
 

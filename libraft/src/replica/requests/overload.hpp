@@ -13,7 +13,7 @@ namespace raft::replica {
 /// The time per command is estimated from the state machine's apply jobs (batches of commands).
 ///
 /// The estimate is deliberately low, to avoid needless rejections. It excludes a job's fixed cost,
-/// such as a sync. It is based on recent long jobs; long_time() is the threshold.
+/// such as a sync. It is based on recent jobs that took at least long_time().
 class Overload {
  public:
   explicit Overload(Duration election_timeout) : election_timeout_(election_timeout) {}

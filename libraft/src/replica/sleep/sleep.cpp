@@ -101,9 +101,9 @@ void Sleep::sleep_if_idle() {
     }
     return;
   }
-  // The leader stays awake for two election timeouts after a peer last applied an entry, because
-  // the peer reports an apply backlog for that long. A leader that slept sooner would keep the
-  // stale report until it woke up.
+  // Stay awake for two election timeouts after the log grows or a peer applies an entry; either
+  // event changes the sum `work`. A peer keeps reporting its apply backlog for that long. A leader
+  // that slept sooner would keep the outdated report until it woke up.
   std::uint64_t work = core_.log().last_index().value;
   for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
   if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;

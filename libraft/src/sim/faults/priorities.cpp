@@ -13,10 +13,11 @@ std::uint32_t priority_of(const Profile& profile, NodeId id) {
   return static_cast<std::uint32_t>(core::Random(profile.seed * 100 + id.value).between(0, 3));
 }
 
-// Waits until each group has a stable leader of the highest priority. With `spread_leaders`,
-// "stable" means unchanged for 150 election timeouts instead of one. That option also transfers
-// leadership between nodes of equal priority, with a backoff between attempts. The longer wait
-// keeps the first few backoffs from being mistaken for stability.
+// Waits until each group has a leader of the highest priority that stays for one election timeout.
+//
+// With `spread_leaders`, the leader must stay for 150 election timeouts. That option also transfers
+// leadership between nodes of equal priority, and backs off between attempts. A short wait could
+// end during a backoff, while a transfer is still to come.
 void check_priorities(World& world) {
   const Profile& profile = world.profile();
   if (!profile.has(Fault::priorities) || world.checkers().violation()) return;

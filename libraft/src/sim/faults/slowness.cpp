@@ -11,7 +11,8 @@ namespace {
 struct SlownessRow {
   const char* name;
   Fault fault;
-  // The range of Slowness::each, in hundredths of an election timeout.
+  // Bounds on how long one slow operation takes (Slowness::each), in percent of an election
+  // timeout.
   std::uint64_t least;
   std::uint64_t most;
 };

@@ -37,8 +37,8 @@ struct Crash {
   std::vector<std::string> losses{};
 };
 
-/// Returns `meta` plus a record that stores `applied`. The checks use that record to identify which
-/// commit a store contains.
+/// Returns `meta` plus a record that holds the index `applied`. When a store is reopened, the
+/// checks read that record to learn which of the store's commits survived.
 std::vector<MetaRecord> with_index(std::span<const MetaRecord> meta, Index applied);
 bool is_index_record(BytesView key);
 

@@ -14,7 +14,8 @@ using OnViolation = std::function<void(const Summary::Violation&)>;
 
 Summary run(std::uint64_t seed, const Options& options, const Subject& subject,
             const OnViolation& on_violation);
-/// Runs the seed without explaining its violation. Used to repeat a run for its trace or timeline.
+/// Like run(), but does not analyse why a violation arose. Used to repeat a run in order to record
+/// its trace or timeline.
 Summary run_unexplained(std::uint64_t seed, const Options& options, const Subject& subject);
 /// Returns the lines of report_of() that follow the headline, without shortening them.
 std::string details_of(const Summary::Violation& violation, const Options& options,

@@ -88,7 +88,7 @@ class Page : public Counted {
 
   /// Whether one page can hold these sorted cells. Always true if they are too few to be split.
   static bool can_hold(std::span<const Cell> cells);
-  /// Requires can_hold(). Leaves have height 0.
+  /// Creates a page that holds `cells`, which must satisfy can_hold(). `height` is 0 for a leaf.
   static PagePtr make(std::size_t height, std::span<const Cell> cells);
   PagePtr copy() const;
   ~Page();
