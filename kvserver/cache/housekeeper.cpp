@@ -24,9 +24,9 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr raft::Duration look_interval = std::chrono::milliseconds(100);
-// Caps the pause between proposals, which is a multiple of the last proposal's latency. Keys expire
-// only when a log entry is applied, so without the cap one disk stall could delay expiry for a long
-// time.
+// The longest pause between the housekeeper's proposals. The pause grows with the last proposal's
+// latency, so one disk stall could otherwise cause a very long pause. That would delay expiry,
+// because keys expire only when a log entry is applied.
 constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
 constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
@@ -52,8 +52,8 @@ bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
   note_peak(bytes);
   const bool is_worth_it = (is_short || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
   looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
-  // Always rewrite the files when the disk first runs low on space. They may contain overwritten
-  // values, whose space cannot be detected from the live data size.
+  // Rewrite the files whenever a disk space shortage begins, even if the data has not shrunk.
+  // Overwriting a value leaves garbage in the files without reducing `bytes`.
   const bool has_become_short = !std::exchange(was_short_, is_short) && is_short;
   if (!has_become_short && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
   peak_ = bytes;
@@ -99,8 +99,8 @@ SpareMemory::Next SpareMemory::step() {
   return next;
 }
 
-// Returns true after each small drop in the data size, so that the heap is trimmed in small steps.
-// Trimming `allowance_` bytes at once would lock the heap for tens of milliseconds.
+// Whether the data has shrunk enough to trim the heap again. The threshold is low to keep each trim
+// short: one large trim would lock the heap for tens of milliseconds.
 bool SpareMemory::has_data_shrunk() {
   const std::uint64_t bytes = store_.state().bytes;
   data_peak_ = std::max(data_peak_, bytes);
@@ -155,9 +155,9 @@ asio::awaitable<void> Housekeeper::tick() {
     const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    // In an upgraded cluster, a new leader keeps the current data size limit until its store has
-    // caught up with the log. limit_for() chooses between the old and the new default limit by the
-    // store's data size, which is stale until then.
+    // A new leader keeps the current data size limit until it has applied the log up to `awaited`.
+    // Before that, the store's data size is stale, and limit_for() uses that size to choose between
+    // the default limits of cluster versions 1 and 2. An explicit limit needs no wait.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
     auto command = next_tick(state, store.now(), limit);
@@ -249,8 +249,9 @@ asio::awaitable<void> Housekeeper::watch_contact() {
   }
 }
 
-// Whether the store's files should be rewritten because disk space is low. An in-memory store is
-// rewritten as a full snapshot, so it qualifies only if the free space exceeds twice `live_bytes`.
+// Whether the store's files should be rewritten because disk space is low. An on-disk store
+// (may_block()) can always be rewritten. An in-memory store has to write a full snapshot, so it
+// needs more than twice `live_bytes` of free space.
 bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
   const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
   if (free >= ample_bytes || !backend_.status().shortage) return false;

@@ -7,18 +7,22 @@ namespace kv {
 
 /// Each enumerator's value is the first cluster version that has the feature.
 enum class Feature : std::uint8_t {
-  eviction_order = 2,    ///< Keys are evicted by usage instead of by expiry time.
-  present_limit = 2,     ///< The default data limit is lower than in version 1.
-  fingerprints = 2,      ///< A command may begin with the fingerprint of its request.
-  short_replies = 2,     ///< A session's cached get and touch replies omit the value.
+  eviction_order = 2,  ///< Keys are evicted by usage instead of by expiry time.
+  present_limit = 2,   ///< The default data limit is lower than in version 1.
+  /// An encoded command may begin with a hash (fingerprint) of the client's request.
+  fingerprints = 2,
+  /// When a session caches the reply to a get or touch for retries, it omits the key's value.
+  short_replies = 2,
   founding_index = 2,    ///< The store records the log index at which the cluster was founded.
   weighed_eviction = 3,  ///< The eviction queues are measured in bytes instead of keys.
-  certain_room = 3,      ///< A write evicts worse candidates if the best free too little.
+  /// If the bounded search for little-used keys frees too few bytes, a write evicts other keys too.
+  certain_room = 3,
   /// Changes the session name derived from some Idempotency-Key headers. Headers of the form
   /// CLIENT:SEQUENCE are not affected.
   renamed_sessions = 3,
   ordered_writes = 3,  ///< Pipelined writes are applied in the order of their proposal.
-  refused_growth = 4,  ///< The state machine refuses a command whose data does not fit.
+  /// The state machine enforces the data size limit: a full store refuses commands that add data.
+  refused_growth = 4,
   /// The cluster executes the retry of a command that it refused for lack of space, instead of
   /// repeating the refusal.
   new_attempts = 4,

@@ -60,8 +60,8 @@ std::string NextStart::check() {
     return early->text.substr(0, early->text.find('\n'));
   }
   Options next = std::get<Configuration>(parsed).options;
-  // Skip the TLS and token files if the running node uses the same ones. The node already reloads
-  // them when they change, and reports any errors.
+  // Watch the files that the next start needs. Leave out the TLS and token files if the running
+  // node uses the same ones, because it already reloads them on a change and reports any errors.
   std::vector<std::string> files = secret_files(next);
   if (files == secret_files(running_.options)) files.clear();
   files.insert(files.end(), {running_.file, next.join_token_file, next.join_authority});

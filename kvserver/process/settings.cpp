@@ -76,8 +76,8 @@ void Settings::add_command_line(const std::vector<std::string>& arguments) {
       command_line);
 }
 
-// An unknown KVSERVER_ variable is only a warning, because orchestrators set variables that are
-// named after their services.
+// Reads settings from the KVSERVER_* environment variables. An unknown name is only a warning,
+// because orchestrators add their own variables, such as KVSERVER_SERVICE_HOST in Kubernetes.
 void Settings::add_environment() {
   const auto setting_of = [&](const std::string& variable) {
     constexpr std::string_view prefix = "KVSERVER_";

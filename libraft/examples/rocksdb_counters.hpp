@@ -169,9 +169,9 @@ class Counters final : public raft::DurableStateMachine {
     check(batch.Put(applied_key, std::to_string(applied.value)));
   }
 
-  /// Visits the keys from `first` up to `end` (no limit if empty) until `visit` returns false. It
-  /// ignores range tombstones, and uses Get() to skip deleted keys. Before RocksDB 8.6.3, an
-  /// iterator that applies range tombstones may end early with an OK status at an unreadable table.
+  /// Visits the keys from `first` up to `end` (no limit if empty) until `visit` returns false.
+  /// Before RocksDB 8.6.3, an iterator that applies range deletions may silently stop at an
+  /// unreadable table. To avoid that bug, leave it to Get() to filter out range-deleted keys.
   template <class Visit>
   void scan(const std::string& first, const std::string& end, Visit visit) const {
     rocksdb::ManagedSnapshot moment(db_.get());

@@ -37,9 +37,10 @@ class WaitTimeout : public TestFailure {
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< The number of initial nodes. Node ids start at 1.
   /// The options of every node. TestCluster overwrites the fields `group` and `founding`. If
-  /// `retention` has its default value, TestCluster also sets `trailing_entries` to 0, so that a
-  /// snapshot compacts the log. A test that lowers a snapshot limit should set `trailing_entries`
-  /// to 0 itself, or a lagging node may catch up from the log instead of from a snapshot.
+  /// `retention` has its default value, TestCluster also sets `retention.trailing_entries` to 0, so
+  /// that a snapshot compacts the log. A test that changes `retention` to take snapshots sooner
+  /// should set that field to 0 itself. Otherwise the log keeps old entries, and a lagging node may
+  /// catch up without a snapshot.
   GroupOptions group{};
   /// The timeout of calls that set no deadline, as in ServerOptions.
   Duration patience = ServerOptions{}.patience;
@@ -85,10 +86,11 @@ class TestCluster {
   /// Bootstraps the cluster, and returns once all nodes have applied the leader's whole log.
   /// `subject` needs only `machine` or `durable_machine` to be set.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Ends the tasks and compares the nodes' state machines. Throws if an invariant was violated,
-  /// unless a TestCluster function has already thrown that violation. If only a Server call has
-  /// thrown it, it is thrown again, because the test may have caught it as an ordinary error. Also
-  /// throws if the test has not waited since it last spawned a task. Never throws after finish().
+  /// Ends the tasks and compares the nodes' state machines. Never throws after finish(). Otherwise
+  /// it throws in two cases:
+  /// - An invariant was violated, and no TestCluster function has thrown the violation yet. A throw
+  ///   from a Server call does not count, since the test may have caught it as an ordinary error.
+  /// - The test has not waited since it last spawned a task.
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;

@@ -54,9 +54,11 @@ void Load::answered(std::size_t number, const Result<Applied>& result) {
   world_.later(result ? pause : pause_after_error, [this, number] { propose(number); });
 }
 
-/// Whether the request may validly end in unknown_outcome. It may if its deadline has passed. A
-/// request without a session may also end that way after four election timeouts, provided that the
-/// caller's node has applied an entry from a later term than the request's.
+/// Whether the request may validly end in unknown_outcome. That is allowed after its deadline, or
+/// earlier if all of these hold:
+/// - The request has no session.
+/// - It has waited for at least four election timeouts.
+/// - The caller's node has applied an entry from a later term than the request's.
 bool Load::may_be_unknown(const Service& service) const {
   const Duration took = world_.now() - service.asked;
   if (took >= service.caller.deadline) return true;

@@ -31,9 +31,9 @@ EntryId* Core::awaited() {
 /// Tracks whether a replica that started with an empty log has become a member. Called for each
 /// committed membership.
 ///
-/// While catching up, the replica may replay its own earlier addition and removal, and must not act
-/// on them. An erased replica ignores such entries while its tombstone (`hard_.erased`) is set. So
-/// an empty replica gets a tombstone too, once the cluster version supports erasure.
+/// While catching up, the replica may replay old entries that added and removed it. To make it
+/// ignore them, this sets the tombstone `hard_.erased`, as if the replica had been erased. That
+/// needs a cluster version with Feature::erasure.
 void Core::follow_return(const LoggedMembership& committed) {
   const auto is_named_by = [this](const LoggedMembership& logged) {
     return logged.membership->names(options_.id, options_.instance);
@@ -43,10 +43,11 @@ void Core::follow_return(const LoggedMembership& committed) {
       hard_.erased = {hard_.term, {}, *first_contact_};
     if (hard_.erased || is_named_by(committed)) first_contact_.reset();
   }
-  // Clear the tombstone set above if `committed` is a new change rather than replayed history, and
-  // the replica was a member just before it. A change is new if it follows both the log's base and
-  // `erased.awaited`, the end of the leader's log at first contact. This cannot wait: `committed`
-  // may remove the replica, and with the tombstone set that removal would be ignored.
+  // Clear the tombstone set above once the replica has proved to be a member. Do it now, because
+  // `committed` may remove the replica, and the tombstone would hide that removal. Both must hold:
+  // - `committed` is a new change, not replayed history. It follows the log's base and
+  //   `erased.awaited`, the leader's last entry when it first contacted this replica.
+  // - The membership just before `committed` includes this replica.
   const Erasure& erased = hard_.erased;
   if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
   if (committed.index <= std::max(erased.awaited.index, log_.base().last.index)) return;
@@ -66,7 +67,7 @@ void Core::follow_return(const LoggedMembership& committed) {
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
   if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;
-  // If the leader has sent only a snapshot so far, the end of its log is still unknown.
+  // Keep waiting if the leader has sent only a snapshot, since its last entry is not known yet.
   if (hard_.erased.awaited == EntryId{} && hard_.commit == log_.base().last.index) return;
   const LoggedMembership& current = log_.membership_at(hard_.commit);
   if (!current.membership->names(options_.id, options_.instance)) return;

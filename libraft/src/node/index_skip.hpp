@@ -23,8 +23,8 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
 /// Returns the term at which a restored or recovered cluster starts. Terms serve as fencing tokens,
 /// so the result must exceed every term of the former cluster. The number of seconds since 2020 is
-/// used, because no cluster averages one election per second. The increase over `last` must be less
-/// than 2^32, or nodes reject the term.
+/// used, because no cluster averages one election per second. That number is capped at 2^31,
+/// because nodes reject a term that jumps by 2^32 or more.
 ///
 /// If the clock value is implausibly early or at most `last`, the result is `last` plus an offset
 /// that changes every second. A later restore is then not guaranteed a higher term than this one.

@@ -48,9 +48,10 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// Erases the group's log, and tries once more if damage_left() still finds corruption. The engine
-// drops a corrupt table file only after a read has hit the corruption. For records that log
-// compaction has already deleted, damage_left() is the first such read.
+// Erases the group's log, in up to two attempts. The engine drops a corrupt table file only after a
+// read has hit the corruption. The first attempt can therefore miss corruption in records that log
+// compaction has deleted, since it does not read them. damage_left() does read them, which lets the
+// second attempt drop the file.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;

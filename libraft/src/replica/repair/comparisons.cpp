@@ -29,8 +29,9 @@ Comparisons::Comparisons(Context& context, StateStanding standing)
   seek_confirmation();
 }
 
-// Accepts only Compare entries appended since the replica started. A new entry has a higher index
-// than `last_at_start_`, or a higher term if a later leader has overwritten uncommitted entries.
+// Whether applying `entry` starts a comparison. Only a Compare entry appended since the replica
+// started does so. Such an entry has a higher index than `last_at_start_`, or a higher term if a
+// later leader has overwritten uncommitted entries.
 bool Comparisons::begins_at(const Entry& entry) const {
   return std::holds_alternative<Compare>(entry.body) && integrity_.compare &&
          (entry.index > last_at_start_.index || entry.term > last_at_start_.term);
@@ -56,9 +57,10 @@ void Comparisons::abandon() {
 
 // --- whether the state is confirmed ---
 
-/// Updates `standing_` and the marker files that persist it. A failed file update is only logged,
-/// because a stale marker does little harm. After a restart, the replica may treat a confirmed
-/// state as unconfirmed, or forget until the next comparison that the replicas' states differ.
+/// Updates `standing_` (whether this replica's state is confirmed, copied or disputed), and
+/// persists it in marker files. A failed file update is only logged, because it does little harm.
+/// At worst, a restarted replica treats a confirmed state as unconfirmed, or is unaware of a
+/// dispute until the next comparison.
 void Comparisons::handle(StandingEvent event) {
   const StateStanding former = std::exchange(standing_, next(standing_, event));
   for (const MarkChange change : mark_changes(former, standing_)) {
@@ -75,9 +77,9 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
-/// Called when a snapshot starts to arrive from `source`. If an earlier comparison rejected the
-/// state of `source`, the snapshot may still contain that wrong state. In that case this replica
-/// treats the disagreement as unresolved again, unless it has no usable state of its own.
+/// Records that a snapshot has started to arrive from `source`. If an earlier comparison found the
+/// state of `source` wrong, the snapshot may be wrong too. This replica then marks its own state as
+/// disputed, unless it has no usable state.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
   if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
@@ -97,10 +99,10 @@ void Comparisons::maintain(Instant now) {
 }
 
 /// Schedules another comparison, with backoff, if a replica's state is still unconfirmed after
-/// `round`. The retry collects digests that were missing from this replica or a connected member.
+/// `round`. It retries only if `round` lacked the digest of this replica or of a connected member.
 /// Polling is needed because members do not announce when they can compute a digest again.
 ///
-/// There is no retry if no such digest was missing, or if the states differ with no majority.
+/// A split (the states differ and no majority agrees) is not retried.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
                                     Instant now) {
   if (awaits_confirmation() && confirmation_.after >= round.index) return;
@@ -119,8 +121,8 @@ void Comparisons::plan_confirmation(const Round& round, const StateComparison& r
 
 // --- starting a comparison ---
 
-// Requests a comparison at an index above both `after` and the applied index. This replica can no
-// longer compute a digest for a Compare entry that it has already applied.
+// Requests a comparison at a log index above `after`. The index must also be above the applied
+// index, because this replica cannot hash its state as it was at an earlier entry.
 void Comparisons::want(Index after, NodeId trusted) {
   if (round_ && round_->index > after && (!trusted || trusted == round_->collected.trusted)) return;
   const CompareRequest request{std::max(after, core_.applied_index()), trusted};
@@ -164,9 +166,9 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
   const bool is_under_way = round_ || led_.appended > core_.commit();
-  // If the last comparison carried the operator's choice of the correct replica, wait before
-  // starting another. A new comparison would cancel that choice on members that have not acted on
-  // it yet.
+  // An operator can start a comparison that declares one replica's state correct (trusted). Pause
+  // after such a comparison, because a new one would cancel the declaration on members that have
+  // not acted on it yet.
   const bool has_just_trusted = trust_result_.trusted && trust_result_.index == ended() &&
                                 now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_trusted || leader.transfer) return;
@@ -213,9 +215,8 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // Report no digest if the operator has declared this replica's state correct, but a snapshot has
-  // replaced that state since the replicas began to disagree. The operator may have meant the state
-  // from before the snapshot.
+  // The operator has declared this replica's state correct, but may have meant the state that a
+  // peer's snapshot replaced during the dispute. Decline the declaration by reporting no digest.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -298,9 +299,10 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 
 // --- results ---
 
-/// Updates `losers_`, the members that may still hold a rejected state. Called after a comparison
-/// has found this replica's state correct. A member that reported no digest is treated like one
-/// whose digest differs.
+/// Updates `losers_`, the members that may still hold a wrong state. Called after a comparison has
+/// found this replica's state correct. A member is listed if its digest differs or is missing,
+/// unless it is healing. Members are added only after a split (no majority agreed on a digest); at
+/// other times the set can only shrink.
 void Comparisons::note_losers(const CollectedDigests& collected, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());

@@ -15,12 +15,13 @@ class NodeHeartbeats {
   /// Registers a group's timing. The shortest intervals of all registered groups apply.
   void serve(const Timing& timing);
 
-  /// Returns over how many ticks the node may spread its work on the groups, and still visit each
-  /// group in every heartbeat interval. Leaves one tick as a margin, but returns at least 1.
+  /// Returns the number of ticks in a heartbeat interval, less one as a margin, but at least 1. A
+  /// node with many groups may take this many ticks to service each group once.
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);
-  /// Arriving bytes count as contact, since the peer's next heartbeat may be queued after them.
+  /// Records any incoming bytes as a sign that the peer is alive. Its next heartbeat may be queued
+  /// behind a large message.
   void bytes_arrived(NodeId from, Instant at);
   /// Call this when the connection to the peer has closed or was replaced.
   void forget(NodeId peer) { heard_.erase(peer); }

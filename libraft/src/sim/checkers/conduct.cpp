@@ -138,9 +138,9 @@ bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   return core.is_leader() && member != nullptr && member->instance != directory->second;
 }
 
-// Returns the leader's replication state for `peer`. Times are stored relative to the election
-// deadline, so that they stay comparable when the replica shifts all its timestamps after a process
-// pause or a sleep.
+// Returns the leader's replication state for `peer`. Times are relative to the election deadline.
+// After a process pause or a sleep, the replica shifts that deadline and its other timestamps by
+// the same amount, so the relative times do not change.
 Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
   const core::Progress& progress = leader.leader_state()->peers.at(peer);
   return {leader.term(),

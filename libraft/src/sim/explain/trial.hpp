@@ -77,10 +77,10 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
 /// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command. This
-/// covers states that the simulated cluster never checked, because a durable machine may commit
-/// several commands at once. Returns the message of the first failed check, and records its log
-/// index in `transcript`.
+/// Replays the transcript on a fresh machine and runs Subject::check after every command. In the
+/// simulated cluster, a durable machine may commit several commands at once, which leaves the
+/// states between them unchecked. Returns the message of the first failed check, and records its
+/// log index in `transcript`.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
 /// A running machine, and the metadata that would accompany its snapshot.

@@ -47,8 +47,8 @@ struct Store {
   /// The last crash only killed the process, and the store has not been opened since.
   bool was_killed = false;
   /// All commits by applied index; index 0 is the empty store. Commits lost in a power cut stay in
-  /// this map because they can reappear: if the store overwrites its log in place, the next power
-  /// cut may undo the overwrite.
+  /// this map because they can reappear. For example, the store overwrites a lost commit's log
+  /// record, and the next power cut undoes that write.
   std::map<Index, Commit> commits;
   Index inherited;  ///< The store's applied index when it was last opened.
   Index promised;   ///< The highest durable_index() so far.
@@ -57,13 +57,15 @@ struct Store {
   Index shown_max{~std::uint64_t{0}};
 };
 
-/// Wraps a user's durable state machine, and checks its store after simulated crashes. The
-/// simulation cuts the power only between state machine calls. To test a cut during a call, this
-/// class opens a second instance of the state machine on the files that the cut would leave.
-/// Full-disk tests also use a second instance, since a full disk may stop a store permanently.
+/// Wraps a user's durable state machine, and checks its store after simulated crashes.
+///
+/// Two kinds of test run on a second instance of the state machine:
+/// - A power cut during a call, because a simulated node can crash only between calls. The second
+///   instance opens the files that the cut would leave.
+/// - A full disk, because that may stop a store permanently.
 class StoredMachine final : public DurableStateMachine {
  public:
-  /// `observed` wraps a DurableStateMachine in the store's folder.
+  /// `observed` must wrap a DurableStateMachine that keeps its files in `store.folder`.
   StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open);
 
   void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
