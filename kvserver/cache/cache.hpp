@@ -30,13 +30,13 @@ struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
   std::size_t watchers_max = 1024;   ///< The limit on watches and long polls combined.
   raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
-  /// The default data size limit of cluster version 1, which is higher than the current default. 0
-  /// if no default applies: the limit was set explicitly, or there is no limit.
+  /// The higher default that `data_bytes_max` has in cluster version 1. limit_for() uses it during
+  /// an upgrade. It is 0 if the user set `data_bytes_max` explicitly, or if there is no limit.
   std::uint64_t former_bytes_max = 0;
   /// Watches and long polls end once the node has had no leader, or a damaged store, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
-  /// The memory budget for jobs' reservations and for replies that clients have not read yet. Large
-  /// requests wait while the budget is used up.
+  /// The memory budget for replies. It covers the memory that running requests have reserved, and
+  /// the replies that clients have not read yet. Large requests wait while the budget is used up.
   std::size_t reply_bytes_max = std::size_t{64} << 20;
 
   /// Returns the data limit that this node sets for the cluster when it leads. Cluster version 2
@@ -123,9 +123,10 @@ class Cache {
   Awaitable<> poll(Lookup& lookup, Job& job, const Poll& poll);
   /// Reads the given keys, and returns them in the same order.
   Awaitable<Listing> get(Access& access, Job& job, std::vector<Bytes> keys);
-  /// Returns one page of keys and folders, limited to `limit` results and about 1 MiB. A folder is
-  /// the leading part of a key, up to the first `delimiter` after the range's prefix. If
-  /// `delimiter` is empty, only keys are returned.
+  /// Returns one page of keys and folders, limited to `limit` results and about 1 MiB. A folder
+  /// groups the keys that are the same up to the first `delimiter` after the range's prefix. With
+  /// prefix "a/" and delimiter "/", the keys "a/b/1" and "a/b/2" form one folder. If `delimiter` is
+  /// empty, only keys are returned.
   Awaitable<Listing> list(Access& access, Job& job, const Range& range, Listing::Shown shown,
                           std::size_t limit, BytesView delimiter = {});
   /// Checks that a watch may start at log index `from`, and returns the start index. Without
@@ -142,8 +143,8 @@ class Cache {
     return asked.value_or(limits_.default_ttl);
   }
   /// Executes all operations or none, and returns a reply for each. Keys and values are copied
-  /// before this call returns. Several log indexes in `any_of` widen the first operation's
-  /// condition to "the key was last changed at one of these indexes".
+  /// before this call returns. If `any_of` holds several log indexes, the first operation's
+  /// precondition is that its key was last changed at any one of them.
   Awaitable<Replies> write(Access& access, const Command& command,
                            std::span<const Index> any_of = {});
   /// Reserves memory for the values that the command will read, based on their current sizes.
@@ -160,9 +161,9 @@ class Cache {
 
   /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
-  /// Awaits `change` and returns its result. At the deadline of `access`, cancels `change` and
-  /// throws a Refusal with `unknown_outcome`. As an exception, if the cancelled `change` fails with
-  /// `conflict`, returns that more specific error.
+  /// Awaits `change` and returns its result. At the deadline of `access`, cancels `change`. If
+  /// `change` then fails with `conflict`, returns that error. Any other cancellation throws a
+  /// Refusal with `unknown_outcome`.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
   /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
@@ -182,7 +183,7 @@ class Cache {
   void drain();
   bool draining() const { return watchers_.is_closed(); }
 
-  /// See Store::now().
+  /// Estimates the current log time: the last entry's timestamp plus the local time since then.
   LogTime now() const { return store_.now(); }
   const CacheLimits& limits() const { return limits_; }
   Watchers& watchers() { return watchers_; }
@@ -284,19 +285,20 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
-  // How many bytes of large on-disk values were read inline on the executor. At
-  // `glanced_bytes_max`, reads move to other threads. A handler posted to the scheduler resets the
-  // count.
+  // The bytes of large on-disk values read on the executor since the scheduler's last time slice.
+  // Once this reaches `glanced_bytes_max`, reads move to other threads to keep the executor free.
   std::size_t glanced_bytes_ = 0;
   ReadMarks read_marks_;
-  // Evictable keys that get and touch operations in the log have read, waiting to be added to
-  // `read_marks_`. `last_reader_` is the highest log index of those operations.
+  // Evictable keys that were read but are not yet recorded in `read_marks_` for the eviction
+  // policy. They come from the get and touch operations of logged commands. `last_reader_` is the
+  // log index of the latest such command.
   std::vector<Bytes> unmarked_;
   Index last_reader_;
   bool is_marking_ = false;
   raft::SessionPool sessions_;
-  // The log time at which this node first saw Feature::renamed_sessions enabled. For
-  // `session_lifetime` after that, a retried write may still belong to a session with the old name.
+  // The log time at which this node first saw Feature::renamed_sessions enabled. That feature
+  // changes how session names are derived from Idempotency-Key headers. For `session_lifetime`
+  // after this time, a retried write may still belong to a session that was named the old way.
   std::optional<raft::Duration> renamed_by_;
   const std::shared_ptr<const void> backup_places_ = std::make_shared<int>();
   Room room_;

@@ -106,8 +106,8 @@ struct GroupBackend::Pending {
   Pending(const Look& what, const asio::any_io_executor& executor, Clock::time_point until)
       : look(what), timer(executor, until) {}
 
-  // A reader thread may call `look` only if it is the first to set `is_taken`. On a timeout, the
-  // waiting request sets that flag and returns, which leaves this reference dangling.
+  // Owned by the waiting request, so this reference dangles once that request times out. The
+  // timeout and a reader thread race to set `is_taken`. The thread may call `look` only if it wins.
   const Look& look;
   const Clock::time_point queued = Clock::now();
   asio::steady_timer timer;

@@ -19,8 +19,8 @@ constexpr auto check_interval = std::chrono::milliseconds(5);
 // Reservations are queued by size class. This is the upper bound of the smallest class.
 constexpr std::size_t first_lane_bytes = std::size_t{32} << 10;
 // The limit on the bytes reserved for each purpose (Scheduler::Use), such as replies to reads.
-// Encoding the values as text takes extra memory: typically as much as was reserved, and at worst
-// six times as much.
+// Actual memory use is higher, because reservations do not cover encoding a reply as text. The text
+// is typically as large as the reservation, and at worst six times as large.
 constexpr std::size_t use_bytes = std::size_t{8} << 20;
 // Each lane (reservation queue) may reserve this many bytes regardless of the other lanes. A lane
 // that holds nothing may also make one larger reservation.
@@ -125,9 +125,9 @@ Scheduler::Reservation Scheduler::grant(std::size_t bytes, Use use) {
             if (!self) return;
             lane.reserved -= bytes;
             of_use -= bytes;
-            // Post admit_waiters() instead of calling it now, when it would overestimate free
-            // memory. The request that releases this reservation has yet to add its reply to
-            // `unread_`, the size of the replies that clients have not read.
+            // Defer admit_waiters() until the request that held this reservation has added its
+            // reply to `unread_` (the bytes that clients have yet to read). A direct call would
+            // count the reply's memory as free.
             if (self->is_check_due_)
               self->post(Queue::short_requests, [at = self.get()] { at->admit_waiters(); });
           }};

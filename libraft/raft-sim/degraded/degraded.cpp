@@ -276,8 +276,9 @@ void Run::check_answers(std::size_t offered_before) {
           "an outcome is unknown too early on " + load_.lost_answer());
 }
 
-/// Checks V33: a caller on a healthy node waits no longer than an election, plus the time of the
-/// slow operations that no leader could avoid.
+/// Checks invariant V33: requests to a healthy node are answered within a time limit. The limit
+/// allows for an election, and for a number (`pieces`) of slow operations that would delay any
+/// leader.
 void Run::check_service() {
   if (drawn_.demand == Demand::flood || is_stuck()) return;
   Duration::rep pieces = drawn_.where == Where::nowhere ? 0 : 4;
@@ -314,9 +315,9 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
-  // A leader need not be replaced if its state machine is paused for less than half of the time.
-  // That holds for short pauses on a high-latency network (`is_far`), where clients write half as
-  // often and so trigger fewer pauses.
+  // Do not require a new leader for short state machine pauses on a high-latency network
+  // (`is_far`). A pause occurs once per fixed number of commands, and clients on that network write
+  // half as often. The leader is then paused less than half of the time, which is acceptable.
   const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
       drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);

@@ -13,12 +13,12 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The work folder holds the converted files. It is renamed from `building_name` to `moving_name`
-// once the old files have been removed.
+// Each folder being converted keeps its new files in a subfolder. The subfolder is renamed from
+// `building_name` to `moving_name` once the folder's old files have been removed.
 constexpr const char* building_name = "converted.tmp";
 constexpr const char* moving_name = "converted.move";
-// Renaming RocksDB's CURRENT file to `decided_name` commits the switch to the converted files. It
-// also protects a half-switched log, because every libraft release needs CURRENT to open a log.
+// Renaming RocksDB's CURRENT file to `decided_name` commits the switch to the converted files.
+// Without CURRENT, no libraft release can open the log while its files are only partly replaced.
 constexpr const char* current_name = "CURRENT";
 constexpr const char* decided_name = "CURRENT.aa8bf2e";
 // The marker log/converted.tmp/NAME.pending means that the old files in the folder NAME have not
@@ -99,8 +99,9 @@ Result<void> move_new_files(const fs::path& folder) {
   return done ? remove_tree(work) : done;
 }
 
-/// Checks that each folder that still has to be switched contains its converted files. Without this
-/// check, a folder whose disk is not mounted would look as if it had already been switched.
+/// Checks that each folder marked as pending still has its subfolder of converted files. A
+/// completed switch removes that subfolder, so without this check an unmounted disk would be
+/// mistaken for a completed switch.
 Result<void> check_pending_folders(const fs::path& log) {
   if (!is_there(log / building_name)) return {};
   const auto paths = list(log / building_name);

@@ -20,8 +20,8 @@ class Probe {
   Probe(const Probe&) = delete;
   Probe& operator=(const Probe&) = delete;
 
-  /// Calls `question` on another thread and returns its result. Returns nullopt if the call blocks
-  /// or throws: outside the sandbox, a concurrent caller would get no result at this point either.
+  /// Calls `question` on another thread and returns its result, or nullopt if it blocks or throws.
+  /// This shows what a real concurrent caller could observe at this moment.
   std::optional<std::uint64_t> ask();
 
  private:

@@ -36,7 +36,8 @@ class Bootstrap {
   bool is_active() const { return gathering_.has_value(); }
   bool is_founder() const { return gathering_ && gathering_->is_founder(); }
 
-  /// Call check_claim() and advance() on each tick. `core` is null until the replica exists.
+  /// Asks the peer recorded by claimed() whether this node really is a member of the peer's
+  /// cluster. Call this and advance() on each tick. `core` is null until the replica exists.
   void check_claim(const core::Core* core);
   void advance();
   void received(NodeId from, const FoundingRequest& request, Reply& reply, const Replica* replica,

@@ -16,8 +16,8 @@ inline constexpr std::size_t skipped_commands_max = 4096;
 
 class SkippedCommands {
  public:
-  /// Sets known_after(): this table covers only the log entries above `index`. Like add(), appends
-  /// to `changes` the records that the caller must store to persist the update.
+  /// Records that skipped commands are known only for log indexes above `index`. This function and
+  /// add() append records to `changes`, which the caller must store to persist the update.
   void begin_after(Index index, std::vector<MetaRecord>& changes);
   void add(Index index, std::vector<MetaRecord>& changes);
 

@@ -9,16 +9,16 @@
 
 namespace raft::replica {
 
-/// Divides disk space among the logs of a node's groups. Together they may use half of the space
-/// available to them: their current size plus what can be written before the disk runs low. Beyond
-/// that, each log is limited to an equal share. Example: two logs total 6 GB and 2 GB more can be
-/// written, so together they may use 4 GB, and each share is 2 GB.
+/// Divides disk space among the logs of a node's groups. Their joint budget is (used + spare) / 2,
+/// where `used` is their total size and `spare` is what can be written before the disk runs low. If
+/// they exceed the budget, each log is limited to an equal share of it. Example: with two logs, 6
+/// GB used and 2 GB spare, the budget is 4 GB and each share is 2 GB.
 class DiskShare {
  public:
   DiskShare(const Storage& storage, Driver& driver) : storage_(storage), driver_(driver) {}
 
-  /// Must be called periodically. `is_writing` is true while the snapshot or flush for which
-  /// begin_write() last reserved space is still running.
+  /// Records the log's current size, and releases begin_write()'s reservation a second after its
+  /// snapshot or flush has ended. `is_writing` is true while that write runs. Call it periodically.
   void update(std::uint64_t log_bytes, bool is_writing, Instant now);
   /// Returns the size to which this group's log should be compacted, if the log exceeds its share
   /// of the node's disk space.

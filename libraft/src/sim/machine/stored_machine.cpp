@@ -229,7 +229,8 @@ void StoredMachine::report(const std::optional<Breach>& breach) {
 
 // --- a full disk ---
 
-/// Decides at random whether to repeat the next call on a full disk, and if so copies the files.
+/// Decides at random whether the next commit() or restore() is also tested on a full disk. If so,
+/// returns a copy of the store's current files for that test to start from.
 std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   if (!store_.fills || store_.random.between(0, one_in) != 0) return std::nullopt;
   return store_.folder->after_kill();
@@ -249,8 +250,9 @@ void StoredMachine::try_on_full_disk(const Trial& trial) {
   report(on_full_disk);
 }
 
-/// Repeats the trial's call on a second state machine, and returns any violation. `room` is the
-/// disk's free bytes, or nullopt for no limit. The call may fail, but must not corrupt the files.
+/// Repeats a commit() or restore() (`trial.call`) on a copy of the store, and returns any
+/// violation. `room` is the disk's free bytes, or nullopt for no limit. The call may fail, but must
+/// not corrupt the files.
 std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t seed,
                                                std::optional<std::uint64_t> room) {
   sandbox::Folder folder(trial.before, store_.loses, seed, store_.tears);

@@ -41,8 +41,8 @@ namespace {
 // The page size, chosen so that a page plus malloc's header is 1 KiB. Larger pages are slower to
 // load, modify and copy.
 constexpr std::size_t page_bytes = 1016;
-// Limits a page's capacity to this multiple of its content, so a page with few cells takes less
-// than `page_bytes`.
+// A new page is allocated with at most this many times the bytes that it needs. This saves memory
+// on pages with few cells.
 constexpr std::size_t growth_max = 3;
 // A page that becomes less full than this percentage is merged with a sibling. The value is below
 // 50, because pages are only half full after a split.

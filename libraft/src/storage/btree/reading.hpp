@@ -22,9 +22,9 @@ void ascend(const Page& root, BytesView begin, const Visitor& visit);
 /// Visits the keys that are less than `end`, in descending order. Without `end`, visits all keys.
 void descend(const Page& root, std::optional<BytesView> end, const Visitor& visit);
 
-/// Iterates once over a copy-on-write snapshot of the tree, and releases each page after reading
-/// it. A later write to a released page need not copy it for this view. Pages that the live tree
-/// has already replaced are freed gradually, instead of all at the end.
+/// Iterates once over a copy-on-write snapshot of the tree. Each page is released as soon as it has
+/// been read, so that writers no longer have to copy that page for this view. This also frees
+/// obsolete pages gradually, instead of all at the end.
 class View final : public OrderedMap::View {
  public:
   explicit View(const PagePtr& root) : unread_{root} {}

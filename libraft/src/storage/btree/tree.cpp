@@ -42,10 +42,11 @@ void Tree::erase() {
   apply(0, {.at = path_[0].at, .removed = 1});
 }
 
-// owns_path() and own_path() must check the reference counts from the root down. First, a page with
-// one reference is still shared if its parent is shared. Second, a concurrent reader takes
-// references to a page's children and then releases the page. A bottom-up check could see the child
-// before those two steps and the parent after them, and find both unshared.
+// Whether all pages on `path_` are unshared, and so may be changed in place. Like own_path(), this
+// must check the reference counts from the root down, for two reasons:
+// - A page with one reference is still shared if its parent is shared.
+// - A bottom-up check could miss a concurrent reader. It finds a child unshared; the reader then
+//   takes a reference to the child and releases the parent; now the parent looks unshared too.
 
 bool Tree::owns_path() const {
   for (std::size_t height = root_->height() + 1; height-- > 0;) {
