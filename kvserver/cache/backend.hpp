@@ -30,8 +30,8 @@ struct Position {
 class Backend {
  public:
   /// The result of an asynchronous call. An error's `detail` is empty unless it adds information to
-  /// the error code. Reads throw a Refusal instead of returning a Task, because a failed read has
-  /// no effects for the caller to examine.
+  /// the error code. Reads do not use Task: they report errors by throwing a Refusal exception,
+  /// because a failed read changes nothing that the caller would need to examine.
   template <class T = void>
   using Task = boost::asio::awaitable<raft::Result<T>>;
 

@@ -28,7 +28,7 @@ class Watchers {
   struct Watcher {
     KeyFilter filter;
     Wake wake;
-    std::shared_ptr<const void> place;  ///< Watchers::size() counts the copies of this pointer.
+    std::shared_ptr<const void> place;  ///< Shared by all watchers; its use count gives size().
     bool is_asleep = false;
     /// The log index at which the watcher was last woken. It may skip ahead to this index, because
     /// none of the entries that it slept through matched its filter.

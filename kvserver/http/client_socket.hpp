@@ -16,7 +16,7 @@
 
 namespace kv {
 
-/// Used on the socket's executor only.
+/// A buffered connection to one client, with optional TLS. Use it only on the socket's executor.
 class ClientSocket {
  public:
   /// The object that owns the socket. Pending socket operations keep it alive.
@@ -73,8 +73,8 @@ class ClientSocket {
   /// Returns the time at which the last asynchronous write completed. Writes are asynchronous if
   /// the kernel's send buffer is full or TLS is in use.
   HttpShared::Clock::time_point drained_at() const { return drained_at_; }
-  /// Whether the client reads its replies too slowly. While a write is pending, the client must
-  /// read `bytes_per_second_min * write_grace` bytes within each `periods * write_grace`.
+  /// Whether a write is pending and the client reads too slowly. The client has `periods` times
+  /// `write_grace` to read each quota of bytes (10 KiB by default; see HttpLimits::write_grace).
   bool is_reader_slow(int periods);
 
   /// Closes the sending side. The socket can still receive.

@@ -17,7 +17,8 @@ inline constexpr std::size_t small_bytes_max = std::size_t{16} << 10;
 /// Resource limits for each client and for the whole server. Timeouts are checked every `sweep`.
 struct HttpLimits {
   ReadLimits read;
-  std::size_t inflight_body_bytes_max = std::size_t{64} << 20;  ///< Over all connections.
+  /// The limit on request body bytes held by all connections together; see has_room_for_body().
+  std::size_t inflight_body_bytes_max = std::size_t{64} << 20;
   /// While a connection has more unsent bytes than this, no further request is read from it.
   std::size_t reply_bytes_max = std::size_t{256} << 10;
   /// Once all connections together have more unsent bytes than this, each client gets a lower limit
@@ -42,21 +43,24 @@ struct HttpLimits {
 
   /// The time allowed from the first to the last byte of a request's headers.
   raft::Duration head_deadline = std::chrono::seconds(10);
-  /// The periods for enforcing `bytes_per_second_min`. A request body must arrive at that average
-  /// rate in every period of `body_grace`. Replies use `write_grace`; see `write_periods`.
+  /// A request body must arrive at an average of `bytes_per_second_min` or more in every period of
+  /// this length.
   raft::Duration body_grace = std::chrono::seconds(5);
+  /// Sets the quota of reply bytes that a client must read to count as making progress: this
+  /// period's worth of `bytes_per_second_min`, by default 10 KiB.
   raft::Duration write_grace = std::chrono::seconds(10);
-  /// A client's read rate is measured over this many periods of `write_grace`, because the kernel
-  /// reports progress only in steps of 150 kB or more. While unsent replies exceed `crowded_bytes`,
-  /// the rate is measured over a single period.
+  /// How many periods of `write_grace` a client may take to read its quota of reply bytes. Several
+  /// are allowed, because the kernel reports sent bytes only in steps of 150 kB or more. While
+  /// unsent replies exceed `crowded_bytes`, only one period is allowed.
   int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
   /// The idle timeout of a connection. It must exceed that of load balancers, usually one minute.
   raft::Duration idle = std::chrono::seconds(75);
   /// An idle stream sends a heartbeat at this interval.
   raft::Duration heartbeat = std::chrono::seconds(15);
-  /// After the last reply, the server keeps reading until the client is silent for `linger_pause`,
-  /// and for at most `linger` in total.
+  /// Before closing a connection, the server keeps reading, so that a TCP reset does not destroy
+  /// the last reply. It stops once the client is silent for `linger_pause`, or after `linger` in
+  /// total.
   raft::Duration linger_pause = std::chrono::seconds(5);
   raft::Duration linger = std::chrono::seconds(30);
   raft::Duration sweep = std::chrono::milliseconds(100);

@@ -23,7 +23,8 @@ namespace kv {
 /// a single request.
 class Dialog {
  public:
-  /// The data about a request that the connection needs in addition to the response.
+  /// Tells the connection how to finish a request: the route class under which to count it in the
+  /// metrics, the format for errors, and the Raft headers for the response.
   struct Receipt {
     RouteClass group = RouteClass::other;
     Style style = Style::json;  ///< The response's format if this request fails.

@@ -12,16 +12,17 @@
 
 namespace kv {
 
-/// There are two LRU queues: a new key enters `probation`, and each further use moves it to the end
-/// of `proven`. The head of `proven` is evicted only if it has been idle `patience` times as long
-/// as the head of `probation`, and never during a scan (a burst of new keys that are rarely
-/// reused). Version 2 measures a scan in keys, and version 3 in bytes; see State::cost_of().
+/// Chooses the keys to evict, using two LRU queues. A new key enters `probation`. Each further use
+/// moves it to the end of `proven`. The head of `proven` is evicted first only if it has been idle
+/// over `patience` (an adaptive factor) times as long as the head of `probation`. During a scan (a
+/// burst of new keys that are rarely reused), `probation` goes first regardless. A scan's size is
+/// measured in keys in cluster version 2, and in bytes (State::cost_of()) from version 3 on.
 ///
 /// An evicted key leaves its hash behind, called a ghost. If that key is written again, `patience`
 /// shifts in favour of the queue from which it was evicted.
 ///
-/// Keys enter the queues only once the data is near its limit. A key in no queue has not been used
-/// since then, or since version 2 began. Such keys are evicted first, in the order of expiry.
+/// Queuing starts once the cluster is at version 2 or later and the data is near its size limit.
+/// Keys last used before that are in neither queue. They are evicted first, in order of expiry.
 ///
 /// All state is in the machine's map and its State. That state and the policy's constants are part
 /// of the storage format. Calls move the map's current key (see OrderedMap::select()).
@@ -47,11 +48,11 @@ class EvictionOrder {
     /// Returns the next key to evict. Returns nothing if there is none, or if the limit on records
     /// examined per log entry has been reached.
     std::optional<Candidate> next();
-    /// Whether eviction may find more candidates when a later log entry is applied. Call this only
-    /// after next() has returned nothing.
+    /// After next() has returned nothing, tells whether evictable keys may still remain. If so, the
+    /// search can continue when a later log entry is applied.
     bool are_left() const { return are_left_; }
-    /// Makes next() return keys from the eviction queues, even if keys that are in neither queue
-    /// remain. Those keys are normally evicted first.
+    /// Makes next() go straight to the eviction queues. Normally it first searches for keys that
+    /// are in neither queue.
     void skip_sweep() { skips_sweep_ = true; }
 
    private:
@@ -82,12 +83,14 @@ class EvictionOrder {
   }
 
   /// Removes a key from its eviction queue. Returns that queue, or nothing if the key was not
-  /// queued. `record` identifies the key's deadline record in the map. The caller must erase or
-  /// rewrite that record afterwards.
+  /// queued. `record` identifies the key's deadline record (its entry in the expiry index). That
+  /// record still names the queue, so the caller must erase or rewrite it afterwards.
   std::optional<Queue> leave(BytesView record);
-  /// Both functions append an unqueued key to an eviction queue, and return the value to store in
-  /// the key's deadline record. `from` is the queue that the key was just removed from, if any.
+  /// Appends a new key to `probation`, or to `proven` if the key was evicted recently. Returns the
+  /// value to store in the key's deadline record (its entry in the expiry index).
   Bytes enter_new(const Deadline& key, std::uint64_t cost);
+  /// Like enter_new(), but appends a reused key to `proven`. The key must be in neither queue.
+  /// `from` is the queue that leave() just removed it from, if any.
   Bytes enter_used(const Deadline& key, std::uint64_t cost, std::optional<Queue> from);
   /// Returns the key's size (State::cost_of()) as stored in its deadline record `value`. Returns 0
   /// if the key is in no queue or was queued in cluster version 2.
@@ -104,22 +107,19 @@ class EvictionOrder {
   void note_evicted(const Candidate& victim);
 
  private:
-  /// The eviction history of a key that is written again after its eviction. Used to tune which
-  /// queue is evicted from first. `lost_by` is the queue from which the key was evicted. `all`
-  /// counts the evicted keys remembered in the key's hash bucket, and `of_other_queue` counts those
-  /// among them that came from the other queue.
+  /// Describes a key that is written again after its eviction. Used to tune which queue is evicted
+  /// from first. Evicted keys are remembered in hash buckets.
   struct Return {
-    Queue lost_by;
-    std::uint64_t of_other_queue;
-    std::uint64_t all;
+    Queue lost_by;                 ///< The queue from which the key was evicted.
+    std::uint64_t of_other_queue;  ///< How many keys in its bucket came from the other queue.
+    std::uint64_t all;             ///< How many keys its bucket holds.
   };
 
   std::uint64_t queued() const {
     return state_.order.queued[probation] + state_.order.queued[proven];
   }
-  /// weight_of() and the next two functions return the weight of one key, of the `probation` queue,
-  /// and of all evictable keys. A weight is a byte count from cluster version 3 on, and a key count
-  /// before. Weights are used to detect a scan (a burst of new keys that are rarely reused).
+  /// Returns how much a key of `cost` bytes counts towards detecting a scan (a burst of new keys
+  /// that are rarely reused). Cluster version 2 counts keys; later versions count bytes.
   std::uint64_t weight_of(std::uint64_t cost) const {
     return has(state_.version, Feature::weighed_eviction) ? cost : 1;
   }

@@ -23,7 +23,7 @@ Failure verify_restore(const Options& options);
 /// fetch a new copy of its store.
 bool can_heal(const std::string& data);
 
-/// Must be used only on the node's executor.
+/// Bootstraps, joins or resumes a cluster when the node starts. Use it only on the node's executor.
 class Joining {
  public:
   /// All arguments must outlive this object. `data` is the data directory.
@@ -39,9 +39,9 @@ class Joining {
   /// Decides how to start the group. Returns nothing if the node is shutting down, in which case
   /// the reason has been logged.
   boost::asio::awaitable<std::optional<raft::Founding>> decide();
-  /// Call this once the group has started; `group` must outlive this object. Shuts this node down
-  /// if it is the only member of its cluster and a node listed in --members belongs to a different
-  /// cluster.
+  /// Stores the started `group`, which must outlive this object. Also guards against a single-node
+  /// cluster created by mistake: a sole member shuts down if a node listed in --members belongs to
+  /// a different cluster.
   void attach(const raft::Group& group);
   /// Asks a member to add this node as a learner, and begins the shutdown if that fails. Call it
   /// after the group has started.

@@ -23,7 +23,8 @@ struct Secrets {
 /// The files that Secrets are read from.
 std::vector<std::string> secret_files(const Options& options);
 
-/// Errors: invalid_argument, naming the first file that cannot be used.
+/// Loads the TLS and token files named in `options`. On failure, returns invalid_argument with the
+/// name of the first unusable file.
 raft::Result<Secrets> read_secrets(const Options& options);
 
 /// Loads the TLS settings and the token for calling the --join addresses. By default, the servers

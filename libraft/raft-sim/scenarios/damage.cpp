@@ -45,7 +45,8 @@ void stalls_source(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
   std::vector<NodeId> ids = stage.followers();
-  // Hang the follower with the lowest id, which is the most likely source of the healing snapshot.
+  // Corrupt one follower, and hang the other follower with the lowest id. That is the node from
+  // which the corrupt follower is most likely to request a snapshot.
   const NodeId damaged = ids.back();
   ids.pop_back();
   const NodeId stuck = *std::ranges::min_element(ids);
@@ -88,8 +89,8 @@ void copies_wrong_state(Stage& stage) {
   world.stop(absent);
   if (must_heal) lose_state(world, absent, GroupId{});
   if (must_heal) asks_for_comparison(stage);
-  // Corrupt the likely source of the snapshot that `absent` will receive. If `absent` must heal,
-  // that is the other voter with the lowest id. Otherwise it is the leader.
+  // Corrupt the node that will probably send `absent` its snapshot. If `absent` has lost its state
+  // (`must_heal`), it asks the other voter with the lowest id. Otherwise the leader sends it.
   const NodeId lowest =
       stage.members().voters().at(stage.members().voters().front() == absent ? 1 : 0);
   damage_state(world, must_heal ? lowest : leader, GroupId{}, false);

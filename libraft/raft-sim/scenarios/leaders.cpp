@@ -33,8 +33,8 @@ std::shared_ptr<const std::size_t> asks_everywhere(Stage& stage) {
 }  // namespace
 
 // Isolates a follower in one of five ways: completely, outgoing only, incoming only, from the
-// leader only, or from all nodes but one. Nodes that hear the leader must refuse its pre-votes
-// (thesis 4.2.3, 9.6).
+// leader only, or from all nodes but one. Nodes that hear the leader must refuse the isolated
+// follower's pre-votes (thesis 4.2.3, 9.6).
 void isolates_one(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();

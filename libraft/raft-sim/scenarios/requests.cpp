@@ -262,9 +262,9 @@ void compares(Stage& stage) {
   stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
                 "a comparison takes longer than its rate of hashing needs");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
-  // The state comparison must report exactly the nodes in `copies`, which have a marker file that
-  // flags their state as unconfirmed. Skip this check if any node has had a disk error, which may
-  // leave a stale marker file.
+  // `copies` lists the compared nodes on which a marker file flags the state as unconfirmed. The
+  // comparison's result, `last.copies`, must list the same nodes. Skip this check if any node has
+  // had a disk error, which may leave a stale marker file.
   const bool are_marks_true = std::ranges::none_of(stage.world.ids(), [&](NodeId id) {
     return stage.world.node(id).process->disk_error().has_value();
   });

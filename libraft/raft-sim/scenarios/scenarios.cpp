@@ -13,9 +13,10 @@ namespace {
 struct Scenario {
   const char* name;
   void (*play)(Stage&);
-  std::vector<Fault> faults{};  ///< The faults that it injects; the run must allow all of them.
+  std::vector<Fault> faults{};  ///< The scenario runs only if all these faults are enabled.
   bool is_possible = true;
-  /// It must run last, since its fault is permanent or it leaves the cluster unusable.
+  /// Whether the scenario must run last, because it leaves a permanent fault or an unusable
+  /// cluster.
   bool is_last = false;
 };
 

@@ -14,8 +14,10 @@ namespace {
 /// space only once a second, so a peer that shares the full disk needs this time to notice.
 constexpr Duration full_before_handover = std::chrono::seconds(2);
 
-// The next two constants are durations, measured in election timeouts.
+/// For how many election timeouts a leader must be slow before it transfers leadership. Each such
+/// transfer doubles the wait, up to `slow_doublings_max` times.
 constexpr int slow_before_handover = 4;
+/// The doubled wait is reset after this many election timeouts without a transfer for slowness.
 constexpr int handovers_forgotten_after = 240;
 
 constexpr int slow_doublings_max = 4;

@@ -34,8 +34,8 @@ enum class Feature : std::uint8_t {
 /// The library version that has none of the features above.
 inline constexpr std::uint32_t first_library_version = 1;
 
-/// Whether a library version has the feature. `library` is the version of a connection, or the
-/// newest version that a node supports. Version 0 has no features.
+/// Whether library version `library` has the feature. Pass the version negotiated for a connection,
+/// or the newest version that a node supports. Version 0 has no features.
 constexpr bool has(std::uint32_t library, Feature feature) {
   return library >= static_cast<std::uint32_t>(feature);
 }

@@ -56,14 +56,14 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     sleep_.received(from, *sleep);
     return context_.wake();
   }
-  // Routine version requests and replies do not wake the group. They may come at the same interval
-  // as the group's attempts to sleep, and would then keep the group awake for ever.
+  // Wake the group, unless the message is a VersionRequest or an unchanged VersionReply. Those
+  // recur periodically and could keep the group awake for ever. If the peer was unresponsive when
+  // this leader fell asleep, any message from it wakes the group.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
   // Accept these messages even from a node outside our membership:
   // - JoinRequest: the sender is not a member yet.
-  // - Chunk (of a snapshot), VersionRequest: this node may be joining, and not know the members
-  // yet.
+  // - Chunk (of a snapshot), VersionRequest: a joining receiver may not know the members yet.
   // - VersionReply: the sender may have been removed since it was asked.
   const bool may_be_stranger = std::holds_alternative<JoinRequest>(message.body) ||
                                std::holds_alternative<Chunk>(message.body) ||
@@ -135,9 +135,9 @@ void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
 
 // --- connections ---
 
-/// Handles a new connection to `peer`. It may replace a connection whose loss was never reported,
-/// for example after the peer lost power. Requests forwarded over the old connection will never be
-/// answered.
+/// Handles a new connection to `peer`. Requests forwarded over an earlier connection are treated as
+/// lost, because they will never be answered. The earlier connection may have ended without notice,
+/// for example if the peer lost power.
 void Replica::peer_connected(NodeId peer) {
   sleep_.wake_up();
   core_.peer_connected(peer, sleep_.now());
@@ -217,8 +217,8 @@ void Replica::disconnect_stranger(NodeId peer, const std::string& why) {
 }
 
 /// Handles a message that contradicts this node's log or its known leader. If the sender is a
-/// verified member, either the sender or this node has lost data, so this replica fails to keep the
-/// damage from spreading. Any other sender may be disconnected, but this replica keeps running.
+/// verified member, one of the two nodes has lost data. This replica then stops with an error, so
+/// that the damage cannot spread. Any other sender is at most disconnected.
 void Replica::contradicted(NodeId by, const std::string& how) {
   const std::string what = "node " + to_string(by) + " " + how;
   if (!context_.ports.transport.is_proven(by)) return context_.ports.transport.disconnect(by, what);

@@ -15,7 +15,7 @@ namespace raft::replica {
 /// the leader's clock is never too late, provided both clocks run at the same rate.
 class LeaderClock {
  public:
-  /// A message of the present leader has arrived.
+  /// Updates the clock estimate from the timestamp of a message from the current leader.
   void heard(const Message& message, Instant now) { heard(message.term, message.clock, now); }
   void heard(Term term, Duration clock, Instant now) {
     if (clock == Duration{0} || (term == term_ && clock < clock_)) return;
@@ -24,9 +24,10 @@ class LeaderClock {
     heard_at_ = now;
   }
 
-  /// Converts a request's deadline to the leader's clock. The request also expires when `term`
-  /// ends, even if the deadline is far away or the leader's clock is unknown. Otherwise the request
-  /// could be executed in a later term, after a request that was sent later.
+  /// Converts a request's deadline to the leader's clock. Uses `far_future` if that clock is
+  /// unknown or the deadline is over a year away. In every case the request also expires when
+  /// `term` ends. This keeps a delayed request from being executed in a later term, after newer
+  /// requests.
   Expiry expiry_of(Instant deadline, Term term) const {
     constexpr Duration far_future = std::chrono::years(140);
     if (term != term_ || deadline > heard_at_ + std::chrono::years(1)) return {term, far_future};

@@ -23,9 +23,9 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   const storage::Space space = storage_.space();
   std::uint64_t room = 0;
   if (space.is_short()) {
-    // Do not compact if even deleting the logs of all groups would free too little space. The
-    // entries are still useful to a follower that has no space for a snapshot. The factor 2 is
-    // there because a log may occupy twice the size of its entries on disk.
+    // Keep the log if even deleting the logs of all groups would not end the disk shortage. A
+    // follower with no space for a snapshot can then still catch up from the log. Deleting may free
+    // up to twice logs.bytes(), because of storage overhead.
     const std::uint64_t missing = space.needed - space.free;
     if (2 * logs.bytes() < missing) return std::nullopt;
     room = logs.bytes() - std::min(logs.bytes(), missing);
@@ -42,8 +42,9 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
 /// of all groups together must not make disk space run low. If space is already low, they may use
 /// half of the free space, leaving the rest for the log.
 ///
-/// If `most` bytes do not fit and no other group has a reservation, grants the bytes that do fit,
-/// because the write may need fewer than `most`.
+/// Returns the number of bytes reserved, normally `most`, or nothing if the write must wait. If no
+/// other group has a reservation, a smaller amount may be granted, because the write may not need
+/// all of `most`. The amount always exceeds `least`.
 std::optional<std::uint64_t> DiskShare::begin_write(std::uint64_t least, std::uint64_t most,
                                                     Instant now) {
   if (write_.bytes() > 0 || now < written_at_ + pause_) return std::nullopt;

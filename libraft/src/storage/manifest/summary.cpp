@@ -55,7 +55,7 @@ std::string_view layout_of(std::uint64_t tag) {
     case added_table:
       return "nnnssnn1";
     case added_blob_file:
-      return "nnnss0";  // Begins with the file number and a blob count, as does blob_garbage.
+      return "nnnss0";  // Here and in blob_garbage, the first "nn" is file number and blob count.
     case blob_garbage:
       return "nnn0";
     default:
@@ -65,8 +65,8 @@ std::string_view layout_of(std::uint64_t tag) {
 
 struct Field {
   std::uint64_t tag = 0;
-  /// The first two components of the field's value, such as a level and a file number. If a
-  /// component is a string, this holds the varint at the start of the string's content.
+  /// The first two components of the field's value, such as a level and a file number. A string
+  /// component is represented by the first varint inside it, such as the WAL number in added_wal.
   std::array<std::uint64_t, 2> numbers{};
   Bytes bytes;  ///< The whole encoded field, including its tag.
 };
@@ -163,8 +163,8 @@ class LiveFields {
 
   Fields settings_;  ///< Keyed by tag. The maps below are keyed by file number.
   Fields tables_;
-  /// The manifest field that added each blob file. Each later blob_garbage field for the file is
-  /// appended to `bytes`, and lowers the number of live blobs in `numbers[1]`.
+  /// The added_blob_file field of each live blob file. Its Field::bytes also collects the file's
+  /// later blob_garbage fields. Its Field::numbers[1] counts the blobs that are not yet garbage.
   Fields blob_files_;
   Fields wals_;
   std::uint64_t oldest_wal_ = 0;
