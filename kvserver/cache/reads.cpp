@@ -35,23 +35,24 @@ constexpr std::size_t lookup_bytes = 1024;
 constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
 // The approximate size of a key's entry in a list response, excluding its name and value.
 constexpr std::size_t listed_bytes = 64;
-// Keeps large values of an on-disk store from stalling the executor. After it has read this many
-// bytes of them, reads move to other threads until the scheduler's next time slice. A read of only
-// a value's size counts in full, because RocksDB still copies the value.
+// Limits the bytes of large values that the executor reads inline from an on-disk store, so that it
+// does not stall. At the limit, reads move to other threads until the scheduler's next time slice.
+// Looking up a value's size counts as reading the value, because RocksDB still copies it.
 constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
 // A disk read of unknown size reserves this many bytes if they are available. A value that fits is
 // then read once, instead of once for its size and again for its content.
 constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
-// Pass this as Glance::known to read a key's metadata without copying its value. That field lists
-// the versions whose values need not be copied, and index 0 matches every version.
+// Glance::known lists the versions of a key for which a read skips copying the value. Index 0
+// matches every version, so a read with this list fetches only the key's metadata.
 constexpr Index any_change[] = {Index{0}};
 
 // A listing with a delimiter groups keys into folders: "a/x" and "a/y" appear once, as "a/". A page
 // ends after skipping this many keys inside folders. The next page starts after the current folder.
 constexpr std::size_t folded_max = 10'000;
 
-// Returns the folder that contains the key, or an empty view if the key is in none.
+// Returns the key's folder: the key up to and including the first `delimiter` after `prefix`. For
+// example, "a/b/c" with prefix "a/" is in folder "a/b/". Returns an empty view if there is none.
 BytesView folder_of(BytesView key, BytesView prefix, BytesView delimiter) {
   if (delimiter.empty() || !key.starts_with(prefix)) return {};
   const std::size_t at = key.find(delimiter, prefix.size());
@@ -88,7 +89,8 @@ PageCost next_allowance(const PageCost& last, const PageCost& found) {
 }
 
 // Tries to reserve enough bytes for the largest possible page, so that the page is read only once.
-// Returns null if that would mean waiting: the actual page may need far fewer bytes.
+// Returns null if the scheduler is busy. Waiting is not worthwhile, because a far smaller
+// reservation may be enough for the actual page.
 Scheduler::Reservation try_whole_page(Scheduler& scheduler, Job& job, Listing::Shown shown) {
   if (scheduler.has_long_requests()) return nullptr;
   Scheduler::Reservation scan = scheduler.try_reserve(scan_bytes_max, Job::Use::scan);
@@ -178,9 +180,9 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// Returns the consistency level for a read. If the read can share an earlier read's barrier,
-// `access.fresh_at` holds that read's log index, and `stale` avoids a second barrier. The store's
-// applied index is checked again, because it can decrease while a damaged store is replaced.
+// Returns the consistency level for a read. A read that shares an earlier read's barrier
+// (`access.fresh_at` is set) uses `stale`, to avoid a second barrier. The store must still be at or
+// past `fresh_at`: its applied index can go back while a damaged store is replaced.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;
@@ -190,8 +192,8 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-// Tries `read` inline on the executor. Returns false if it needs disk access or more memory, or if
-// inline reads have already copied `glanced_bytes_max` bytes since the scheduler's last time slice.
+// Tries `read` inline on the executor. Returns false if the read needs disk access or more memory.
+// Returns false without trying if the budget for inline reads, `glanced_bytes_max`, is used up.
 template <class Reader>
 bool Cache::glance_at(Glance& glance, const Reader& read) {
   glance.measured_max = Scheduler::step_bytes;
@@ -522,8 +524,8 @@ void Cache::admit_watcher(const Access& access, Index from) const {
 // Whether the client got `index` from an earlier cluster at the same address. That is assumed if
 // this node has caught up with the leader and still has not applied `index`.
 //
-// Either applied index can be the higher one, so both are checked. An on-disk store advances its
-// index before libraft does, while libraft also counts entries that never reach the store.
+// The store and libraft each track an applied index. Both are checked, because either can be ahead:
+// an on-disk store advances first, but libraft also counts entries that never reach the store.
 bool Cache::is_foreign(const Access& access, Index index) const {
   return access.level != raft::ReadLevel::stale && index > store_.applied() &&
          index > backend_.status().applied;

@@ -32,8 +32,8 @@ constexpr std::size_t place_bytes = 9;
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
-// Limits the work per log entry of sweep(), which looks for keys that are in no eviction queue. It
-// pauses after skipping this many queued keys.
+// sweep() looks for keys that are in no eviction queue. To limit its work per log entry, it pauses
+// after skipping this many keys that are already queued.
 constexpr std::size_t swept_max = 1024;
 
 // Hashes of evicted keys, called ghosts, are stored in buckets. These constants limit the ghosts to
@@ -42,10 +42,10 @@ constexpr std::size_t swept_max = 1024;
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// `patience` balances the two eviction queues. At 2, a key may stay idle twice as long in `proven`
-// as in `probation`; at 1, eviction is plain LRU. It ranges from 0.5 to 16, with 32 fractional
-// bits. Each time an evicted key is written again, it is adjusted by at most patience *
-// patience_step / (number of keys).
+// `patience` balances the two eviction queues: `probation` for new keys, and `proven` for reused
+// ones. At 2, a key may stay idle twice as long in `proven` as in `probation`; at 1, eviction is
+// plain LRU. The value ranges from 0.5 to 16, with 32 fractional bits. When an evicted key is
+// written again, `patience` changes by at most patience * patience_step / (number of keys).
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
@@ -146,10 +146,12 @@ Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
     order.unused_run = std::min(order.unused_run + weight_of(cost), run_max);
     return enter(key, cost, probation);
   }
-  // This key was evicted recently and is being written again. Adjust `patience` so that the queue
-  // that evicted the key keeps its keys longer. The smaller that queue's share of recent evictions,
-  // the larger the step. `patience` thus converges to the value at which keys evicted from either
-  // queue are equally likely to be written again.
+  // This key was evicted recently and is being written again. Make the queue that evicted it keep
+  // keys longer: a higher `patience` favours `proven`, and a lower one favours `probation`.
+  //
+  // The step is larger if that queue made a smaller share of the recent evictions. With this
+  // weighting, `patience` settles where keys evicted from either queue are equally likely to be
+  // written again.
   const std::uint64_t step = order.patience * (ghost->of_other_queue + 1) / (ghost->all + 1) /
                              std::max<std::uint64_t>(state_.expiring / patience_step, 4);
   if (ghost->lost_by == proven) {
@@ -260,8 +262,10 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   Queue queue = fresh != nullptr ? probation : proven;
   if (fresh != nullptr && used != nullptr && !order_.is_scanning()) {
     // Evict from `proven` if its head has been idle more than `patience` times as long as the head
-    // of `probation`. Idle time is measured in log entries. The shifts leave both sides with 8
-    // fractional bits, so that the product fits in 64 bits.
+    // of `probation`. Idle time is measured in log entries.
+    //
+    // `patience` is fixed-point with 32 fractional bits. Only 8 are kept, so that the product fits
+    // in 64 bits. `idle` is shifted to the same scale.
     const std::uint64_t idle = (state.applied.value - used->used.value) << 8;
     const std::uint64_t allowed =
         (state.applied.value - fresh->used.value) * (state.order.patience >> 24);
@@ -273,9 +277,9 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   return std::move(head.candidate);
 }
 
-// Returns the next evictable key that is in neither eviction queue. Such keys were written while
-// the queues were not maintained (see is_kept()). No more appear while the queues are maintained,
-// so one pass over the keys finds them all.
+// Returns the next evictable key that is in neither eviction queue. Such a key was written while
+// queuing was off (see is_kept()). One pass finds them all, because every evictable key written
+// since then has entered a queue.
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   Bytes after = deadline_key(earliest_, {});
   if (order_.state_.order.sweep == OrderState::under_way) {

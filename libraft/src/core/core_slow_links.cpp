@@ -21,16 +21,17 @@ constexpr int link_delay_max = 20;
 
 void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   now_ = std::max(now_, now);
-  // Computes when the peer's last message would have arrived with the link's present delay.
+  // Converts `heard`, a message's send time on the peer's clock, to a local arrival time. It
+  // assumes the link's current delay: data sent at `clock` has arrived at `at`.
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
-  // Caps `heard`, the send time of the peer's last message, at `clock`, the peer's latest
-  // timestamp. `heard` can be too high because stood_still() advances it after this process was
-  // suspended.
+  // Corrects `heard`, the recorded send time of the peer's last message. After this process was
+  // suspended, stood_still() moves `heard` forward and may overshoot. So cap it at `clock`, the
+  // latest timestamp received from the peer.
   //
-  // The cap is skipped soon after an idle group wakes up. At that point, `clock < heard` more
-  // likely means that `clock` is old, because a congested link has delayed it.
+  // Skip the correction soon after an idle group wakes up. If `clock < heard` then, the likelier
+  // cause is that a congested link has delivered an old `clock`.
   const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
     if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
       heard = std::min(heard, clock);
@@ -63,8 +64,9 @@ Instant Core::first_answer_due() const {
 
 // Gives peers a grace period to send their first message after an idle group wakes up.
 //
-// The period is shorter than at the start of a term (first_answer_due()), because the message may
-// never come: a follower that is shutting down also wakes the leader.
+// The period is shorter than at the start of a term (first_answer_due()), to limit the wait for a
+// replica that has stopped. For example, a follower that shuts down wakes the leader, but never
+// answers it.
 void Core::await_first_answers(Instant now) {
   constexpr int queue_max = 5;
   now_ = std::max(now_, now);

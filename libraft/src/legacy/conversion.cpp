@@ -162,8 +162,8 @@ class Conversion {
   /// Converts the newest snapshot. Older ones are skipped, because the node removes them at
   /// startup.
   ///
-  /// If `converter_` is null, the snapshot is only verified. A missing snapshot is then accepted,
-  /// because only a converter can tell whether the state machine needs a snapshot to start.
+  /// If `converter_` is null, the snapshot is only verified, and may be missing. Whether a snapshot
+  /// is required depends on the store's applied index (`stored_`), which only a converter can read.
   Result<void> convert_newest_snapshot(GroupId group, const RecoveredLog& log) {
     const storage::SnapshotFiles old_files(old_snapshots_, group);
     const bool is_needed = converter_ != nullptr && stored_ < log.base.last.index;

@@ -87,8 +87,9 @@ class Folder {
   /// O_TMPFILE file may be linked into the folder later.
   std::deque<std::shared_ptr<File>> unnamed_;
   Names synced_names_;
-  /// The items left if a power cut undoes the previous process's unsynced creations, renames and
-  /// removals. Taken from the initial image, and cleared by the first sync.
+  /// If the folder was created from the image of a killed process: the contents to which a power
+  /// cut reverts if it undoes that process's unsynced creations, renames and removals. Cleared by
+  /// the first sync.
   std::optional<Items> inherited_;
   std::uint64_t syncs_ = 0;
   /// Counts the syncs and renames during a call of after_power_cut_in(). Nullopt outside that call.

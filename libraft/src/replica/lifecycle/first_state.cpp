@@ -44,7 +44,8 @@ Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
 /// match was received from a peer but never installed.
 ///
 /// A durable state machine needs a restore only if its applied index is before the start of the
-/// log. That happens after a crash between installing a received snapshot and restoring it.
+/// log. That happens if the node reset its log to a received snapshot, and crashed before loading
+/// the snapshot into the state machine.
 Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
   auto found = files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; },
@@ -89,8 +90,9 @@ Healing::Step first_step(const Machine& machine, const Result<void>& loaded, boo
 Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
                             storage::SnapshotFiles& files, bool is_replaced) {
   if (is_replaced || machine.is_durable()) return remove_files(files, log.last);
-  // Before quarantining, let recover() delete any snapshot that was received but never installed.
-  // Ignore its error: if the newest snapshot is corrupt, recover() just deletes nothing.
+  // Let recover() delete any snapshot that was received but never installed, so that it is not
+  // quarantined with this replica's own snapshots. An error is ignored: if the newest snapshot is
+  // corrupt, recover() just deletes nothing.
   if (log.last > log.base.last.index)
     static_cast<void>(
         files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; }));

@@ -70,8 +70,9 @@ void MachineRunner::start(const Job& job) {
     is_driving_ = false;
     go_on();
   };
-  // A `keep` job backs up a divergent state before it is replaced. First, `run` captures an
-  // in-memory state on the state machine's thread. Then `keep_files` writes it on `files_queue_`.
+  // A `keep` job backs up a divergent state before the state is replaced. It has two stages: `run`
+  // captures an in-memory state on the state machine's thread, and then `keep_files` writes the
+  // backup on `files_queue_`.
   const auto keep_files = [this, go_on_after_worker] {
     files_queue_.run([this] { result_ = keep(); }, go_on_after_worker);
   };

@@ -22,9 +22,9 @@ constexpr std::size_t work_max = 30'000;
 /// The units of work charged for creating a durable machine's folder. A command costs one unit.
 constexpr std::size_t work_of_store = 300;
 
-/// Finds dependencies between commands. Clients send some commands only after receiving a certain
-/// reply. Maps the index of each such command to the index of its parent: the earlier command that
-/// produced the reply in this trial, or 0 if none did. A parent has at most one child.
+/// Finds the parent of each command that a client built from an earlier reply. The parent is the
+/// command that produced that reply in this trial. Returns a map from the child's log index to the
+/// parent's, or to 0 if no parent is found. A parent has at most one child.
 std::map<Index, Index> parents_in(const TrialResult& result, const Transcript& transcript) {
   std::map<Index, Index> parents;
   if (transcript.parents.empty()) return parents;
@@ -79,10 +79,11 @@ class Reducer {
   using Route = Example::Route;
   using Commands = std::vector<const RecordedCommand*>;
 
-  /// Finds the starting point for reduction: a failing example that contains every command. An
-  /// example runs two state machines, A and B, and A always applies all commands. First B does the
-  /// same. Then B repeats one of the run's snapshot loads or store reopenings, trying the newest
-  /// first.
+  /// Finds a failing example from which to start the reduction. Each candidate replays all commands
+  /// on state machine A. The candidates differ in what a second machine, B, does. In order:
+  /// - B also applies all commands;
+  /// - B applies them but commits only once (durable state machines only);
+  /// - B repeats one of the run's snapshot loads or store reopenings, newest first.
   std::optional<Example> first_failing() {
     std::vector<Example> routes{{.route = Route::applies}};
     if (subject_.durable_machine) routes.push_back({.route = Route::commits_once});
@@ -319,9 +320,10 @@ class Reducer {
   TrialResult failure_;       ///< The result of the last trial that failed.
   std::size_t attempts_ = 1;  ///< An example passes only if this many runs of it pass.
   std::size_t work_ = 0;
-  /// Commands that a client built from a reply which does not recur even when all commands are
-  /// replayed. This happens if a state machine replies differently in the replay than it did in the
-  /// cluster. fails() keeps these commands, although parents_in() finds no parent for them.
+  /// Commands that have no parent even when all commands are replayed. (A parent is the command
+  /// whose reply the client used to build another.) This happens if the state machine replies
+  /// differently in the replay than in the cluster. fails() normally drops a command whose parent
+  /// is missing, but keeps these.
   std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };

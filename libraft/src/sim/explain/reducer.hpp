@@ -27,7 +27,8 @@ struct Reduced {
   std::map<Index, Index> parents{};
   /// Whether the failure occurs only if the example's two state machines see different wall clocks.
   bool needs_two_dates = false;
-  /// Whether the failure occurs only if some command has an older version than the newest.
+  /// Whether the failure disappears when all commands are marked with the newest state machine
+  /// version.
   bool needs_earlier_version = false;
 };
 

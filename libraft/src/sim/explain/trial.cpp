@@ -103,7 +103,8 @@ class FreshMachine {
     return subject_.check(*machine_);
   }
 
-  /// Repeats the read that the simulated cluster makes after the command at this index.
+  /// Runs Subject::read as the simulated cluster does after applying log index `at`. The index
+  /// seeds the read's random choices.
   Bytes read(Index at) {
     begin("Subject::read");
     core::Random random(at.value);
@@ -138,7 +139,7 @@ class ExampleRun {
     try {
       play();
     } catch (const NewerFormat& error) {
-      // The earlier release's machine may throw NewerFormat. From any other, that is a failure.
+      // NewerFormat counts as a failure unless the machine that threw it runs the earlier release.
       result_.is_newer_format = true;
       if (!(result_.machine == 'A' ? a_ : b_)->is_earlier()) threw(error.what());
     } catch (const std::exception& error) {

@@ -55,9 +55,9 @@ void lose_state(World& world, NodeId id, GroupId group);
 /// Whether even a correct implementation could not repair the damage. There are two cases:
 /// - A corrupt state was copied to a peer before any replica could detect it. In addition,
 ///   automatic repair (`integrity.heal`) is off, or no member has a correct state to repair from.
-/// - Automatic repair is off, so damage in group A has cost a node its whole data directory, and
-///   group B has no quorum without that node. B may have become dependent on the node before the
-///   damage was detected.
+/// - Automatic repair is off, and a node's whole data directory was discarded because of damage in
+///   group A. The node thereby lost its replica of group B too, leaving B without a quorum. (B may
+///   have come to need that replica before the damage was detected.)
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim
