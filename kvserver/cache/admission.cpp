@@ -13,11 +13,11 @@
 namespace kv {
 namespace {
 
-// admit() measures how much space eviction could free, and caches the result for later writes. It
-// looks for `room_margin` extra bytes on their behalf. The cached result lasts only
-// `room_lifetime`, because it goes stale even without writes: a key stops being evictable a minute
-// before it expires.
+// admit() looks for this much more free or evictable space than the current write needs. It caches
+// the result, so that later small writes can skip the search.
 constexpr std::uint64_t room_margin = std::uint64_t{64} << 10;
+// How long admit()'s measurement of available space stays cached. It goes stale even without
+// writes, because a key stops being evictable a minute before it expires.
 constexpr auto room_lifetime = std::chrono::milliseconds(100);
 // How long the node reports itself as full after refusing a write. This is long enough for a
 // typical metrics scrape to see it, but too short for a single refusal to trigger an alert.
@@ -50,10 +50,9 @@ std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
   return 2 * (command.size() + operations * State::key_overhead);
 }
 
-// Returns how many more bytes would fit under the data size limit after evicting keys other than
-// those in `command`. The result is an estimate, because the search for evictable keys ends early:
-// - once `wanted` bytes fit, or
-// - once it has found 2 * `wanted` evictable bytes. `wanted` bytes are then assumed to fit.
+// Estimates how many more bytes would fit under the data size limit after eviction. The keys in
+// `command` do not count as evictable. The search for evictable keys stops once `wanted` bytes fit.
+// If the search reaches its cap first (see below), `wanted` bytes are assumed to fit.
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
@@ -101,9 +100,9 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     room.limit = state.limit;
     return {};
   };
-  // Check the local state first, but refuse only after a linearizable read, because a lagging node
-  // may have missed a deletion that freed space. Wait for in-flight writes at most once, so that a
-  // steady stream of them cannot starve this write.
+  // The first pass uses a cheap stale read. It may admit the write but never refuses it, because
+  // this node may have missed a deletion that freed space. Later passes use linearizable reads.
+  // The loop waits for in-flight writes at most once, so that they cannot starve this write.
   for (bool is_current = false, has_waited = false;; is_current = true) {
     wanted = growth_max_of(command, shape.operations) + room_margin +
              std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);

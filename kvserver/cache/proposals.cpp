@@ -80,12 +80,13 @@ Backend::Task<raft::Applied> Cache::forward(Access& access, Bytes command,
     auto applied = co_await backend_.propose(command, options);
     if (applied) sessions_.give_back(std::move(options.session));
     if (applied || applied.code() != raft::Errc::session_expired) co_return applied;
-    sessions_ = raft::SessionPool();  // The idle sessions of the pool have expired too.
+    // Discard the whole pool, because its other sessions have probably expired too.
+    sessions_ = raft::SessionPool();
 
-    // Retry only if the command was certainly not applied. libraft may have sent it twice: the
-    // first copy may have been applied, and the session evicted before the second arrived. Eviction
-    // takes at least `remembered_clients` log entries. So catch up with a linearizable read, and
-    // report an unknown outcome if that many entries were applied since `before`.
+    // Check that a retry cannot apply the command twice. `session_expired` may be the answer to a
+    // resend by libraft, after the original was applied and its session evicted. Such an eviction
+    // takes at least `remembered_clients` log entries. Catch up with the leader, and retry only if
+    // the log has advanced by fewer entries than that.
     try {
       co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     } catch (const Refusal&) {

@@ -32,7 +32,8 @@
 #include <utility>
 #include <vector>
 #ifdef KVSERVER_CLIENT_TLS
-// In older versions of Boost, <boost/asio/ssl.hpp> does not compile with OpenSSL 4.
+// Avoid the umbrella header <boost/asio/ssl.hpp>: in older versions of Boost, it does not compile
+// with OpenSSL 4.
 #include <boost/asio/ssl/error.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #endif
@@ -51,8 +52,8 @@ using Json = boost::property_tree::ptree;  // Boost.JSON would require linking a
 // The maximum number of concurrent calls per Cache. Each call uses its own connection, and each
 // deduplicated write its own session.
 inline constexpr std::size_t calls_max = 64;
-// The largest request body for which the client shortens its response timeout to fail over quickly.
-// A larger request may be slow even on a healthy node.
+// The client shortens its response timeout to fail over quickly, but only for request bodies up to
+// this size. A larger request may be slow even on a healthy node.
 inline constexpr std::size_t short_body_max = std::size_t{64} << 10;
 // After a slow attempt, the client stops using its short failover timeouts for this long.
 inline constexpr std::chrono::minutes slow_for{1};
@@ -513,8 +514,8 @@ class Cache {
   using Index = std::uint64_t;
   using Duration = std::chrono::milliseconds;
 
-  // A URL, split at the colon before its port: "https://host" and "6001/path". The scheme, the port
-  // and the path are optional.
+  // A node's URL in two parts. For "https://db1:6001/path", `host` is "https://db1" and `port` is
+  // "6001/path". The scheme, the port number and the path are optional.
   struct Node {
     std::string host;
     std::string port;
@@ -642,7 +643,8 @@ class Cache {
         keys_max = count / 2;
         continue;
       }
-      // Ask for more keys next time, since their values may be smaller.
+      // Let `keys_max` grow back after a success. Large values may have forced it down, and the
+      // remaining keys may have smaller ones.
       keys_max = std::min(keys_max + 1 + keys_max / 4, parameters_max);
     }
     return values;
@@ -925,8 +927,9 @@ class Cache {
     void take_line(const Json& json) {
       const bool has_id = json.count("id") != 0;
       const Index index = number_in(json, has_id ? "id" : "index");
-      // If events were lost, the watch was restarted. Report "overflow" only now that the restarted
-      // watch has sent a line, so that a caller who then rereads the data misses no change.
+      // After losing events, the watch restarts. Report "overflow" on the first line of the new
+      // stream, which shows that the watch is active again. If told earlier, the caller could
+      // reread the data too soon and miss changes made before the restart.
       if (std::exchange(has_lost_events, false)) waiting.push_back({"overflow", index, "", {}});
       if (const std::string type = text_in(json, "event"); type != "progress") {
         if (type == "overflow") waiting.clear();
@@ -1034,7 +1037,7 @@ class Cache {
   }
 
   // Sends the call, and tries the next node after a retryable failure. This function and
-  // limits_of() implement the retry rules in the manual.
+  // limits_of() implement the retry rules in docs/server/clients.md.
   Response retry(const Call& call, const Kind& kind, Duration patience) {
     const auto begun = Clock::now();
     const auto left = [&] { return patience + kind.wait.value_or(Duration(0)) - since(begun); };

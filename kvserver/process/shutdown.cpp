@@ -87,8 +87,9 @@ void Shutdown::begin() {
   asio::co_spawn(parts_->node.executor(), stop_in_order(), asio::detached);
 }
 
-// Finishes the requests in flight, including uploads, and then transfers leadership. Requests that
-// are still waiting for a leader were not applied, and fail when the node stops.
+// Waits for the requests in flight, including uploads, then transfers leadership and stops the
+// node. The wait ends early if there is no leader. Requests that are waiting for a leader then fail
+// without being applied.
 asio::awaitable<void> Shutdown::stop_in_order() {
   const Parts& parts = *parts_;
   const auto until = std::chrono::steady_clock::now() + stop_grace;

@@ -50,8 +50,8 @@ void slows_leader(Stage& stage) {
   };
   while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
     const Stage::Pending write = stage.begin_write(through, {stage.inquiries.fresh_command()});
-    // Keep polling the leader's status while the write is pending, because a write queued on the
-    // slow disk may not complete until leadership has moved.
+    // While the write is pending, keep checking whether the leader reports itself as slow. A check
+    // after the write could come too late, because leadership may have moved by then.
     const auto is_answered = [&] {
       look();
       return write->is_answered;

@@ -23,8 +23,8 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
 
 /// Sets `is_slow` for each member that syncs or applies much more slowly than a majority of voters.
 ///
-/// A sync time of 0 means that a voter has written nothing yet. Such a voter counts as faster only
-/// than a member whose disk is stuck, that is, whose sync time is at least 10 election timeouts.
+/// A voter that has written nothing yet reports a sync time of 0, which does not show that its disk
+/// is fast. That 0 is ignored, unless the member being judged has a stuck disk (`is_stuck`).
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

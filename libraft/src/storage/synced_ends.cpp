@@ -124,8 +124,8 @@ void SyncedEndsWriter::synced(std::string_view path) {
 void SyncedEndsWriter::changed_manifest() {
   {
     const util::MutexLock lock(mutex_);
-    // Record nothing until opened() has set the manifest's file number. If the database fails to
-    // open, the "synced" file then stays unchanged.
+    // Record nothing while the database is still opening, so that a failed open leaves the "synced"
+    // file unchanged. The recorded file number is 0 until opened() is called.
     if (recorded_.manifest.file == 0) return;
     recorded_.manifest = manifest_.synced;
     write();

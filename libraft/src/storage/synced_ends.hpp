@@ -38,9 +38,10 @@ struct SyncedEnds {
 Result<SyncedEnds> read_synced_ends(const FileSystem& files);
 
 /// Records how far RocksDB's write-ahead log and manifest have been synced, in a file named
-/// "synced". A position is recorded only after it is durable, so an outdated file is still a valid
-/// lower bound. That is why the file is not synced for each batch, and errors writing it are
-/// ignored. Thread-safe.
+/// "synced". Thread-safe.
+///
+/// Losing an update to "synced" is safe: the file then only understates how much data is durable.
+/// This class therefore ignores errors writing it, and does not sync it for each batch.
 class SyncedEndsWriter {
  public:
   /// Called before each attempt to open the database. Creates the file "synced" in `folder` if

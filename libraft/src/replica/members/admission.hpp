@@ -21,8 +21,8 @@ Result<MembershipChange> change_to_add(Member member, const Introduction& introd
 /// answered.
 Error no_introduction(const std::string& address);
 
-/// Checks whether the node that sent `by` may add this node to the group. `replica` is null if this
-/// node has no replica of the group yet.
+/// Checks whether a peer may add this node to the group. `by` is that peer's handshake message.
+/// `replica` is null if this node has no replica of the group yet.
 Result<void> admit(const StartContext& start, const Hello& by, const Replica* replica);
 
 /// Passes a JoinRequest to the replica. A leader first dials the joining node, because an

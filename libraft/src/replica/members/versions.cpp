@@ -35,8 +35,8 @@ ClusterVersion accepted_version(const GroupOptions& options) {
   return older_of(newest, options.hold_version.value_or(newest));
 }
 
-// Returns the lower library version and the lower state machine version. With library version 1,
-// which cannot store a state machine version, the state machine version is always 1.
+// Returns the field-by-field minimum of `a` and `b`. If the resulting library version is 1, the
+// state machine version is 1 too, because library version 1 cannot store any other.
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b) {
   const std::uint32_t library = std::min(a.library, b.library);
   return {library, !has(library, Feature::versions) ? 1 : std::min(a.machine, b.machine)};
@@ -148,9 +148,9 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
-    // Report only the id of a disconnected peer, without calling of(), which uses the transport.
-    // The transport is off limits outside the event loop, where the replica builds its first
-    // status. `connected_` is still empty then, so that status never reaches the transport.
+    // For a disconnected peer, report only its id. This check also makes it safe to build the
+    // replica's first status outside the event loop. No peer is connected at that point, so of()
+    // does not query the transport, which only the event loop may use.
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
     versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
   }

@@ -67,9 +67,10 @@ struct MarkChange {
 /// Returns the marker files to create or remove when the standing changes from `from` to `to`, in a
 /// crash-safe order.
 ///
-/// The result omits the changes that other code makes. A snapshot transfer sets StateMark::copy.
-/// Healing sets StateMark::differs, then sets StateMark::replaced, and finally clears
-/// StateMark::differs.
+/// The result omits the marker changes that other code makes:
+/// - Receiving a snapshot sets StateMark::copy.
+/// - Replacing a bad state with a peer's snapshot sets StateMark::differs, then sets
+///   StateMark::replaced, and finally clears StateMark::differs.
 std::vector<MarkChange> mark_changes(StateStanding from, StateStanding to);
 
 }  // namespace raft::replica

@@ -55,9 +55,9 @@ void Compaction::no_entries_to_send(NodeId peer, const Error& error, Instant now
   const bool is_corrupt = error.code == Errc::corrupt;
   if (is_corrupt) {
     unreadable_ = core_.applied_index();
-    // Append an entry that will survive the compaction, so that recovery can start its log scan
-    // there. With an empty log, the scan would read the deleted corrupt records, which may still be
-    // on disk.
+    // Append a no-op entry, so that the log is not empty once the corrupt entries are compacted
+    // away. Recovery can then start its scan at that entry. With an empty log, it would scan the
+    // corrupt records, which may remain on disk after their deletion.
     core_.record_time(now);
   } else if (now < no_read_error_before_) {
     return;
@@ -89,9 +89,9 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
   base = std::min(upto, std::max(base, sizes_.reaching_back(retention_.snapshot_log_bytes)));
   const Index limit = core_.compaction_limit();
   if (limit < base) {
-    // Retain the entries that follow a snapshot being sent; without them, the receiver would need
-    // another snapshot. Allow them to grow to the configured limit or the snapshot's size,
-    // whichever is larger.
+    // A peer that is receiving a snapshot also needs the entries after it, which holds back
+    // compaction. Treat such transfers as failed if those entries exceed `hold_bytes_max`, or if
+    // the disk is low on space.
     const std::uint64_t hold_bytes_max =
         std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
     if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
@@ -103,7 +103,7 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
         core_.snapshot_failed(holder, now);
       }
     }
-    base = limit;  // The rest is compacted once the snapshot receivers have caught up.
+    base = limit;  // Keep the entries after `limit` until snapshot receivers have caught up.
   } else {
     shortened_for_ = upto;
   }
@@ -112,8 +112,8 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
 
 /// Keeps the log within its share of the disk, even if the Retention options allow a longer log.
 void Compaction::make_room(Index kept, Instant now) {
-  // Extra bytes added to the next snapshot's size limit. A snapshot's header and client sessions
-  // may grow by more than the size of the log entries that it replaces.
+  // A new snapshot may be this much larger than the old snapshot and log entries that it frees. The
+  // margin allows for growth of the snapshot's header and client sessions.
   constexpr std::uint64_t block_bytes = 4096;
   const std::optional<std::uint64_t> target = share_.log_target();
   if (target && !compacting_) drop_tail(std::min(kept, sizes_.reaching_back(*target)), now);

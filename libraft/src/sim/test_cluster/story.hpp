@@ -52,8 +52,8 @@ class Story {
 std::string thousandths(std::int64_t count);
 /// Formats a duration as in "1.250 s".
 std::string seconds_of(Duration duration);
-/// Returns the client and request number, as in "session alice #3". Returns "no session" if the
-/// Server chose the session itself.
+/// Formats `session` as in "session alice #3". Returns "no session" for a session that libraft
+/// generated because the caller supplied none.
 std::string text_of(const Session& session);
 
 }  // namespace raft::sim

@@ -45,9 +45,10 @@ void World::back_up(NodeId id) {
                                     node.ledger.views(), node.erased_under});
 }
 
-// Replaces the node's data directory with the saved copy, but only if peers can detect the rollback
-// by a lower boot number than they have seen. A copy made at boot 5 restarts as boot 6, so the node
-// must have reached boot 7. See decision 8 in docs/internals.
+// Replaces the node's data directory with the copy saved by back_up(). Skips a rollback that peers
+// could not detect. They detect one when the node's boot number (its count of starts) decreases.
+// For example, a copy made at boot 5 restarts as boot 6, which is a decrease only if the node had
+// reached boot 7. See decision 8 in docs/internals.
 bool World::roll_back(NodeId id) {
   const auto copy = copies_.find(id);
   Node& node = *nodes_.at(id);
@@ -83,8 +84,9 @@ void World::rot(NodeId id) {
   for (const std::string& name : node.disk->files().names()) {
     if (!node.disk->files().look_at(name)->empty()) snapshots.push_back(name);
   }
-  // Do not corrupt snapshots on a node with a user-supplied store. strike() must be told whether
-  // the next start needs the snapshot, and finding that out would require opening the store.
+  // Corrupt a random snapshot. The node must notice the damage if its next start restores that
+  // snapshot (`is_needed`). Skip a node with a user-supplied store, because computing `is_needed`
+  // would require opening the store.
   if (where < 6 && !snapshots.empty() && node.stores.empty()) {
     const std::string& name = snapshots[disk_random_.between(0, snapshots.size())];
     node.has_rotten_file = true;

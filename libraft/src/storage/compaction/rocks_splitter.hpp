@@ -10,11 +10,11 @@
 
 namespace raft::storage {
 
-/// Compacting a table file needs disk space to rewrite both that file and the files that it
-/// overlaps in the next level. To keep the overlap small, this class splits each file at the last
-/// keys of the files in deeper levels.
+/// Splits table files so that compacting one needs little disk space. A compaction rewrites a file
+/// together with all files that it overlaps in the next level. To keep that overlap small, a file
+/// is cut wherever the key range of a file in a deeper level ends.
 ///
-/// It must be installed as the database's partitioner factory. No other compaction may run during
+/// Install this object as the database's partitioner factory. No other compaction may run during
 /// its calls.
 class TableSplitter final : public rocksdb::SstPartitionerFactory {
  public:
