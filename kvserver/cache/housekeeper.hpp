@@ -66,8 +66,8 @@ class SpareMemory {
   std::optional<std::uint64_t> lowest_ = 0;
   std::optional<Bytes> cursor_;  // Where the current Store::repack() pass resumes.
   std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
-  // The reference for detecting a change in spare memory. When measure() differs from it by
-  // `margin_` or more, it takes the new value and `passes_` is reset.
+  // The spare memory at its last significant change. A measurement that differs by `margin_` or
+  // more replaces this value and resets `passes_`.
   std::uint64_t settled_ = 0;
   // The number of repacking passes started since `settled_` last changed.
   unsigned passes_ = 0;

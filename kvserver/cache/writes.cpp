@@ -34,8 +34,8 @@ std::uint64_t pinned_bytes_of(const Operation& operation) {
   return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
 }
 
-// Throttles prefix deletions: each reserves this many bytes in the scheduler per key to delete.
-// Given the scheduler's limit on reserved bytes, about a thousand keys can be deleted at a time.
+// Throttles prefix deletions. Before it is proposed, a deletion reserves this many bytes per key
+// from the Scheduler's budget. That budget covers about a thousand keys at a time.
 constexpr std::size_t erasure_bytes = std::size_t{8} << 10;
 
 // Builds the refusal for a failed command from its last reply, which holds the reason.
@@ -58,8 +58,8 @@ Refusal refusal_of(const Replies& replies) {
   return refusal;
 }
 
-// Hashes the request as the client specified it. A default ttl is excluded, because the hash must
-// be the same on every node and for every retry.
+// Hashes the request as the client specified it. A ttl that came from this node's default is
+// excluded: a retry must have the same hash even on a node with a different default.
 std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   for (Operation& operation : command) {
     if (operation.has_default_ttl) operation.ttl = raft::Duration(-1);
@@ -74,8 +74,8 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
-// Whether the cluster version supports `feature`. Both the store and libraft report only committed
-// versions. A command can therefore use the feature without another version check on the leader.
+// Whether the committed cluster version, as known to the store or to libraft, supports `feature`.
+// If so, the leader need not check again: any command proposed now follows the upgrade in the log.
 bool cluster_has(Backend& backend, Feature feature) {
   return has(backend.store().state().version, feature) ||
          has(backend.status().version.machine, feature);
@@ -175,10 +175,10 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // Empty `replies` mean that this attempt was not executed. Cluster version 3 renames sessions,
-  // and keeps_former_name() closes an old session by proposing an empty command in it. This attempt
-  // used the old session and got that command's cached result. Another attempt may have executed
-  // the write under the new session name.
+  // Report session_expired if this attempt used a closed session and so was not executed. Session
+  // names change in cluster version 3, and keeps_former_name() closes an old session by proposing
+  // an empty command in it. A late attempt in that session gets the cached, empty `replies`.
+  // Another attempt may have executed the write under the new session name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }
@@ -286,8 +286,8 @@ Cache::Awaitable<std::size_t> Cache::keys_to_erase(Job& job, BytesView prefix) {
     co_await job.turn();
     if (is_readable()) count();
   } else if (!job.try_reserve(keys * erasure_bytes, Job::Use::proposal)) {
-    // Counting the keys of an on-disk store may iterate over many tombstones, so schedule the count
-    // as a scan.
+    // The budget has no room for the maximum number of keys, so count how many there really are.
+    // Schedule the count as a scan, because on disk it may iterate over many tombstones.
     co_await job.reserve(2 * Scheduler::step_bytes, Job::Use::scan);
     if (is_readable()) co_await job.run_on_worker(count);
     job.release();

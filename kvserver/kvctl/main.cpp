@@ -80,7 +80,7 @@ void print_options(const std::string& heading, const std::vector<Option>& option
   print_table(rows);
 }
 
-// kvctl.bash takes the names of commands and options from this text.
+// Prints the help. The completion script kvctl.bash parses it for command and option names.
 void print_help(const std::vector<Command>& commands, const Command* chosen) {
   std::vector<Row> rows;
   for (const Command& command : commands) {

@@ -64,7 +64,8 @@ bool has_tables(const fs::path& folder) {
                      [](const auto& file) { return file.path().extension() == ".sst"; });
 }
 
-/// Builds the records of cluster version 1, and sums up the totals for the state record.
+/// Builds store records in the format of cluster version 1. item() also counts the keys and bytes,
+/// and state() encodes those totals.
 class Records {
  public:
   Bytes item(BytesView key, BytesView indexes, BytesView value) {
@@ -144,8 +145,9 @@ Result<fs::path> active_database(const fs::path& folder) {
 
 class Converter final : public raft::legacy::Converter {
  public:
-  // Whether the data has the old format. The file kv/ACTIVE alone does not prove that: the later
-  // release c412ef1 leaves the file in place, and writes its own RocksDB tables beside it.
+  // Whether the data has the old format. An old store has the file kv/ACTIVE, and no RocksDB tables
+  // directly in kv/. Both tests are needed, because the later release c412ef1 leaves ACTIVE in
+  // place and writes its tables in kv/.
   bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const override {
     if (snapshot) return snapshot->starts_with(old_magic);
     const fs::path folder = fs::path(directory) / store_name();
@@ -221,8 +223,8 @@ class Converter final : public raft::legacy::Converter {
   Result<Index> store(const std::string& old_folder, const std::string& new_folder) const override {
     const Result<fs::path> database = active_database(old_folder);
     if (!database) return database.error();
-    // Release aa8bf2e writes ACTIVE before it creates its first database, so the database may not
-    // exist.
+    // Treat the store as empty if its first database was never created. The old release writes the
+    // database's name to the file ACTIVE first, and may have stopped right after that.
     const bool is_unused = database->filename() == "db-000001" && !has_tables(*database);
     if (is_unused && !is_there(*database / "CURRENT")) return Index{};
     const auto map = raft::open_disk_map(new_folder);

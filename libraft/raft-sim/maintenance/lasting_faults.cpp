@@ -158,8 +158,8 @@ bool LastingFaults::is_well(NodeId id) const {
 bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
   if (found == struck_.end()) return false;
-  // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader
-  // itself. It may not have done so: a node dials the leader only if its own membership lists it.
+  // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader.
+  // A node does not dial a leader that is missing from the node's copy of the membership.
   if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
   return found->second.kind <= Kind::full;
 }

@@ -49,7 +49,8 @@ class Succession {
     bool tests_disks = false;  ///< The leader should append an entry to test the peers' disks.
   };
 
-  /// The leader calls this at each tick, unless it is already transferring leadership.
+  /// Decides whether the leader should transfer leadership. The leader calls this at each tick,
+  /// unless a transfer is already under way.
   Advice advise(const Outlook& outlook);
 
  private:

@@ -37,8 +37,9 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
-  // Refuse to bootstrap an erased group on this node alone. No other node would be consulted, so
-  // the result could be a second history of a group that still runs elsewhere.
+  // Refuse to bootstrap a group as its only member if this node has erased that group before. The
+  // group may still run on other nodes. Such a bootstrap contacts none of them, so it would create
+  // a second, independent log under the same group id.
   const GroupId id = hosted_.id();
   const Founding& how = hosted_.options().founding;
   const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;

@@ -8,8 +8,8 @@ namespace raft {
 namespace {
 
 // The pool discards sessions that were unused for this long, because the cluster may have expired
-// them. Expiry normally takes an hour, but only a minute if clients open a thousand sessions per
-// second.
+// them. Expiry normally takes an hour, but the cluster also keeps only the 65,536 most recently
+// used sessions. At a thousand new sessions per second, an unused one lasts about a minute.
 constexpr auto unused_max = std::chrono::minutes(1);
 
 }  // namespace

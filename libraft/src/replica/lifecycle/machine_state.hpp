@@ -107,15 +107,16 @@ struct Job {
   };
 
   Kind kind;
-  /// On input, the entries to apply. On completion, all entries that the job has committed to the
-  /// state machine's store.
+  /// On input, the entries to apply. On completion, the entries committed to the state machine's
+  /// store, including any that an earlier job executed but could not commit (Blocked::staged).
   std::vector<EntryPtr> entries{};
   Tickets reads{};
   Index upto{};
   SnapshotInfo file{};
-  /// Whether this restore replaces a state that has diverged from the other replicas. If so, the
-  /// job sets StateMark::replaced before the restore (durable state machines only), and clears
-  /// StateMark::differs after the restore has succeeded.
+  /// Whether this restore replaces a state that has diverged from the other replicas. If so, a
+  /// successful restore removes the marker file that flags the state as wrong (StateMark::differs).
+  /// For a durable state machine, the job also writes the marker StateMark::replaced before it
+  /// restores, to record that the original state is being overwritten.
   bool unmarks = false;
 };
 

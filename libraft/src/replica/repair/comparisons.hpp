@@ -28,7 +28,8 @@ class Comparisons {
     Index index;
     NodeId trusted;
     bool has_digest = false;
-    /// The trusted member has answered that it has no digest, so no member acts on the comparison.
+    /// Node `trusted` has answered that it has no digest. With nothing to compare against, no
+    /// member acts on the operator's declaration.
     bool is_declined = false;
   };
   /// Why the last comparison has not confirmed this replica's state.
@@ -103,8 +104,9 @@ class Comparisons {
   /// Tracks the Compare entries that this replica has appended as the leader of `term`.
   struct Leading {
     Term term{};
-    /// The cluster's age when the last Compare entry was appended, or else when `term` began, in
-    /// whole `compare_every` intervals. A periodic comparison is due when the next interval begins.
+    /// Log time is divided into numbered periods of length `compare_every`. This is the period of
+    /// the last Compare entry, or of the start of `term` if there is none yet. A periodic
+    /// comparison is due when the next period begins.
     std::int64_t period = 0;
     Index appended{};
     TrustResult appended_trust{};

@@ -60,8 +60,9 @@ void Repair::ask_for_comparison() {
   }
 }
 
-/// Answers the pending trust_state() calls whose digest comparison has ended. tick() does this
-/// first, because acting on the comparison's result may take this replica's state out of service.
+/// Answers the pending trust_state() calls whose digest comparison has ended. Call this before
+/// acting on the comparison's result: taking this replica's state out of service would fail all
+/// calls that are still pending.
 void Repair::answer_trust_requests() {
   const Comparisons::TrustResult& trust_result = comparisons_.last_trust_result();
   while (const auto ticket =
@@ -88,7 +89,8 @@ void Repair::answer_trust_requests() {
 
 void Repair::fetch_snapshot(const core::SnapshotWanted& wanted) {
   if (context_.options.integrity.compare) comparisons_.transfer_begun(wanted.from);
-  // Discard any snapshot received earlier, because the new transfer may remove its file.
+  // A nonzero term means that the leader offered this snapshot. In that case forget any snapshot
+  // received earlier, because the new transfer may remove its file.
   if (wanted.term != Term{}) received_.reset();
   snapshots_.receiver().start(wanted);
 }
@@ -131,17 +133,17 @@ void Repair::accept_received() {
   core_.snapshot_received(wanted, true, sleep_.now());
 }
 
-/// If the replicas' states differ and no majority agrees, takes this replica's state out of
-/// service. That causes the state to be saved before a snapshot overwrites it, in case it is the
-/// only correct one.
+/// Ensures that a disputed state is backed up before a snapshot overwrites it. If the replicas'
+/// states differ and no majority agrees, this replica's may be the only correct one. Reporting it
+/// as corrupt takes it out of service and starts healing, which makes the backup.
 void Repair::withdraw_if_disputed() {
   if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
   const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
   context_.machine.handle(lifecycle::TroubleFound{why, true});
 }
 
-// Restores the state machine from a peer's snapshot. The log on disk already begins after that
-// snapshot, so after a crash, recovery repeats the restore.
+// Restores the state machine from a peer's snapshot. A crash during the restore is safe: the log on
+// disk already begins after the snapshot, which makes recovery restore the snapshot again.
 void Repair::replace_state(const SnapshotInfo& file) {
   requests_.snapshot_replaces(file.meta.last.index);
   comparisons_.abandon();

@@ -67,10 +67,9 @@ class Repair {
   /// True if the snapshot being restored came from a peer. False if it is this replica's own
   /// snapshot, whose restore is being retried because the disk was full at startup.
   bool restores_peers_file_ = false;
-  /// Before this replica sends a snapshot to a damaged peer, a recent digest comparison must
-  /// confirm its own state. The comparison's log index must exceed both indexes stored here for the
-  /// peer: the peer's HealRequest::confirmed_after, and the local last index when that value
-  /// arrived.
+  /// For each damaged peer that asks for a snapshot: its HealRequest::confirmed_after, and this
+  /// replica's last log index when the peer first sent that value. The peer gets a snapshot only
+  /// after a digest comparison above both indexes has confirmed this replica's state.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 

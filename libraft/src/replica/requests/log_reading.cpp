@@ -10,8 +10,8 @@
 namespace raft::replica {
 namespace {
 
-/// The most log entries that one read covers. This bounds the read's work on the state machine's
-/// thread, which is to list the commands in that range that were committed but not executed.
+/// The most log entries that one read covers. This bounds the work on the state machine's thread,
+/// which must list the skipped commands in that range (duplicates and those of expired sessions).
 constexpr std::uint64_t page_entries_max = 4096;
 
 /// Reads the requested commands into `page`. `version` is the cluster version at `read.from`.

@@ -29,8 +29,8 @@ class PeerWindow {
     if (2 * took <= 3 * quickest_) {
       bytes_ = std::min(std::max(bytes_, range.bytes_min) + chunk_bytes, range.bytes_max);
     } else if (took > 3 * quickest_) {
-      // Shrink the window by only half a chunk per chunk received, so that this node keeps
-      // requesting chunks. The snapshot's sender aborts the transfer if the requests stop.
+      // Shrink gradually, by half a chunk per chunk received. Halving the window at once would
+      // pause this node's chunk requests, and the sender aborts a transfer whose requests stop.
       bytes_ -= std::min(bytes_, chunk_bytes / 2);
     }
   }

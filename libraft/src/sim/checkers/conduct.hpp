@@ -43,7 +43,8 @@ class Conduct {
   void greets(const Hello& hello);
   void sets_peers(const PeerAddresses& peers);
   void names_leader(GroupId group, NodeId leader) { groups_[group].leader = leader; }
-  /// Runs the checks after each event loop iteration, such as that only idle groups sleep (V31).
+  /// Called after each event loop iteration. Checks, for example, that only idle groups sleep
+  /// (V31).
   void turn_ended();
   void group_closed(GroupId group);
 
@@ -62,8 +63,8 @@ class Conduct {
   struct Group {
     NodeId leader;
     bool is_asleep = false;
-    /// The leader's replication state for each peer that must_ignore() selects, as of the last
-    /// turn_ended().
+    /// The leader's recorded progress for each peer that it must ignore (see must_ignore()). Saved
+    /// so that the next turn_ended() can check that the progress has not changed.
     std::map<NodeId, Credit> credits;
   };
 
